@@ -9,6 +9,11 @@
 
 const RECONNECT_MIN_MS = 50;
 const RECONNECT_MAX_MS = 2500;
+// A relay that was asked by `?keepalive` sends a text every 2 s. Safari may lose a socket without an
+// event, so one that is silent for this many checks counts as closed. web/src/browser/socket.rs has the
+// same rule.
+const CHECK_EVERY_MS = 1000;
+const SILENT_CHECKS = 10;
 // LINK_QUEUE_BYTES in crates/api/src/limits.rs. A socket that takes no more is a relay that hangs:
 // raft says again what is lost with it.
 const SOCKET_BUFFER_BYTES = 128 * 1024 * 1024;
@@ -32,7 +37,7 @@ export function invited(link) {
   // A page may come from elsewhere than its hub.
   const relay = new URL('relay', said.get('hub') ? `${said.get('hub')}/` : url);
   relay.protocol = relay.protocol.replace('http', 'ws');
-  relay.search = '';
+  relay.search = 'keepalive';
   relay.hash = '';
   return { relay: [relay.href], cluster: said.get('cluster') ?? 'default', invitation };
 }
@@ -82,6 +87,7 @@ class Relay {
   #socket = null;
   #pause = RECONNECT_MIN_MS;
   #reconnect = 0;
+  #checking = 0;
   #room;
 
   constructor(url, tell) {
@@ -98,10 +104,16 @@ class Relay {
       this.#pause = RECONNECT_MIN_MS;
       this.#tell('linkUp', false, false);
     };
+    let silentChecks = 0;
+    const check = () => {
+      silentChecks += 1;
+      if (silentChecks >= SILENT_CHECKS) mine.onclose({ code: 1006 });
+    };
     mine.onmessage = ({ data }) => {
-      if (mine === this.#socket && data instanceof ArrayBuffer) {
-        this.#tell('frame', new Uint8Array(data));
-      }
+      if (mine !== this.#socket) return;
+      silentChecks = 0;
+      if (data instanceof ArrayBuffer) this.#tell('frame', new Uint8Array(data));
+      else this.#checking ||= setInterval(check, CHECK_EVERY_MS);
     };
     mine.onclose = ({ code }) => {
       if (mine !== this.#socket) return;
@@ -125,6 +137,8 @@ class Relay {
 
   close() {
     clearTimeout(this.#reconnect);
+    clearInterval(this.#checking);
+    this.#checking = 0;
     this.#room.close();
     this.#socket?.close(1000);
     this.#socket = null;
@@ -194,6 +208,7 @@ export class Host {
   #clock;
   #tell; // tell(message, transfer): to whoever uses the member
   #member = null; // null before the start and after the end
+  #sidecar = null; // follows another cluster, or writes an archive: see worker/sidecar
   #links = []; // by the numbers that the member knows them by
   #peers = new Map(); // the newest link to each peer, by the name that it was added with
   #timers = { tick: 0, sync: 0, work: 0 };
@@ -228,6 +243,37 @@ export class Host {
     if (torn) this.#tell({ type: 'torn', words: torn });
     this.#schedule();
     for (const link of this.#links) link.open();
+  }
+
+  // As `run`, with a sidecar if there is one. A member of a new cluster may begin with its archive.
+  async runWith(disk, sidecar) {
+    const { joins, invitation, members } = this.#options;
+    if (sidecar && !joins && !invitation && this.#module.isNew(this.#options, disk)) {
+      const [backup, token] = await sidecar.restore(members.length === 1);
+      if (backup) this.#module.restore({ ...this.#options, token }, disk, backup);
+    }
+    this.run(disk);
+    if (sidecar) this.attach(sidecar);
+  }
+
+  // Starts a sidecar for the running member, and ends the one that it had.
+  attach(sidecar) {
+    const old = this.#sidecar;
+    // The old one may be in the middle of a call.
+    if (old) queueMicrotask(() => old.free());
+    this.#sidecar = sidecar;
+    sidecar?.start({
+      send: (message) => {
+        if (this.#sidecar === sidecar) this.#enter('sidecar', (m) => m.sidecar(this.#now(), message));
+      },
+      halt: (reason) => queueMicrotask(() => this.#tell({ type: 'halted', reason })),
+    });
+  }
+
+  // Calls `then` once the last changes are archived, or that has taken too long.
+  finishArchive(then) {
+    if (this.#sidecar) this.#sidecar.finish().then(then);
+    else then();
   }
 
   // Takes a port to the host of a peer. What comes by it waits there until the member runs. A peer
@@ -280,7 +326,7 @@ export class Host {
 
   // Asks it to hand over and leave; `left` is told when it has.
   leave() {
-    if (this.#member) this.#enter('leave', (m) => m.leave(this.#now()));
+    if (this.#member) this.finishArchive(() => this.#enter('leave', (m) => m.leave(this.#now())));
     else this.#tell({ type: 'left' });
   }
 
@@ -300,6 +346,7 @@ export class Host {
   shut() {
     const member = this.#member;
     this.#member = null;
+    this.attach(null);
     this.#clock.clearTimeout(this.#timers.tick);
     this.#timers.tick = 0;
     for (const timer of Object.values(this.#timers)) clearTimeout(timer);
@@ -421,6 +468,7 @@ export class Host {
       answer: (session, id, code, text) => this.#tell({ type: 'answer', session, id, code, text }),
       answerBytes: (session, id, bytes) => (
         this.#tell({ type: 'answer', session, id, code: 0, bytes })),
+      toSidecar: (message) => queueMicrotask(() => this.#sidecar?.handle(message)),
       report: (report) => this.#tell({ type: 'report', report }),
       formed: (cluster) => this.#tell({ type: 'formed', cluster }),
       wantSync: () => this.#want('sync'),

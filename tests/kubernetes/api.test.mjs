@@ -10,8 +10,10 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 
 import { need } from '../browser/lib/env.mjs';
+import { ctl } from '../browser/lib/etcdctl.mjs';
 import { scene } from '../browser/lib/scene.mjs';
 import { until } from '../browser/lib/until.mjs';
+import { startEtcd } from '../package/etcd.mjs';
 
 const MINUTE = 60_000;
 const TOKEN = 'secret';
@@ -54,6 +56,13 @@ class ApiServer {
       .catch((error) => {
         throw new Error(`${error.message}\n${this.#log}`);
       });
+  }
+
+  /** Starts it again, with its data in another etcd. */
+  async pointTo(etcd) {
+    await this.end();
+    this.#args[0] = `--etcd-servers=${etcd}`;
+    await this.run();
   }
 
   async end() {
@@ -195,4 +204,39 @@ scene('on three members in a browser tab', async (stage) => {
   const browser = await stage.browser(hub);
   await (await browser.open('/')).leader();
   await works(stage, hub.url);
+}, { timeout: 5 * MINUTE });
+
+scene('it moves from etcd while pods are created, and no watch starts over', async (stage) => {
+  const etcd = await startEtcd(stage);
+  const api = await ApiServer.start(stage, etcd.url);
+  const [pods, events, times] = [`${DEFAULT}/pods`, [], []];
+  async function create(isEnough) {
+    while (!isEnough()) {
+      const [metadata, begun] = [{ name: `pod-${times.length}` }, performance.now()];
+      await api.get('POST', pods, { metadata, spec: { containers: [{ name: 'web', image: 'web' }] } });
+      times.push(performance.now() - begun);
+    }
+  }
+  await create(() => times.length === 5);
+  const [server] = await stage.servers(['a'], { start: [] });
+  await Object.assign(server, { flags: ['--follow', etcd.url] }).start();
+  await api.pointTo(server.url);
+  const watch = api.watch(pods, events);
+  await create(() => times.length === 100);
+  // A cache of the API server lists its keys again whenever its watch of etcd has failed.
+  const lists = async () => (
+    (await api.get('GET', '/metrics')).match(/^apiserver_watch_cache_initializations_total.*/gm));
+  const before = await lists();
+  assert.ok(before.length > 10);
+
+  let last = Infinity;
+  const move = ctl(server, 'follow', 'finish').then(() => etcd.end())
+    .finally(() => { last = times.length + 300; });
+  await Promise.all([move, create(() => times.length >= last)]);
+  await until('the watch to see all pods', () => events.length >= times.length);
+  watch.destroy();
+  const seen = events.map(({ type, object }) => `${type} ${object.metadata.name}`);
+  assert.deepEqual(seen.sort(), times.map((_, n) => `ADDED pod-${n}`).sort());
+  assert.deepEqual(await lists(), before);
+  console.log(`# ${times.length} pods; the slowest took ${Math.round(Math.max(...times.slice(100)))} ms`);
 }, { timeout: 5 * MINUTE });

@@ -11,6 +11,8 @@ const MEMBER = 1;
 // The most bytes that may wait for a page: more than its largest answer, which comes in pieces.
 const WAITING_BYTES = 40 * 1024 * 1024;
 const READS_TOO_SLOWLY = 4008;
+// By these empty texts a page tells a quiet socket from a dead one.
+const KEEPALIVE_MS = 2000;
 
 export class Consoles {
   #relay;
@@ -38,6 +40,7 @@ export class Consoles {
     this.#relay.opened(MEMBER, '');
     this.#member = new MemberPort((frame) => this.#relay.frame(MEMBER, frame));
     host.addRelay(this.#member);
+    setInterval(() => this.#sockets.forEach((socket) => socket.send('')), KEEPALIVE_MS);
   }
 
   // The relay is busy while it sends.

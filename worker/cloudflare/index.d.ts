@@ -12,6 +12,16 @@ export interface Env {
   RELAY?: string;
   JOIN?: string;
   DATABASE_BYTES?: string;
+  FOLLOW?: string;
+  FOLLOW_PREFIX?: string;
+  FOLLOW_USER?: string;
+  ARCHIVE?: string;
+  ARCHIVE_INTERVAL?: string;
+  ARCHIVE_KEEP?: string;
+  ARCHIVE_KEY?: string;
+  ARCHIVE_RESTORE?: string;
+  /** A binding whose `fetch` reaches the followed cluster, such as a client certificate. */
+  FOLLOW_BINDING?: Fetcher;
   /** A secret that clients must send as `Authorization: Bearer TOKEN`. */
   TOKEN?: string;
 }

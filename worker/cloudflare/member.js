@@ -9,10 +9,15 @@ import { DurableObject } from 'cloudflare:workers';
 import { Consoles } from './consoles.js';
 import { SqlFiles } from './files.js';
 import { Host, invited } from './host.js';
+import * as sidecarGlue from './kvorum_sidecar.js';
+import sidecarModule from './kvorum_sidecar_bg.wasm';
 import { instantiate } from './kvorum_worker.js';
 import module from './kvorum_worker_bg.wasm';
 import { Links, PEER_PATH, members } from './links.js';
+import { S3 } from './s3.js';
 import { Services } from './services.js';
+import { openSidecar } from './sidecar.js';
+import { Upstream } from './upstream.js';
 
 // The platform ends an object that nobody has asked anything for 70 s, whatever it does.
 const AWAKE_MS = 30_000;
@@ -94,9 +99,13 @@ export class Member extends DurableObject {
     this.#services = new Services(this.#host, wasm);
     try {
       const bytes = Number(env.DATABASE_BYTES || DATABASE_BYTES);
-      this.#host.run(wasm.Disk.onFiles(new SqlFiles(ctx.storage.sql, bytes)));
+      const load = () => sidecarGlue.instantiate(sidecarModule);
+      const sidecar = await openSidecar(env, { load, S3, Upstream });
+      await this.#host.runWith(wasm.Disk.onFiles(new SqlFiles(ctx.storage.sql, bytes)), sidecar);
     } catch (error) {
       this.#halt(error.message);
+      // The archive may be back soon.
+      if (env.ARCHIVE) setTimeout(() => ctx.abort(error.message), AWAKE_MS);
       return;
     }
     this.#links = new Links(env, name, this.#host);

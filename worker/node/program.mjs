@@ -10,6 +10,7 @@ import { resolve } from 'node:path';
  * @property {any} Host the class in `host.js`
  * @property {(link: string) => object} invited the function in `host.js`
  * @property {any} NodeFiles the class in `files.mjs`
+ * @property {object} [sidecar] follows another cluster, or writes an archive
  * @property {(files: any) => Promise<boolean>} [converted] converts a directory of an early version,
  *   and says whether it was one
  */
@@ -67,7 +68,7 @@ const plain = (_, value) => (typeof value === 'bigint' ? value.toString() : valu
  * @param {Args} args
  */
 export async function runMember(parts, args) {
-  const { wasm, Host, NodeFiles, converted } = parts;
+  const { wasm, Host, NodeFiles, sidecar, converted } = parts;
   const options = optionsOf(parts, args);
   const files = open(NodeFiles, args.dir);
 
@@ -86,13 +87,13 @@ export async function runMember(parts, args) {
   });
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => host.leave());
 
-  const run = () => host.run(wasm.Disk.onFiles(files));
+  const run = () => host.runWith(wasm.Disk.onFiles(files), sidecar);
   try {
-    run();
+    await run();
   } catch (error) {
     try {
       if (!await converted?.(files)) throw error;
-      run();
+      await run();
     } catch (why) {
       files.close();
       fail(reason(why));

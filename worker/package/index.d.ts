@@ -428,6 +428,10 @@ export interface OpenOptions {
    * `http://127.0.0.1:0` chooses a free port, which is in the client's `url`.
    */
   listen?: string;
+  /** In Node: makes the cluster a read replica of another one, such as an etcd. */
+  follow?: string | FollowOptions;
+  /** In Node: writes all changes to `s3://BUCKET/PREFIX` or to a directory, every few seconds. */
+  archive?: string | ArchiveOptions;
   /** The seed of all random numbers of members, for reproducible tests. */
   seed?: number;
   /** The clock of members, for reproducible tests. */
@@ -437,6 +441,27 @@ export interface OpenOptions {
   password?: string;
   /** A token from `auth/authenticate`, instead of a password. */
   token?: string;
+}
+
+/** The cluster to follow. If it checks logins, the user needs the role root. */
+export interface FollowOptions extends Pick<ConnectOptions, 'user' | 'password' | 'ca' | 'cert' | 'key'> {
+  /** The client URLs of its members. */
+  url: string | string[];
+  /** The prefix of the keys to follow; by default all keys are followed. */
+  prefix?: string;
+}
+
+export interface ArchiveOptions {
+  /** `s3://BUCKET/PREFIX`, with the credentials in the variables `AWS_…`, or a directory. */
+  url: string;
+  /** How often changes are written; by default `5s`. */
+  interval?: string;
+  /** What to keep, such as `48h,14d,8w`; by default everything. */
+  keep?: string;
+  /** A key of at least 32 characters that encrypts the archive. */
+  key?: string;
+  /** The moment with which a cluster without data begins: a revision, a time, or the newest one. */
+  restore?: boolean | number | bigint | string | Date;
 }
 
 export interface ConnectOptions {

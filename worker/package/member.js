@@ -10,7 +10,7 @@ import { instantiate } from './kvorum_worker.js';
  * A member that is told by the function that this returns, and that tells `tell`. `openFiles`
  * opens a directory of the platform's.
  */
-export function member(openFiles, tell) {
+export function member(openFiles, tell, openSidecar) {
   let host;
   let files;
   let leads = false;
@@ -41,7 +41,8 @@ export function member(openFiles, tell) {
       });
       ports.forEach((port) => host.addPeer(port));
       files = dir && await openFiles(dir);
-      host.run(files ? wasm.Disk.onFiles(files) : wasm.Disk.inMemory());
+      const disk = files ? wasm.Disk.onFiles(files) : wasm.Disk.inMemory();
+      await host.runWith(disk, await openSidecar?.(options));
     } catch (error) {
       end({ type: 'failed', reason: `${error?.message ?? error}` });
       return;
@@ -64,7 +65,7 @@ export function member(openFiles, tell) {
         host.end(message.session);
         break;
       case 'stop':
-        end({ type: 'stopped' });
+        host.finishArchive(() => end({ type: 'stopped' }));
         break;
     }
   };

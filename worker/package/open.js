@@ -1,6 +1,7 @@
 // Starts members in this process and gives the client of their cluster.
 
 import { checkLogin } from './access.js';
+import { toBase64 } from './bytes.js';
 import { Client } from './client.js';
 import { SteadyClock } from './clock.js';
 import { Cluster } from './cluster.js';
@@ -17,9 +18,10 @@ const START_MS = 60_000;
 const ASK_AGAIN_MS = 10;
 // Clusters in files are told from all others by their members' directories; their name is the same.
 const NAME = 'default';
+const NO_USER = 'etcdserver: user name is empty';
 const OPTIONS = [
   'members', 'dir', 'join', 'name', 'threads', 'quotaBytes', 'listen', 'seed', 'clock', 'user',
-  'password', 'token', 'wasm', 'thread',
+  'password', 'token', 'wasm', 'thread', 'follow', 'archive',
 ];
 
 /**
@@ -32,11 +34,15 @@ const OPTIONS = [
  *   mark(dir, name)      an empty file
  *   share(dir, run)      where others may have a directory: the way to the members that run there
  *   listen(way, url)     a server for clients in other processes
+ *   openSidecar(options) what follows another cluster or writes an archive for a member
  *   hold()               keeps the process alive until the function that it returns is called
  */
 export const opener = (platform) => async function open(options = {}) {
   const { dir, listen, token } = options;
   check(options);
+  if ((options.follow || options.archive) && !platform.openSidecar) {
+    throw new TypeError('follow and archive are for Node and Deno, and not for browsers');
+  }
   const login = checkLogin(options);
   const release = platform.hold();
   try {
@@ -53,10 +59,10 @@ export const opener = (platform) => async function open(options = {}) {
 
 /** Starts these members, and gives the way to them once they serve. */
 async function start(platform, options, names) {
-  const { dir, join, seed, clock, quotaBytes, threads, wasm, thread } = options;
+  const { dir, join, seed, clock, quotaBytes, threads, wasm, thread, follow, archive } = options;
   const ports = wire(names);
   // What one caller alone uses in memory need not wait for a thread.
-  const isSmall = names.length === 1 && dir === undefined && !join;
+  const isSmall = names.length === 1 && dir === undefined && !join && !follow && !archive;
   const apart = threads ?? (seed === undefined && !clock && !isSmall);
   const time = apart ? undefined : clock ?? new SteadyClock();
   const module = await platform.module(wasm);
@@ -71,13 +77,15 @@ async function start(platform, options, names) {
         clock: time,
         seed: seed === undefined ? undefined : seed + place / MEMBERS_MAX,
         quotaBytes,
+        follow,
+        archive,
         ...join && { ...invited(join), givesUpPlace: dir === undefined },
       },
       dir: dir === undefined ? undefined : `${dir}/${names[place]}`,
       ports: ports[place],
     })));
     const cluster = new Cluster(platform, members);
-    await served(cluster);
+    await served(cluster, follow);
     return cluster;
   } catch (error) {
     for (const one of members) one.end();
@@ -104,18 +112,23 @@ function check(options) {
  * Waits for an answer that the whole cluster vouches for: from then on it takes writes. This one is for
  * everybody, also in a cluster that has users.
  */
-async function served(cluster) {
+async function served(cluster, follow) {
   const until = performance.now() + START_MS;
   for (;;) {
     try {
-      await cluster.call('/v3/auth/status', {});
+      // A replica serves once it has its data, also while the followed cluster is away.
+      if (follow) await cluster.call('/v3/kv/range', replicaProbe(follow));
+      else await cluster.call('/v3/auth/status', {});
       return;
     } catch (error) {
+      if (follow && error.message === NO_USER) return;
       if (error.code !== Code.Unavailable || performance.now() > until) throw error;
     }
     await sleep(ASK_AGAIN_MS);
   }
 }
+
+const replicaProbe = ({ prefix }) => ({ key: toBase64(prefix || '\0'), serializable: true });
 
 /** The names of the members that run here. */
 async function members(platform, { dir, join, name, members: wanted }) {
@@ -175,7 +188,7 @@ function wire(names) {
 /** A member on the caller's own thread. */
 function here(platform) {
   const one = { onmessage: null, end() {} };
-  one.post = member(platform.openFiles, (message) => one.onmessage?.(message));
+  one.post = member(platform.openFiles, (message) => one.onmessage?.(message), platform.openSidecar);
   return one;
 }
 

@@ -84,7 +84,9 @@ impl Callers {
             "Hash" => "HashKV",
             name => name,
         };
-        let request = Request::named(name, body).ok_or_else(|| unknown(method))?;
+        // The node trusts all sessions of its host, but only the sidecar may bring it history.
+        let request = Request::named(name, body).filter(|it| !matches!(it, Request::Follow(_)));
+        let request = request.ok_or_else(|| unknown(method))?;
         session.calls.insert(id, form);
         Ok(Wanted::Node(ClientMessage::Request(Call::new(id, request))))
     }

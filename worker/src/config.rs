@@ -49,6 +49,10 @@ extern "C" {
     #[wasm_bindgen(method, getter)]
     fn key(this: &Options) -> Option<String>;
 
+    /// Whether the member runs a branch, in which no lease expires; by default false.
+    #[wasm_bindgen(method, getter, js_name = isBranch)]
+    pub(crate) fn is_branch(this: &Options) -> Option<bool>;
+
     /// The build of the page; optional.
     #[wasm_bindgen(method, getter)]
     fn build(this: &Options) -> Option<String>;

@@ -30,6 +30,10 @@ extern "C" {
     #[wasm_bindgen(method, js_name = answerBytes)]
     pub(crate) fn answer_bytes(this: &Host, session: f64, id: f64, message: Vec<u8>);
 
+    /// Passes a `ToSidecar` to the member's sidecar.
+    #[wasm_bindgen(method, js_name = toSidecar)]
+    pub(crate) fn to_sidecar(this: &Host, message: Vec<u8>);
+
     /// Reports the state of the member. `report` is a `MemberReport` as an object, with 64-bit
     /// values as BigInt.
     #[wasm_bindgen(method)]

@@ -31,4 +31,4 @@ pub use host::Host;
 pub use kvorum_disk::{Disk, Files};
 pub use member::{Member, Work};
 pub use panic::last_panic;
-pub use restore::restore;
+pub use restore::{is_new, restore};

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use api::Message;
 use api::report::MemberReport;
 use api::session::ClientMessage;
+use api::sidecar::FromSidecar;
 use kvorum_disk::Disk;
 use node::{Hashing, Input, LinkId, LinkKind, Node, Output, StorageLimits};
 use serde::Serialize;
@@ -74,7 +75,10 @@ impl Member {
         let log = LogOptions::new(log_id, StorageLimits::WORKER.log_reserve_bytes());
         let opened = Opened::open(disk.clone(), log, store_worker, node::generation)?;
         let Opened { journal, store_worker, recovered, base } = opened;
-        let node = Node::new(config, millis(now), &recovered, base)?;
+        let mut node = Node::new(config, millis(now), &recovered, base)?;
+        if options.is_branch() == Some(true) {
+            node.freeze_leases();
+        }
         let last = recovered.next - 1;
         let torn = recovered.torn.map(|torn| torn.to_string());
         let mut member = Self {
@@ -132,6 +136,11 @@ impl Member {
     /// because the client has the same build.
     pub fn client(&mut self, now: f64, session: f64, body: &[u8]) {
         self.client_says(now, session, ClientMessage::decode(body).unwrap_or_default());
+    }
+
+    /// Reports a `FromSidecar` of the member's sidecar, which has the same build.
+    pub fn sidecar(&mut self, now: f64, message: &[u8]) {
+        self.handle(now, Input::Sidecar(FromSidecar::decode(message).unwrap_or_default()));
     }
 
     /// Runs the node with all inputs since the last turn, and handles its outputs.
@@ -263,6 +272,7 @@ impl Member {
                         self.host.reply(session as f64, message.encode_to_vec());
                     }
                 }
+                Output::Sidecar(message) => self.host.to_sidecar(message.encode_to_vec()),
                 Output::Report(report) => self.host.report(to_js(&report)),
                 // The relay reports the other members, so this is not needed here.
                 Output::Peers { .. } => {}

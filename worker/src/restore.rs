@@ -4,10 +4,18 @@ use api::Message as _;
 use api::history::HistoryPartResponse;
 use kvorum_disk::Disk;
 use node::restored;
-use storage::{History, LogOptions, Opened, StoreWorkerOptions};
+use storage::{History, Log, LogOptions, Opened, StoreWorkerOptions};
 use wasm_bindgen::prelude::*;
 
 use crate::config::Options;
+
+/// Whether no member has used this directory yet.
+#[wasm_bindgen(js_name = isNew)]
+pub fn is_new(options: &Options, disk: &Disk) -> Result<bool, JsError> {
+    let config = options.config().map_err(|error| JsError::new(&error))?;
+    let (_, recovered) = Log::open(disk.clone(), LogOptions::new(config.incarnation.0 as u64, 0))?;
+    Ok(recovered.slots.is_empty())
+}
 
 /// Writes a backup to the empty directory of the member in `options`. `backup` is a
 /// `HistoryPartResponse` with all rows. All members of the new cluster must begin with it. The

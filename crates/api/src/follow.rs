@@ -14,7 +14,7 @@ pub struct FollowRequest {
     /// The id of the followed cluster.
     #[prost(uint64, tag = "1")]
     pub cluster: u64,
-    /// Changes of keys in the order of their revisions. Those that the follower has are skipped.
+    /// Changes of keys in the order of their revisions. Those that the replica has are skipped.
     #[prost(message, repeated, tag = "2")]
     pub rows: Vec<HistoryRow>,
     /// Whether more changes of the last revision follow in the next request. Until then readers see
@@ -37,7 +37,7 @@ pub struct FollowRequest {
     /// Users and roles, if they have changed.
     #[prost(message, optional, tag = "8")]
     pub auth: Option<StoredAuth>,
-    /// Whether the follower stops following with this request, and takes writes of its own from now
+    /// Whether the replica stops following with this request, and takes writes of its own from now
     /// on.
     #[prost(bool, tag = "9")]
     pub finished: bool,

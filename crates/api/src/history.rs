@@ -7,7 +7,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use crate::auth::{Role, User};
-use crate::kv::ResponseHeader;
+use crate::kv::{KeyValue, ResponseHeader};
 
 /// Asks for a part of the history, of about a megabyte.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
@@ -53,6 +53,34 @@ pub struct HistoryPartResponse {
     /// Users and roles.
     #[prost(message, optional, tag = "6")]
     pub auth: Option<StoredAuth>,
+}
+
+/// Asks for keys as they were at a moment in the archive, about a megabyte of them.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct ArchiveRangeRequest {
+    /// The moment, as `archive restore --at` takes it.
+    #[prost(string, tag = "1")]
+    pub at: String,
+    /// The prefix of the keys.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub prefix: Bytes,
+    /// The last key of the previous answer; empty in the first request.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub after: Bytes,
+}
+
+/// The answer to an [`ArchiveRangeRequest`].
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct ArchiveRangeResponse {
+    /// The standard header, with the revision of the moment.
+    #[prost(message, required, tag = "1")]
+    pub header: ResponseHeader,
+    /// The pairs, in the order of their keys.
+    #[prost(message, repeated, tag = "2")]
+    pub kvs: Vec<KeyValue>,
+    /// Whether more keys follow.
+    #[prost(bool, tag = "3")]
+    pub more: bool,
 }
 
 /// All users and roles, as etcd stores them.

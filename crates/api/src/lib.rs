@@ -14,6 +14,7 @@
 //! * [`frame`]: the frames that carry all of this between processes.
 //! * [`report`]: what a member reports about itself.
 //! * [`follow`]: what a cluster takes over from another one that it follows.
+//! * [`sidecar`]: the messages between a node and the code that follows and archives for it.
 //! * [`limits`]: the limits on the size of everything.
 
 pub mod auth;
@@ -32,13 +33,16 @@ pub mod lock;
 pub mod maintenance;
 mod one_of;
 mod peer;
+mod prefix;
 pub mod report;
 pub mod session;
+pub mod sidecar;
 mod through;
 pub mod watch;
 
 pub use bytes::Bytes;
 pub use error::{Code, Error, Result};
+pub use prefix::{prefix_end, prefix_range};
 pub use prost::Message;
 
 /// The version of etcd whose API and behaviour Kvorum implements.

@@ -36,8 +36,10 @@ use crate::cluster::{
     MemberUpdateRequest, MemberUpdateResponse,
 };
 use crate::error::Error;
-use crate::follow::{FollowRequest, FollowResponse};
-use crate::history::{HistoryPartRequest, HistoryPartResponse};
+use crate::follow::{FinishRequest, FinishResponse, FollowRequest, FollowResponse};
+use crate::history::{
+    ArchiveRangeRequest, ArchiveRangeResponse, HistoryPartRequest, HistoryPartResponse,
+};
 use crate::kv::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, KeyValue,
     PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp, ResponseHeader, TxnRequest,
@@ -78,9 +80,28 @@ macro_rules! calls {
                 })*
                 None
             }
+
+            /// The name of the call and the bytes of its own message: the reverse of
+            /// [`named`](Self::named).
+            #[must_use]
+            pub fn to_named(&self) -> (&'static str, Vec<u8>) {
+                match self {
+                    Self::Nothing => ("", Vec::new()),
+                    $(Self::$name(request) => (stringify!($name), request.encode_to_vec()),)*
+                }
+            }
         }
 
         impl Response {
+            /// The answer of the call that has this name, from its own message.
+            #[must_use]
+            pub fn named(call: &str, message: Bytes) -> Option<Self> {
+                match call {
+                    $(stringify!($name) => <$response>::decode(message).ok().map(Self::$name),)*
+                    _ => None,
+                }
+            }
+
             /// The bytes of the answer's own message.
             #[must_use]
             pub fn to_message(&self) -> Vec<u8> {
@@ -203,6 +224,10 @@ calls! {
     MemberPromote(MemberPromoteRequest) -> MemberPromoteResponse = 53,
     /// Takes over changes of the followed cluster.
     Follow(FollowRequest) -> FollowResponse = 60,
+    /// Stops following another cluster, and takes over its writes.
+    Finish(FinishRequest) -> FinishResponse = 61,
+    /// Reads keys of a moment in the archive.
+    ArchiveRange(ArchiveRangeRequest) -> ArchiveRangeResponse = 62,
 }
 
 impl Request {
@@ -255,6 +280,7 @@ impl Request {
             Self::Range(_)
             | Self::RangePart(_)
             | Self::HistoryPart(_)
+            | Self::ArchiveRange(_)
             | Self::MemberList(_)
             | Self::Status(_)
             | Self::HashKv(_)
@@ -321,6 +347,17 @@ one_of! {
         Watch(WatchCall) = 2,
         /// The session is over; its watches end.
         End(End) = 3,
+    }
+}
+
+impl ClientMessage {
+    /// The field for the user's credentials, if the message has one.
+    pub fn credentials_mut(&mut self) -> Option<&mut Option<Credentials>> {
+        match self {
+            Self::Request(call) => Some(&mut call.credentials),
+            Self::Watch(call) => Some(&mut call.credentials),
+            Self::End(_) | Self::Nothing => None,
+        }
     }
 }
 
@@ -400,7 +437,7 @@ impl From<WatchRequest> for WatchCall {
     }
 }
 
-/// Identifies the user, by one of the two fields.
+/// Identifies the user, by a token or by name.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Credentials {
     /// The token that the user got when it logged in.
@@ -410,19 +447,30 @@ pub struct Credentials {
     /// certificate. From anybody else this has no effect.
     #[prost(string, tag = "2")]
     pub user: String,
+    /// Whether the member's own process makes the call. The member answers it itself, also while
+    /// it follows another cluster. From anybody but the host this has no effect.
+    #[prost(bool, tag = "3")]
+    pub is_own: bool,
 }
 
 impl Credentials {
     /// Credentials of a user that has logged in.
     #[must_use]
     pub fn token(token: String) -> Self {
-        Self { token, user: String::new() }
+        Self { token, ..Self::default() }
     }
 
     /// Credentials of a user for which the host vouches.
     #[must_use]
     pub fn user(user: String) -> Self {
-        Self { token: String::new(), user }
+        Self { user, ..Self::default() }
+    }
+
+    /// Credentials of the member's own process. It acts as root, a user who always exists if
+    /// authentication is enabled.
+    #[must_use]
+    pub fn own() -> Self {
+        Self { is_own: true, ..Self::user(crate::auth::ROOT.into()) }
     }
 }
 

@@ -1,12 +1,12 @@
 //! The commands `auth`, `user` and `role`.
 
-use api::Bytes;
 use api::auth::*;
+use api::{Bytes, prefix_end};
 
 use crate::Action;
 use crate::grammar::Input;
 use crate::host::Host;
-use crate::keys::{ZERO, prefix_end};
+use crate::keys::ZERO;
 use crate::methods;
 use crate::shell::{Client, Failure, Shell, text};
 

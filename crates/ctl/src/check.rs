@@ -4,14 +4,13 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::Bytes;
 use api::kv::*;
 use api::maintenance::DefragmentRequest;
+use api::{Bytes, prefix_end};
 use futures_util::future::join_all;
 
 use crate::go;
 use crate::host::Host;
-use crate::keys::prefix_end;
 use crate::methods;
 use crate::shell::{Client, Failure, Shell, words};
 

@@ -1,4 +1,4 @@
-//! `diff`: the keys that differ between two revisions of a cluster, or between two clusters.
+//! `diff`: the keys that differ between two revisions, clusters or data directories.
 //!
 //! Both sides are read in pages, in the order of their keys, so any number of keys can be compared.
 
@@ -6,11 +6,10 @@ use std::cmp::Ordering;
 use std::collections::VecDeque;
 
 use api::kv::{KeyValue, RangeRequest};
-use api::{Bytes, Error};
+use api::{Bytes, Error, prefix_range};
 
 use crate::go::quoted;
-use crate::host::Host;
-use crate::keys::prefix_range;
+use crate::host::{Host, ReadRange};
 use crate::methods;
 use crate::shell::{Client, Failure, Shell};
 
@@ -18,19 +17,18 @@ use crate::shell::{Client, Failure, Shell};
 const PAGE: i64 = 1000;
 
 /// The pairs of a cluster at one revision.
-struct Side<'c, 'h, H: Host> {
-    client: &'c Client<'h, H>,
-    cluster: &'c H::Cluster,
+struct Side<'r, 'a> {
+    read: &'r ReadRange<'a>,
     /// The request for the next page; `None` after the last one.
     next: Option<RangeRequest>,
     pairs: VecDeque<KeyValue>,
 }
 
-impl<H: Host> Side<'_, '_, H> {
+impl Side<'_, '_> {
     /// Reads a page if none is left.
     async fn fill(&mut self) -> Result<(), Error> {
         let Some(range) = self.next.take_if(|_| self.pairs.is_empty()) else { return Ok(()) };
-        let page = self.client.call_at::<methods::Range>(self.cluster, range.clone()).await?;
+        let page = (self.read)(range.clone()).await?;
         if page.more
             && let Some(last) = page.kvs.last()
         {
@@ -52,27 +50,32 @@ pub(crate) async fn diff<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         _ => return Err(Failure::args("diff command takes at most one prefix")),
     };
     let (from, to) = (shell.input.number("rev"), shell.input.number("to-rev"));
-    if from == to && shell.input.text("to").is_empty() {
-        let words = "name two revisions with --rev and --to-rev, or another cluster with --to";
-        return Err(Failure::args(words));
+    let [dir, to_dir, to_endpoint] =
+        ["data-dir", "to-data-dir", "to"].map(|flag| shell.input.text(flag).to_owned());
+    if from == to && to_endpoint.is_empty() && to_dir.is_empty() {
+        return Err(Failure::args(
+            "name two revisions with --rev and --to-rev, or other data with --to or --to-data-dir",
+        ));
+    }
+    if !to_endpoint.is_empty() && !to_dir.is_empty() {
+        return Err(Failure::args("--to and --to-data-dir cannot be set at the same time"));
     }
     let client = shell.connect().await?;
-    let other = match client.input.text("to") {
-        "" => None,
-        endpoint => Some(client.only(endpoint)?),
+    let other = (!to_endpoint.is_empty()).then(|| client.only(&to_endpoint)).transpose()?;
+    let first = match &*dir {
+        "" => reader(&client, &client.cluster),
+        dir => client.host.open_data(dir).await.map_err(Failure::args)?,
+    };
+    let second = match &*to_dir {
+        "" => other.as_ref().map(|other| reader(&client, other)),
+        dir => Some(client.host.open_data(dir).await.map_err(Failure::args)?),
     };
     let range = |revision| {
         let (key, range_end) = prefix_range(&prefix);
         Some(RangeRequest { key, range_end, revision, limit: PAGE, ..<_>::default() })
     };
-    let side = |cluster, revision| Side {
-        client: &client,
-        cluster,
-        next: range(revision),
-        pairs: VecDeque::new(),
-    };
-    let (mut old, mut new) =
-        (side(&client.cluster, from), side(other.as_ref().unwrap_or(&client.cluster), to));
+    let side = |read, revision| Side { read, next: range(revision), pairs: VecDeque::new() };
+    let (mut old, mut new) = (side(&first, from), side(second.as_ref().unwrap_or(&first), to));
     let mut differ = false;
     loop {
         old.fill().await?;
@@ -98,4 +101,8 @@ pub(crate) async fn diff<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         client.host.print(lines.collect::<String>().as_bytes());
     }
     if differ { Err(Failure::silent(1)) } else { Ok(()) }
+}
+
+fn reader<'a, H: Host>(client: &'a Client<'_, H>, cluster: &'a H::Cluster) -> ReadRange<'a> {
+    Box::new(move |range| Box::pin(client.call_at::<methods::Range>(cluster, range)))
 }

@@ -8,14 +8,13 @@
 
 use std::pin::pin;
 
-use api::Bytes;
 use api::kv::*;
 use api::lease::{LeaseGrantRequest, LeaseRevokeRequest};
 use api::watch::{EventType, WatchCreateRequest};
+use api::{Bytes, prefix_end};
 use futures_util::future::{Either, select};
 
 use crate::host::Host;
-use crate::keys::prefix_end;
 use crate::lease::keep;
 use crate::methods;
 use crate::shell::{Client, Failure, Shell, text};

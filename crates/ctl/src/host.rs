@@ -1,10 +1,17 @@
 //! The environment of commands: a terminal, time, files, and connections to the cluster.
 
+use std::pin::Pin;
 use std::time::Duration;
 
+use api::kv::{RangeRequest, RangeResponse};
 use api::{Bytes, Error};
 
 use crate::methods::Method;
+
+/// A function that reads keys, from a cluster or from a data directory.
+pub type ReadRange<'a> = Box<
+    dyn Fn(RangeRequest) -> Pin<Box<dyn Future<Output = Result<RangeResponse, Error>> + 'a>> + 'a,
+>;
 
 /// The environment in which commands run: a process or a page.
 pub trait Host {
@@ -18,6 +25,12 @@ pub trait Host {
     /// Returns the `/metrics` of the member at this endpoint. Pages do not support this.
     fn metrics(&self, _: Target) -> impl Future<Output = Result<String, String>> {
         std::future::ready(Err("metrics are read by the program alone".into()))
+    }
+
+    /// Opens the data directory of a stopped member, and does not change it. Pages do not support
+    /// this.
+    fn open_data(&self, _path: &str) -> impl Future<Output = Result<ReadRange<'_>, String>> {
+        std::future::ready(Err("data directories are read by the program alone".into()))
     }
 
     /// Prints to standard output.

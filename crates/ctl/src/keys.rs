@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use api::Bytes;
 use api::kv::*;
+use api::{Bytes, prefix_end};
 
 use crate::go;
 use crate::grammar::Input;
@@ -241,26 +241,6 @@ fn range(input: &Input) -> Result<(Bytes, Bytes), Failure> {
 
 /// The smallest key. As the end of a range it means that the range has no end.
 pub(crate) const ZERO: Bytes = Bytes::from_static(&[0]);
-
-/// The end of the range of all keys with this prefix.
-#[must_use]
-pub fn prefix_end(prefix: &[u8]) -> Bytes {
-    match prefix.iter().rposition(|&byte| byte < 0xff) {
-        Some(last) => {
-            let mut end = prefix[..=last].to_vec();
-            end[last] += 1;
-            end.into()
-        }
-        None => ZERO,
-    }
-}
-
-/// The range of all keys with this prefix; all keys if it is empty.
-#[must_use]
-pub fn prefix_range(prefix: &Bytes) -> (Bytes, Bytes) {
-    let key = if prefix.is_empty() { ZERO } else { prefix.clone() };
-    (key, prefix_end(prefix))
-}
 
 fn both(one: &str, other: &str) -> Failure {
     let words = format!("`{one}` and `{other}` cannot be set at the same time, choose one");

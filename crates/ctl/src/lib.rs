@@ -33,8 +33,7 @@ mod txn;
 mod utl;
 mod watch;
 
-pub use host::{Cluster, File, Host, Stream, Target};
-pub use keys::{prefix_end, prefix_range};
+pub use host::{Cluster, File, Host, ReadRange, Stream, Target};
 pub use methods::Method;
 pub use suggest::{Suggestion, runs_on, suggest};
 

@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use api::kv::*;
 use api::watch::{EventType, WatchCreateRequest};
-use api::{Bytes, Error};
+use api::{Bytes, Error, prefix_range};
 use futures_util::future::{Either, select};
 
 use crate::host::{Cluster, Host};
-use crate::keys::prefix_range;
 use crate::methods;
 use crate::shell::{Client, Failure, Shell, text};
 use crate::watch::Watches;

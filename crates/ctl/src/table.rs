@@ -235,11 +235,13 @@ const COMMANDS: &[Command] = &[
     command(
         "diff",
         "[PREFIX]",
-        "Show which keys differ between two revisions, or two clusters (not in etcd)",
+        "Show which keys differ between two revisions, clusters or directories (not in etcd)",
         &[
             flag("rev", Int, "0", "the first revision; 0 is the newest"),
             flag("to-rev", Int, "0", "the second revision; 0 is the newest"),
             flag("to", Text, "", "the endpoint of another cluster, for the second revision"),
+            flag("data-dir", Text, "", "read the first revision from a stopped member's directory"),
+            flag("to-data-dir", Text, "", "read the second revision from such a directory"),
         ],
         Diff,
     ),

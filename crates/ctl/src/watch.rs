@@ -6,13 +6,13 @@ use std::pin::pin;
 use std::time::Duration;
 
 use api::watch::*;
-use api::{Bytes, Code, Error};
+use api::{Bytes, Code, Error, prefix_end};
 use futures_util::future::{Either, pending, select};
 
 use crate::go;
 use crate::grammar::{Input, Misused};
 use crate::host::{Cluster, Host, Stream};
-use crate::keys::{ZERO, prefix_end};
+use crate::keys::ZERO;
 use crate::methods;
 use crate::print::kind;
 use crate::shell::{Client, Failure, Shell, words};

@@ -18,8 +18,7 @@ use tracing_subscriber::fmt::writer::{BoxMakeWriter, MakeWriterExt as _};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-/// The target of log messages that are meant for users. They are shown by default.
-pub(crate) const NEWS: &str = "news";
+pub(crate) use sidecar::NEWS;
 
 /// A server's flags for logging, as in etcd.
 #[derive(Clone, Debug, clap::Args)]
@@ -58,8 +57,8 @@ pub(crate) fn start(filter: &str, args: Option<&LogArgs>) -> Result<()> {
     let level = args.and_then(|args| args.log_level);
     let filter = match level {
         // Libraries log only warnings, unless --log names them.
-        Some(Level::Debug) => "warn,kvorum=debug,news=info",
-        Some(Level::Info) => "warn,kvorum=info,news=info",
+        Some(Level::Debug) => "warn,kvorum=debug,sidecar=debug,news=info",
+        Some(Level::Info) => "warn,kvorum=info,sidecar=info,news=info",
         Some(Level::Warn) => "warn",
         Some(Level::Error) => "error",
         None => by_level(filter),

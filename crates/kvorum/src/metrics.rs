@@ -193,12 +193,6 @@ impl Metrics {
         self.0.archived_until.set(index(seconds));
     }
 
-    /// The Unix time before which every change is in the archive; `None` without an archive, and
-    /// unless this member leads.
-    pub(crate) fn archived(&self) -> Option<u64> {
-        u64::try_from(self.0.archived_until.get()).ok().filter(|seconds| *seconds > 0)
-    }
-
     /// Records a write that timed out.
     pub(crate) fn write_failed(&self) {
         self.0.failed.inc();

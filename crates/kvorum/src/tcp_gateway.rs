@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, Subcommand};
+use sidecar::parse_duration;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 
 use crate::log::NEWS;
-use crate::server::duration::parse_duration;
 
 /// The time after which a member that does not accept a connection counts as down.
 const CONNECT: Duration = Duration::from_secs(5);

@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_has_the_same_history_however_it_is_divided() {
+    fn a_replica_has_the_same_history_however_it_is_divided() {
         let source = source();
         let rows = rows(&source);
         for size in 1..=rows.len() {
@@ -152,7 +152,7 @@ mod tests {
                     u32::try_from(earlier.take_while(same).count()).expect("few")
                 };
                 let before = in_revision(from);
-                // After a crash a follower may get changes again, or only a part of a revision.
+                // After a crash a replica may get changes again, or only a part of a revision.
                 // What is said of leases in between changes nothing.
                 let first = FollowRequest { before, ..part(&rows[from..end], true) };
                 store.follow(&first).expect("it is right");

@@ -1,6 +1,7 @@
 //! The callers of requests: session, number of the request, and how the client is connected.
 
 use api::identity::RaftId;
+use api::sidecar::SessionAnswer;
 
 use crate::config::LinkId;
 
@@ -26,10 +27,10 @@ pub(crate) struct Caller {
 impl Caller {
     /// The caller of a request to watch, which has no number.
     pub(crate) fn watch(session: u64) -> Self {
-        Self { session, id: u64::MAX }
+        Self { session, id: SessionAnswer::WATCH }
     }
 
     pub(crate) fn is_watch(self) -> bool {
-        self.id == u64::MAX
+        self.id == SessionAnswer::WATCH
     }
 }

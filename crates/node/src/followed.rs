@@ -33,6 +33,11 @@ impl Followed {
         self.cluster != 0 && !self.finished
     }
 
+    /// Whether this cluster follows another one now; `None` if it has never followed one.
+    pub(crate) fn state(self) -> Option<bool> {
+        (self.cluster != 0).then_some(!self.finished)
+    }
+
     /// Whether a part of the followed cluster's history is missing here.
     pub(crate) fn is_incomplete(self) -> bool {
         self.incomplete
@@ -71,7 +76,7 @@ impl Followed {
         match self.is_on() && changes {
             true => Err(refused(format!(
                 "kvorum: this cluster follows cluster {:x}, which alone takes writes and logins: \
-                 send them to it, or by gRPC or JSON to a server here that runs with --follow",
+                 send them to it, or to a member here that runs with --follow",
                 self.cluster
             ))),
             false => Ok(()),

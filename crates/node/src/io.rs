@@ -4,6 +4,7 @@ use api::frame::CloseCode;
 use api::identity::ClusterId;
 use api::report::MemberReport;
 use api::session::{ClientMessage, ServerMessage};
+use api::sidecar::{FromSidecar, ToSidecar};
 use mvcc::job::{Done, Job};
 use wal::Batch;
 
@@ -67,12 +68,8 @@ pub enum Input<'a> {
         /// Whether the disk is full or nearly so, and only the reserve is left.
         low: bool,
     },
-    /// The history up to this revision is in an archive. What comes later is removed after a
-    /// compaction only once it is there, too, or when its room is needed.
-    Archived {
-        /// The revision.
-        revision: i64,
-    },
+    /// The sidecar has sent a message.
+    Sidecar(FromSidecar),
     /// Leave the cluster's work in order: transfer leadership if this member leads, then return
     /// [`Output::Left`].
     Leave,
@@ -112,6 +109,8 @@ pub enum Output {
         /// The message.
         message: ServerMessage,
     },
+    /// Pass a message to the sidecar. There is none before the sidecar has sent its duties.
+    Sidecar(ToSidecar),
     /// The other members. Returned once the cluster has formed, and after each change.
     Peers {
         /// The addresses of each member, by name. A host that dials keeps links to them.

@@ -97,6 +97,11 @@ impl Sessions {
         self.origins.get(&number).map(|(origin, _)| *origin)
     }
 
+    /// The origin of a session, and the id that it has there; `None` if the session has ended.
+    pub(crate) fn find(&self, number: u64) -> Option<(Origin, u64)> {
+        self.origins.get(&number).copied()
+    }
+
     /// Sends a message to a session, unless it has ended.
     pub(crate) fn deliver(&mut self, number: u64, message: ServerMessage, out: &mut Outbox) {
         let Some(&(origin, session)) = self.origins.get(&number) else { return };

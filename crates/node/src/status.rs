@@ -45,9 +45,6 @@ pub struct Counts {
     pub committed: u64,
     /// The index of the last applied entry.
     pub applied: u64,
-    /// Changes up to this revision may be missing in the history, because compactions have made
-    /// them useless.
-    pub purged_revision: i64,
     /// The number of versions that were written since the start.
     pub puts: u64,
     /// The number of keys that were deleted since the start.

@@ -475,7 +475,7 @@ impl Cluster {
             }
             Output::Reply { session: _, message } => self.replies.push((name.into(), message)),
             Output::Report(report) => machine.report = Some(report),
-            Output::Formed(_) | Output::Peers { .. } => {}
+            Output::Formed(_) | Output::Sidecar(_) | Output::Peers { .. } => {}
             Output::Left | Output::Halt(_) => self.end(name),
             Output::Close { link, code, .. } => self.close_wire(name, link.into(), code),
         }

@@ -180,7 +180,11 @@ impl Trace {
             }
             Output::Reply { message, .. } => self.reply(now, machine, message),
             Output::Report(report) => self.report(now, machine, report),
-            Output::Formed(_) | Output::Peers { .. } | Output::Close { .. } | Output::Hash(_) => {}
+            Output::Formed(_)
+            | Output::Sidecar(_)
+            | Output::Peers { .. }
+            | Output::Close { .. }
+            | Output::Hash(_) => {}
             Output::Left => self.line(now, machine, Kind::Role, |_| "left".into()),
             Output::Halt(reason) => {
                 self.line(now, machine, Kind::Role, |_| format!("halts: {reason}"));
@@ -412,7 +416,11 @@ fn digest_output(digest: &mut Digest, output: &Output) {
         Output::Reply { message, .. } => digest.bytes(&message.encode_to_vec()),
         Output::Report(report) => digest.bytes(show_role(report).as_bytes()),
         Output::Halt(reason) | Output::Close { reason, .. } => digest.bytes(reason.as_bytes()),
-        Output::Formed(_) | Output::Peers { .. } | Output::Left | Output::Hash(_) => {}
+        Output::Formed(_)
+        | Output::Sidecar(_)
+        | Output::Peers { .. }
+        | Output::Left
+        | Output::Hash(_) => {}
     }
 }
 

@@ -99,7 +99,7 @@ pub fn format_yaml(text: &str) -> Result<String, JsError> {
 async fn keys(session: &Session, begun: String) -> Vec<String> {
     let prefix = Bytes::from(begun.clone());
     let range = RangeRequest {
-        range_end: ctl::prefix_end(&prefix),
+        range_end: api::prefix_end(&prefix),
         key: if begun.is_empty() { Bytes::from_static(b"\0") } else { prefix },
         limit: KEYS,
         keys_only: true,

@@ -35,8 +35,12 @@ const TABS: Module = Module { package: "kvorum-tabs", name: "kvorum_tabs", dir: 
 pub(crate) const CONVERT: Module =
     Module { package: "kvorum-convert", name: "kvorum_convert", dir: "convert/" };
 
-/// The modules of a Durable Object: the node, and the relay for pages.
-pub(crate) const OBJECT_MODULES: &[Module] = &[NODE_MODULE, TABS];
+/// The module that follows another cluster, and writes the archive.
+pub(crate) const SIDECAR: Module =
+    Module { package: "kvorum-sidecar-js", name: "kvorum_sidecar", dir: "sidecar/" };
+
+/// The modules of a Durable Object: the node, its sidecar, and the relay for pages.
+pub(crate) const OBJECT_MODULES: &[Module] = &[NODE_MODULE, SIDECAR, TABS];
 
 /// Every module of the site.
 pub(crate) const MODULES: &[Module] = &[
@@ -45,6 +49,7 @@ pub(crate) const MODULES: &[Module] = &[
     Module { package: "kvorum-terminal", name: "kvorum_terminal", dir: "terminal/" },
     TABS,
     CONVERT,
+    SIDECAR,
     Module { package: "kvorum-lab", name: "kvorum_lab", dir: "lab/" },
 ];
 
@@ -95,9 +100,9 @@ pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Modules>
 /// Groups of modules that one cargo command compiles together.
 ///
 /// Releases have two groups. The Lab enables features of `node` for the simulator, which the node's
-/// own module must not have. The npm package and Durable Objects contain that module and the relay.
-/// So these two and the converter, which also needs `node`, form a group, and are compiled only
-/// once.
+/// own module must not have. The npm package and Durable Objects contain that module, its sidecar
+/// and the relay. So these and the converter, which also needs `node`, form a group, and are
+/// compiled only once.
 fn groups(modules: &'static [Module], kind: Kind) -> Vec<Vec<&'static Module>> {
     let is_object = |module: &Module| {
         let mut objects = OBJECT_MODULES.iter().chain([&CONVERT]);

@@ -33,6 +33,7 @@ export class Server {
     this.peer = `http://127.0.0.1:${peer}`;
     this.etcdctl = new Etcdctl(`127.0.0.1:${client}`);
     this.relays = [];
+    this.flags = [];
     this.log = '';
     this.child = null;
   }
@@ -45,7 +46,7 @@ export class Server {
       '--listen-peer-urls', this.peer, '--initial-advertise-peer-urls', this.peer,
       '--initial-cluster', this.cluster, ...this.relays.flatMap((url) => ['--relay', url]),
     ];
-    const child = spawn(need('KVORUM_BIN'), ['server', ...flags]);
+    const child = spawn(need('KVORUM_BIN'), ['server', ...flags, ...this.flags]);
     this.child = child;
     child.stdout.resume();
     child.stderr.on('data', (data) => (this.log += data));

@@ -10,7 +10,9 @@ import { NodeFiles } from '../files.mjs';
 import { Host, invited } from '../host.js';
 import { instantiate } from '../kvorum_worker.js';
 import { open } from '../node/index.js';
+import { openSidecar } from '../node/sidecar.js';
 import { runMember } from '../program.mjs';
+import { SIDECAR_FLAGS, SIDECAR_USAGE, sidecarOptions } from './flags.js';
 
 const USAGE = `etcd in Node, for etcdctl and every other client.
 
@@ -31,7 +33,7 @@ Or one member of a cluster whose others are elsewhere, which says what happens t
   --member NAME             its name [1]
   --members NAMES           the names of all initial members, with commas between them [1,2,3]
   --cluster NAME            the cluster [default]
-`;
+${SIDECAR_USAGE}`;
 
 const MODULE = new URL('../kvorum_worker_bg.wasm', import.meta.url);
 
@@ -46,6 +48,7 @@ const OPTIONS = {
   member: { type: 'string', default: '1' },
   cluster: { type: 'string', default: 'default' },
   token: { type: 'string' },
+  ...SIDECAR_FLAGS,
   help: { type: 'boolean', short: 'h', default: false },
 };
 
@@ -56,7 +59,8 @@ function fail(text) {
 
 function args() {
   try {
-    return parseArgs({ options: OPTIONS }).values;
+    const { values } = parseArgs({ options: OPTIONS });
+    return { ...values, ...sidecarOptions(values) };
   } catch (error) {
     return fail(`${error.message}\n\n${USAGE}`);
   }
@@ -81,7 +85,8 @@ if (values.relay) {
   process.once('disconnect', () => process.kill(process.pid, 'SIGTERM'));
   const wasm = await instantiate(await readFile(MODULE));
   const args = { members: '1,2,3', ...values, dir: values['data-dir'] };
-  await runMember({ wasm, Host, invited, NodeFiles }, args);
+  const sidecar = await openSidecar(values).catch((error) => fail(error.message));
+  await runMember({ wasm, Host, invited, NodeFiles, sidecar }, args);
 } else {
   await serve();
 }
@@ -93,6 +98,8 @@ async function serve() {
     listen: values['listen-client-urls'],
     join: values.join,
     name: values.name,
+    follow: values.follow,
+    archive: values.archive,
     threads: true,
   }).catch((error) => fail(error.message));
   process.stdout.write(`kvorum ready: ${etcd.url}\n`);

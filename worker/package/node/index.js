@@ -11,6 +11,7 @@ import { opener } from '../open.js';
 import { secured } from './https.js';
 import { threadScript, wasmModule } from './parts.js';
 import { listen } from './server.js';
+import { openSidecar } from './sidecar.js';
 
 export * from '../common.js';
 
@@ -44,6 +45,8 @@ const platform = {
   mark: (dir, name) => writeFile(join(dir, name), ''),
 
   listen,
+
+  openSidecar,
 
   hold() {
     const timer = setInterval(() => {}, 2 ** 30);

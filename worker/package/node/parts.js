@@ -1,4 +1,4 @@
-// Finds the two files that members need besides the program's script: the wasm module, and the
+// Finds the files that members need besides the program's script: the wasm modules, and the
 // script for threads. Some bundlers do not include them. Then those in the project's `node_modules`
 // are used, or options contain their paths.
 
@@ -51,6 +51,13 @@ export const wasmModule = compiledOnce(async (given) => {
   const name = 'kvorum_worker_bg.wasm';
   const usual = [() => new URL('../kvorum_worker_bg.wasm', import.meta.url), installed(name)];
   const path = find(name, given, usual, 'say where it is, by open({ wasm: PATH })');
+  return WebAssembly.compile(await readFile(path));
+});
+
+export const sidecarModule = compiledOnce(async () => {
+  const name = 'kvorum_sidecar_bg.wasm';
+  const usual = [() => new URL('../kvorum_sidecar_bg.wasm', import.meta.url), installed(name)];
+  const path = find(name, undefined, usual, 'leave kvorum out of the bundle');
   return WebAssembly.compile(await readFile(path));
 });
 

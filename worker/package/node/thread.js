@@ -5,7 +5,8 @@ import { parentPort } from 'node:worker_threads';
 import { batched } from '../batch.js';
 import { NodeFiles } from '../files.mjs';
 import { member } from '../member.js';
+import { openSidecar } from './sidecar.js';
 
 const tell = batched((messages) => parentPort.postMessage(messages));
-const take = member((dir) => new NodeFiles(dir), tell);
+const take = member((dir) => new NodeFiles(dir), tell, openSidecar);
 parentPort.on('message', (messages) => messages.forEach(take));

@@ -7,19 +7,17 @@ use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::{Duration, UNIX_EPOCH};
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Result, anyhow, bail};
 use api::{Code, Error};
-use archive::{At, Catalog, Ended, Moment, Name, Part, Rebuild, Rebuilt, StateName};
+use archive::{At, Catalog, Moment, Name, Rebuilt};
 use backup::Contents;
 use clap::{Parser, Subcommand};
 use ctl::{File as _, Host as _};
-use futures_util::{StreamExt as _, stream};
+use sidecar::archive::{Archive, format_time, parse_moment};
 
-use super::{Archive, KeyArgs, REQUESTS, now_ms};
+use super::KeyArgs;
 use crate::ctl::terminal::Terminal;
-use crate::server::duration::parse_duration;
 
 /// A directory that becomes `member`, in which a server looks for the data that it begins with.
 const UNFINISHED: &str = "member.new";
@@ -73,27 +71,6 @@ struct RestoreArgs {
     key: KeyArgs,
 }
 
-fn parse_moment(text: &str) -> Result<At, String> {
-    if let Ok(revision) = text.parse::<i64>() {
-        return match revision {
-            1.. => Ok(At::Revision(revision)),
-            _ => Err("revisions begin with 1".into()),
-        };
-    }
-    if let Ok(ago) = parse_duration(text) {
-        let ago = u64::try_from(ago.as_millis()).unwrap_or(u64::MAX);
-        return Ok(At::Time(now_ms().saturating_sub(ago)));
-    }
-    let time = humantime::parse_rfc3339_weak(text).ok();
-    let since = time.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
-    let since = since.and_then(|since| u64::try_from(since.as_millis()).ok());
-    since.map(At::Time).ok_or_else(|| {
-        "a moment is a revision, a time in UTC such as \"2026-12-31 23:59:00\", or how long ago, \
-         such as 10m"
-            .into()
-    })
-}
-
 /// Runs a command line, which begins after `archive`.
 pub(crate) async fn run(words: Vec<OsString>) -> ExitCode {
     let line = Line::parse_from(std::iter::once("archive".into()).chain(words));
@@ -113,12 +90,8 @@ pub(crate) async fn run(words: Vec<OsString>) -> ExitCode {
     }
 }
 
-fn shown(time_ms: u64) -> impl std::fmt::Display {
-    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(time_ms))
-}
-
 async fn list(url: &str, key: &KeyArgs) -> Result<String> {
-    let archive = Archive::open(url, key)?;
+    let archive = key.open(url)?;
     let mut found = Vec::new();
     for cluster in archive.clusters().await? {
         // No state is before that: so all changes are listed.
@@ -129,7 +102,7 @@ async fn list(url: &str, key: &KeyArgs) -> Result<String> {
     found.sort_unstable_by_key(|(first, ..)| first.time_ms);
     let mut text = format!("{:16}  {:20}  {:20}  REVISIONS\n", "CLUSTER", "FROM", "UNTIL");
     for (first, last, cluster) in found {
-        let (from, until) = (shown(first.time_ms), shown(last.time_ms));
+        let (from, until) = (format_time(first.time_ms), format_time(last.time_ms));
         writeln!(text, "{cluster}  {from}  {until}  {} to {}", first.revision, last.revision)?;
     }
     Ok(text)
@@ -167,7 +140,7 @@ async fn spans(
 
 /// Restores a moment, and says which one it has become.
 async fn restore(args: &RestoreArgs) -> Result<String> {
-    let archive = Archive::open(&args.url, &args.key)?;
+    let archive = args.key.open(&args.url)?;
     let cluster = archive.choose(args.cluster.as_deref()).await?;
     let at = args.at.unwrap_or(At::Newest);
     let rebuilt = archive.rebuild(&cluster, at).await?;
@@ -186,7 +159,7 @@ async fn restore(args: &RestoreArgs) -> Result<String> {
         (None, None) => bail!("name a file or --data-dir"),
     };
     let now = if args.mark_compacted { format!(", which is now {bumped}") } else { String::new() };
-    Ok(format!("restored revision {revision}{now}, of {}: {begins}\n", shown(time_ms)))
+    Ok(format!("restored revision {revision}{now}, of {}: {begins}\n", format_time(time_ms)))
 }
 
 /// Makes a data directory with which a member of a new cluster begins.
@@ -232,84 +205,11 @@ fn write(path: &Path, rebuilt: Rebuilt, compacted: Option<i64>, has_hash: bool) 
     write().map_err(|error: Error| anyhow!("{}", error.text()))
 }
 
-impl Archive {
-    /// Makes a data directory from the newest moment of a cluster, and says which one that is.
-    pub(super) async fn restore(&self, cluster: &str, dir: &Path) -> Result<String> {
-        let rebuilt = self.rebuild(cluster, At::Newest).await?;
-        let Moment { time_ms, revision } = rebuilt.moment;
-        write_directory(dir, cluster, rebuilt, None)?;
-        Ok(format!(
-            "this member begins with revision {revision} of cluster {cluster}, of {}",
-            shown(time_ms)
-        ))
-    }
-
-    /// The cluster of this id, or the only one.
-    async fn choose(&self, id: Option<&str>) -> Result<String> {
-        let clusters = self.clusters().await?;
-        let known = clusters.join(", ");
-        match id {
-            Some(id) => {
-                let id = format!("{id:0>16}");
-                ensure!(clusters.contains(&id), "{} has no cluster {id}: it has {known}", self.url);
-                Ok(id)
-            }
-            None if clusters.len() > 1 => {
-                bail!("{} has several clusters: choose one of {known} by --cluster", self.url)
-            }
-            None => clusters.into_iter().next().with_context(|| {
-                format!("{} has no history of a cluster: is this the right place?", self.url)
-            }),
-        }
-    }
-
-    /// Puts a moment together.
-    async fn rebuild(&self, cluster: &str, at: At) -> Result<Rebuilt> {
-        let catalog = self.catalog(cluster, at).await?;
-        let Some((state, ended)) = at.state(&catalog) else {
-            bail!("{} has nothing that old: `kvorum ctl archive list` shows what it has", self.url)
-        };
-        let mut rebuild = Rebuild::new(at);
-        let mut parts = stream::iter(needed(&catalog, state, ended))
-            .map(|name| async move { (name, self.read(cluster, name).await) })
-            .buffered(REQUESTS);
-        while !rebuild.is_complete()
-            && let Some((_, part)) = parts.next().await
-        {
-            let part: Part = part?;
-            rebuild
-                .take(part)
-                .with_context(|| format!("the moment cannot be restored from {}", self.url))?;
-        }
-        let rebuilt = rebuild.finish();
-        if let At::Revision(revision) = at {
-            let last = rebuilt.moment.revision;
-            ensure!(last >= revision, "{} ends at revision {last}", self.url);
-        }
-        Ok(rebuilt)
-    }
-}
-
-/// The objects of a state, and those with the changes after it.
-fn needed(catalog: &Catalog, state: StateName, ended: Ended) -> Vec<Name> {
-    let changes =
-        catalog.changes_after(state.revision).iter().map(|&changes| Name::Changes(changes));
-    catalog.pieces_of(state).chain([Name::End(state, ended)]).chain(changes).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_moment_is_a_revision_a_time_or_an_age() {
-        assert_eq!(parse_moment("12"), Ok(At::Revision(12)));
-        assert_eq!(parse_moment("1970-01-01 00:01:00"), Ok(At::Time(60_000)));
-        assert_eq!(parse_moment("1970-01-01T00:01:00.5Z"), Ok(At::Time(60_500)));
-        let Ok(At::Time(ago)) = parse_moment("10m") else { panic!("no time") };
-        assert!(now_ms().abs_diff(ago).abs_diff(600_000) < 10_000);
-        for wrong in ["0", "yesterday", ""] {
-            assert!(parse_moment(wrong).is_err(), "{wrong:?}");
-        }
-    }
+/// Makes a data directory from the newest moment of a cluster.
+pub(super) async fn restore_newest(archive: &Archive, cluster: &str, dir: &Path) -> Result<()> {
+    let rebuilt = archive.rebuild(cluster, At::Newest).await?;
+    let (revision, time) = (rebuilt.moment.revision, format_time(rebuilt.moment.time_ms));
+    write_directory(dir, cluster, rebuilt, None)?;
+    tracing::warn!("this member begins with revision {revision} of cluster {cluster}, of {time}");
+    Ok(())
 }

@@ -12,11 +12,11 @@ use futures_util::TryStreamExt as _;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::path::Path as Key;
 use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode, RetryConfig};
+use sidecar::archive::Storage;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::http::Connector;
-use super::random;
 
 /// How long a request to a bucket is repeated. The caller tries again later, too.
 const RETRY: Duration = Duration::from_secs(10);
@@ -78,9 +78,11 @@ impl Place {
             .build()?;
         Ok(Self::Bucket { store, prefix: Key::parse(prefix.trim_matches('/'))? })
     }
+}
 
-    /// Creates an object. Returns false if there is one of that name.
-    pub(super) async fn create(&self, name: &str, bytes: Vec<u8>) -> Result<bool> {
+#[async_trait::async_trait]
+impl Storage for Place {
+    async fn create(&self, name: &str, bytes: Vec<u8>) -> Result<bool> {
         match self {
             Self::Directory(dir) => {
                 let path = dir.join(name);
@@ -97,8 +99,7 @@ impl Place {
         }
     }
 
-    /// Reads an object.
-    pub(super) async fn read(&self, name: &str) -> Result<Bytes> {
+    async fn read(&self, name: &str) -> Result<Bytes> {
         match self {
             Self::Directory(dir) => {
                 let path = dir.join(name);
@@ -112,8 +113,7 @@ impl Place {
         }
     }
 
-    /// Removes an object, if it is there.
-    pub(super) async fn remove(&self, name: &str) -> Result<()> {
+    async fn remove(&self, name: &str) -> Result<()> {
         match self {
             Self::Directory(dir) => {
                 let path = dir.join(name);
@@ -130,8 +130,7 @@ impl Place {
         }
     }
 
-    /// The objects in a directory, and in those inside it, whose names come after `behind`.
-    pub(super) async fn list(&self, inside: &str, behind: &str) -> Result<Vec<String>> {
+    async fn list(&self, inside: &str, behind: &str) -> Result<Vec<String>> {
         match self {
             Self::Directory(dir) => {
                 let (dir, inside) = (dir.clone(), inside.to_owned());
@@ -158,8 +157,7 @@ impl Place {
         }
     }
 
-    /// The directories at the top.
-    pub(super) async fn directories(&self) -> Result<Vec<String>> {
+    async fn directories(&self) -> Result<Vec<String>> {
         match self {
             Self::Directory(dir) => {
                 let entries = match fs::read_dir(dir) {
@@ -233,7 +231,8 @@ fn create(path: &Path, bytes: &[u8]) -> Result<bool> {
     let cannot = || format!("cannot write {}", path.display());
     let (dir, name) = (path.parent().expect("a cluster"), path.file_name().expect("a name"));
     fs::create_dir_all(dir).with_context(cannot)?;
-    let temporary = dir.join(format!("{TEMPORARY}{:x}", u64::from_le_bytes(random()?)));
+    let random = getrandom::u64().ok().context("the system gives no randomness")?;
+    let temporary = dir.join(format!("{TEMPORARY}{random:x}"));
     let write = || {
         // It holds all data, so only its owner may read it.
         let mut owned = File::options();
@@ -275,6 +274,8 @@ fn walk(dir: &Path, inside: &str, found: &mut Vec<String>) -> std::io::Result<()
         let name = format!("{inside}/{name}");
         match entry.file_type()?.is_dir() {
             true => walk(dir, &name, found)?,
+            // A browser that is killed while it writes an object leaves an empty file.
+            false if entry.metadata().is_ok_and(|file| file.len() == 0) => {}
             false => found.push(name),
         }
     }

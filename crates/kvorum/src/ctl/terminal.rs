@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use api::Bytes;
-use ctl::{File, Host, Target};
+use ctl::{File, Host, ReadRange, Target};
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::OpenOptionsExt;
@@ -15,6 +15,7 @@ use tokio::process::Command;
 use super::grpc::Members;
 use super::metrics;
 use crate::net::stop;
+use crate::server::offline;
 
 /// The terminal in which this process runs.
 pub(crate) struct Terminal {
@@ -36,6 +37,10 @@ impl Host for Terminal {
 
     async fn metrics(&self, target: Target) -> Result<String, String> {
         metrics::read(target).await
+    }
+
+    async fn open_data(&self, path: &str) -> Result<ReadRange<'_>, String> {
+        offline::open(path.as_ref()).await.map_err(|why| format!("cannot read {path}: {why:#}"))
     }
 
     fn print(&self, bytes: &[u8]) {

@@ -182,10 +182,13 @@ pub(crate) async fn enter(
         (AccessPolicy::All, Some(page)) => AccessPolicy::Page(page),
         (policy, _) => policy,
     };
+    let query = request.uri().query().unwrap_or_default();
+    let keepalive = query.split('&').any(|parameter| parameter == "keepalive");
     upgrade(request, async move |socket| {
         // This fails only if the process is stopping.
         if let Ok(link) = relay.open(policy).await {
-            let ended = socket::serve(socket, link, taken.limit.as_deref(), stop).await;
+            let options = socket::Options { limit: taken.limit.as_deref(), keepalive };
+            let ended = socket::serve(socket, link, options, stop).await;
             tracing::info!("a socket at the relay has ended: {ended:?}");
         }
         drop(taken);

@@ -81,11 +81,21 @@ pub(crate) fn config() -> WebSocketConfig {
     WebSocketConfig::default().max_message_size(Some(READ_BYTES)).max_frame_size(Some(READ_BYTES))
 }
 
-/// Serves a socket until it ends. `limit` restricts how fast it is read.
+/// How a socket is served.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Options<'a> {
+    /// Restricts how fast the socket is read.
+    pub(crate) limit: Option<&'a RateLimit>,
+    /// Whether an empty text goes with each ping. Scripts in browsers see no pings, and could not
+    /// tell a quiet socket from a dead one.
+    pub(crate) keepalive: bool,
+}
+
+/// Serves a socket until it ends.
 pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin, E: Event>(
     socket: WebSocketStream<S>,
     mut link: Link<E>,
-    limit: Option<&RateLimit>,
+    Options { limit, keepalive }: Options<'_>,
     mut stop: Stop,
 ) -> Ended {
     let (mut sink, mut stream) = socket.split();
@@ -94,7 +104,7 @@ pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin, E: Event>(
     // for each other.
     let end = tokio::select! {
         end = read(&mut stream, link.sender(), limit, pings) => end,
-        end = write(&mut sink, &mut link, pings) => end,
+        end = write(&mut sink, &mut link, pings, keepalive) => end,
         () = stop.ordered() => End::Stopped,
     };
     // The task learns that the link is down before the other end has answered the close.
@@ -168,6 +178,7 @@ async fn write<E: Event>(
     sink: &mut (impl Sink<Message, Error = Error> + Unpin),
     link: &mut Link<E>,
     pings: Pings,
+    keepalive: bool,
 ) -> End {
     let mut ping = interval(PING_EVERY);
     ping.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -177,7 +188,12 @@ async fn write<E: Event>(
                 None => return End::Stopped,
                 Some(next) => write_all(sink, link, next).await,
             },
-            _ = ping.tick() => in_time(sink.send(pings.next())).await,
+            _ = ping.tick() => in_time(async {
+                if keepalive {
+                    sink.feed(Message::text("")).await?;
+                }
+                sink.send(pings.next()).await
+            }).await,
         };
         if let Err(end) = written {
             return end;

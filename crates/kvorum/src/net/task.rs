@@ -8,13 +8,11 @@
 //! ```
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
-use api::auth::ROOT;
 use api::session::{Call, Credentials, Request, Response, WatchCall};
-use api::watch::{WatchCreateRequest, WatchRequest, WatchResponse};
+use api::watch::{WatchRequest, WatchResponse};
 use api::{Error, Result};
-use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot};
 
 /// The most bytes that may wait for the client of a watch stream. The stream of a slower client is
@@ -43,10 +41,9 @@ pub(crate) struct CallOptions {
 }
 
 impl CallOptions {
-    /// The options for calls of this process itself. It acts as root, a user who always exists if
-    /// authentication is enabled.
+    /// The options for calls of this process itself.
     pub(crate) fn own() -> Self {
-        Self { leader: false, credentials: Some(Credentials::user(ROOT.into())) }
+        Self { leader: false, credentials: Some(Credentials::own()) }
     }
 }
 
@@ -56,32 +53,6 @@ pub(crate) struct TaskHandle {
     asks: mpsc::UnboundedSender<TaskRequest>,
     last: Arc<AtomicU64>,
     learner: Arc<AtomicBool>,
-    following: Arc<AtomicU8>,
-    router: Option<Arc<dyn FollowRouter>>,
-}
-
-/// Decides where requests are answered while the task's member follows another cluster.
-pub(crate) trait FollowRouter: Send + Sync {
-    /// Answers a request, or returns how to ask this member.
-    fn route(&self, request: Request, options: CallOptions) -> BoxFuture<'_, Result<Routed>>;
-
-    /// Refuses to watch keys that the caller may not read. Returns how to ask this member.
-    fn route_watch(
-        &self,
-        watch: WatchCreateRequest,
-        options: CallOptions,
-    ) -> BoxFuture<'_, Result<CallOptions>>;
-
-    /// Which cluster the member follows, and how far behind it is.
-    fn state(&self) -> String;
-}
-
-/// What has become of a request.
-pub(crate) enum Routed {
-    /// The followed cluster has answered it.
-    Answered(Response),
-    /// This member answers it, with these options.
-    Here(Request, CallOptions),
 }
 
 /// Tells the task on drop that the caller no longer waits.
@@ -111,38 +82,7 @@ impl TaskHandle {
     /// A handle to a task, and the requests that the task receives.
     pub(crate) fn new() -> (Self, mpsc::UnboundedReceiver<TaskRequest>) {
         let (asks, asked) = mpsc::unbounded_channel();
-        let (last, learner, following) = <_>::default();
-        (Self { asks, last, learner, following, router: None }, asked)
-    }
-
-    /// Adds a router, which gets the requests while the member follows another cluster.
-    pub(crate) fn routed_by(self, router: Option<Arc<dyn FollowRouter>>) -> Self {
-        Self { router, ..self }
-    }
-
-    /// Whether the task's member follows another cluster; `None` if it has never followed one.
-    pub(crate) fn follows(&self) -> Option<bool> {
-        match self.following.load(Ordering::Relaxed) {
-            0 => None,
-            state => Some(state == 1),
-        }
-    }
-
-    /// Sets whether the task's member follows another cluster.
-    pub(crate) fn set_follows(&self, follows: Option<bool>) {
-        let state = follows.map_or(0, |follows| if follows { 1 } else { 2 });
-        self.following.store(state, Ordering::Relaxed);
-    }
-
-    /// Which cluster the task's member follows, and how far behind it is; `None` if it follows
-    /// none.
-    pub(crate) fn follow_state(&self) -> Option<String> {
-        self.router().map(FollowRouter::state)
-    }
-
-    /// The router, until the task's member has stopped following.
-    fn router(&self) -> Option<&dyn FollowRouter> {
-        self.router.as_deref().filter(|_| self.follows() != Some(false))
+        (Self { asks, last: <_>::default(), learner: <_>::default() }, asked)
     }
 
     /// Whether the task's member is a learner, which refuses most requests.
@@ -162,14 +102,6 @@ impl TaskHandle {
     /// Makes a call. If it requires a leader and there is none, it fails at once. Dropping the
     /// future abandons the call.
     pub(crate) async fn call(&self, request: Request, options: CallOptions) -> Result<Response> {
-        let Some(router) = self.router() else { return self.ask(request, options).await };
-        match router.route(request, options).await? {
-            Routed::Answered(response) => Ok(response),
-            Routed::Here(request, options) => self.ask(request, options).await,
-        }
-    }
-
-    async fn ask(&self, request: Request, options: CallOptions) -> Result<Response> {
         let (id, (reply, answer)) = (self.next(), oneshot::channel());
         let CallOptions { leader, credentials } = options;
         let call = Call { id, request, credentials };
@@ -182,35 +114,13 @@ impl TaskHandle {
 
     /// Opens a watch stream. If it requires a leader, it ends when there is none for too long.
     pub(crate) fn watch(&self, options: CallOptions) -> Stream {
-        let CallOptions { leader, credentials } = match self.router() {
-            // For locks, which the followed cluster has granted.
-            Some(_) => CallOptions { leader: options.leader, ..CallOptions::own() },
-            None => options,
-        };
+        let CallOptions { leader, credentials } = options;
         let (id, waiting) = (self.next(), Arc::<AtomicUsize>::default());
         let (answers, queue) = mpsc::unbounded_channel();
         let answers = Answers { queue: answers, waiting: waiting.clone(), leader };
         let stream = Stream { id, asks: self.asks.clone(), queue, waiting, credentials };
         stream.ask(TaskRequest::Open { id, answers });
         stream
-    }
-}
-
-impl TaskHandle {
-    /// The credentials with which to ask the member for a watch. While it follows another cluster,
-    /// that one says whether the caller may watch the keys.
-    pub(crate) async fn admit_watch(
-        &self,
-        request: &WatchRequest,
-        options: &CallOptions,
-    ) -> Result<Option<Credentials>> {
-        let options = match (self.router(), request) {
-            (Some(router), WatchRequest::Create(create)) => {
-                router.route_watch(create.clone(), options.clone()).await?
-            }
-            _ => options.clone(),
-        };
-        Ok(options.credentials)
     }
 }
 
@@ -229,12 +139,7 @@ impl Stream {
 
     /// Sends a request to the member.
     pub(crate) fn send(&self, request: WatchRequest) {
-        self.send_as(request, self.credentials.clone());
-    }
-
-    /// Sends a request to the member, with other credentials than those of the stream.
-    pub(crate) fn send_as(&self, request: WatchRequest, credentials: Option<Credentials>) {
-        let call = WatchCall { request, credentials };
+        let call = WatchCall { request, credentials: self.credentials.clone() };
         self.ask(TaskRequest::Say { id: self.id, call });
     }
 

@@ -16,10 +16,10 @@ use api::kv::CompactionRequest;
 use api::report::{MemberReport, Role};
 use api::session::Request;
 use clap::ValueEnum;
+use sidecar::parse_duration;
 use tokio::sync::watch::Receiver;
 use tokio::time::{Instant, sleep};
 
-use super::duration::parse_duration;
 use crate::net::task::{CallOptions, TaskHandle};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);

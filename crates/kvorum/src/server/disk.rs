@@ -32,7 +32,7 @@ use super::old_format::{self, PeerUrls};
 use crate::metrics::Metrics;
 
 /// The mode of the data directory, as in etcd: only its owner may look into it.
-const DIR_MODE: u32 = 0o700;
+pub(super) const DIR_MODE: u32 = 0o700;
 /// How soon a batch that found no space in the log is tried again.
 const NO_ROOM: Duration = Duration::from_millis(200);
 /// How long closing waits for the disk.

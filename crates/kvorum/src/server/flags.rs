@@ -11,13 +11,13 @@ use clap::{ArgAction, ValueEnum};
 use node::{
     Changes, DEFAULT_TOKEN, DirectoryOwner, Logins, SignedTokens, StorageLimits, Timing, Urls,
 };
+use sidecar::parse_duration;
 
 use super::CLUSTER;
 use super::access::AccessArgs;
 use super::compactor::{self, Retention};
 use super::discovery::DiscoveryArgs;
 use super::disk;
-use super::duration::parse_duration;
 use super::follow::FollowArgs;
 use super::jwt::Jwt;
 use super::old_format::PeerUrls;

@@ -19,7 +19,6 @@
 use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
@@ -28,9 +27,10 @@ use api::Error;
 use api::frame::CloseCode;
 use api::report::{MemberReport, Role};
 use api::session::{Answer, ClientMessage, End as SessionEnd, ServerMessage};
+use api::sidecar::{FromSidecar, ToSidecar};
 use node::{Hashing, Input, LinkId, LinkKind, Node, Output};
 use storage::{Done, Room};
-use tokio::sync::{Semaphore, mpsc, oneshot, watch};
+use tokio::sync::{Mutex, Semaphore, mpsc, oneshot, watch};
 use tokio::task::{JoinSet, spawn_blocking, yield_now};
 use tokio::time::sleep;
 
@@ -59,14 +59,8 @@ const ROOM: &str = "No write is taken until there is room: delete keys and compa
 
 /// What the inbox of the node's task holds.
 pub(crate) enum Event {
-    Up {
-        link: u64,
-        kind: LinkKind,
-        queue: Queue,
-    },
+    Up { link: u64, kind: LinkKind, queue: Queue },
     Link(LinkEvent),
-    /// The history up to this revision is in the archive.
-    Archived(i64),
     Leave,
 }
 
@@ -86,7 +80,9 @@ pub(crate) struct NodeHandle {
     report: watch::Receiver<Option<MemberReport>>,
     peers: watch::Receiver<Option<Peers>>,
     pub(crate) metrics: Metrics,
-    purged: Arc<AtomicI64>,
+    /// The sidecar's ends of its channels to the node. The sidecar limits how much is in them.
+    pub(super) from_sidecar: mpsc::UnboundedSender<FromSidecar>,
+    pub(super) to_sidecar: Arc<Mutex<mpsc::UnboundedReceiver<ToSidecar>>>,
 }
 
 /// The other members of the cluster.
@@ -124,7 +120,8 @@ impl NodeHandle {
         let handle_metrics = metrics.clone();
         let (written, durable) = (last, last);
         let callers = Callers::new(election_ms);
-        let purged = Arc::new(AtomicI64::new(node.counts().purged_revision));
+        let (sidecar_sender, from_sidecar) = mpsc::unbounded_channel();
+        let (to_sidecar, sidecar_receiver) = mpsc::unbounded_channel();
         let processors = available_parallelism().map_or(1, NonZero::get);
         let host = Host {
             node,
@@ -139,7 +136,8 @@ impl NodeHandle {
             peers,
             hashings: JoinSet::new(),
             processors: Arc::new(Semaphore::new(processors)),
-            purged: purged.clone(),
+            from_sidecar,
+            to_sidecar,
             written,
             durable,
         };
@@ -155,7 +153,8 @@ impl NodeHandle {
                 report,
                 peers: others,
                 metrics: handle_metrics,
-                purged,
+                from_sidecar: sidecar_sender,
+                to_sidecar: Arc::new(Mutex::new(sidecar_receiver)),
             },
             end,
         )
@@ -174,17 +173,6 @@ impl NodeHandle {
     /// The other members; `None` until the cluster has formed.
     pub(crate) fn peers(&self) -> watch::Receiver<Option<Peers>> {
         self.peers.clone()
-    }
-
-    /// Tells the node that the history up to this revision is in the archive.
-    pub(crate) async fn archived(&self, revision: i64) {
-        // If the task has ended, there is nothing to keep.
-        let _ = self.inbox.send(Event::Archived(revision)).await;
-    }
-
-    /// Changes up to this revision may be missing in the history that the node has answered with.
-    pub(crate) fn purged(&self) -> i64 {
-        self.purged.load(Ordering::Acquire)
     }
 
     /// Asks the node to leave in order: to transfer leadership, if it leads, and to end.
@@ -215,8 +203,8 @@ struct Host {
     processors: Arc<Semaphore>,
     /// The direct links to peers, which the metrics count.
     peers: PeerLinks,
-    /// Changes up to this revision may be missing in the node's history.
-    purged: Arc<AtomicI64>,
+    from_sidecar: mpsc::UnboundedReceiver<FromSidecar>,
+    to_sidecar: mpsc::UnboundedSender<ToSidecar>,
     /// The number of the last batch that went to the log.
     written: u64,
     /// The number of the last batch that is durable.
@@ -237,8 +225,6 @@ impl Host {
         let mut due = Instant::now();
         loop {
             let began = Instant::now();
-            // This comes before the answers that may lack these changes.
-            self.purged.store(self.node.counts().purged_revision, Ordering::Release);
             let left = self.drain()?;
             self.metrics.turned((due, began), self.node.counts(), self.callers.streams());
             if left {
@@ -259,6 +245,7 @@ impl Host {
                     self.handle_request(ask);
                     self.take_burst(&mut events, &mut asks).await;
                 }
+                Some(message) = self.from_sidecar.recv() => self.handle(Input::Sidecar(message)),
                 Some(hashed) = self.hashings.join_next() => {
                     self.handle(Input::Hashed(hashed.context("a password cannot be hashed")?));
                 }
@@ -379,7 +366,6 @@ impl Host {
                 self.peers.received(id(link), &bytes);
                 self.handle(Input::Frame { link: id(link), bytes: &bytes });
             }
-            Event::Archived(revision) => self.handle(Input::Archived { revision }),
             Event::Leave => self.handle(Input::Leave),
         }
     }
@@ -397,7 +383,6 @@ impl Host {
 
     /// Carries out the node's outputs. Returns whether the member has left.
     fn drain(&mut self) -> Result<bool> {
-        self.task.set_follows(self.node.follows());
         while let Some(output) = self.node.poll() {
             match output {
                 Output::Send { link, frame } => self.send(link, frame),
@@ -409,6 +394,8 @@ impl Host {
                 Output::Job(job) => self.disk.begin(job),
                 Output::Hash(hashing) => self.hash(hashing),
                 Output::Reply { session, message } => self.answer(session, message),
+                // This fails only when the server ends.
+                Output::Sidecar(message) => drop(self.to_sidecar.send(message)),
                 Output::Report(report) => self.report(report),
                 Output::Peers { urls, has_relayed, attends_relays } => {
                     // The node says this whenever the members have changed. This one may now be a

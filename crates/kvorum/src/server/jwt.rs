@@ -25,11 +25,11 @@ use ring::signature::{
     RSA_PSS_SHA512, RsaEncoding, RsaKeyPair, UnparsedPublicKey, VerificationAlgorithm,
 };
 use serde::{Deserialize, Serialize};
+use sidecar::parse_duration;
 use x509_parser::pem::Pem;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 use x509_parser::x509::SubjectPublicKeyInfo;
 
-use super::duration::parse_duration;
 use crate::net::tls;
 
 /// How long a token is valid if `ttl` is not given; as in etcd.

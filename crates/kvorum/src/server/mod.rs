@@ -15,13 +15,13 @@ mod attend;
 mod compactor;
 mod discovery;
 mod disk;
-pub(crate) mod duration;
 pub(crate) mod flags;
 pub(crate) mod follow;
 mod from_etcd;
 pub(crate) mod host;
 mod jwt;
 mod majority;
+pub(crate) mod offline;
 mod old_format;
 mod peer_http;
 mod peer_links;
@@ -30,6 +30,7 @@ mod requests;
 mod restore;
 mod scrape;
 pub(crate) mod security;
+mod sidecar_host;
 
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
@@ -42,9 +43,10 @@ use api::identity::Incarnation;
 use api::kv::RangeRequest;
 use api::report::MemberReport;
 use api::session::Request;
+use api::sidecar::Duties;
 use axum::routing::{any, get};
 use axum::{Router, middleware};
-use node::{Config, Node};
+use node::{Config, Input, Node};
 use relay::AccessPolicy;
 use serde_json::json;
 use storage::{Directory, FileError, Opened};
@@ -56,7 +58,6 @@ use self::disk::Disk;
 use self::flags::{ServerArgs, Settings};
 use self::host::{End, NodeHandle, Peers};
 use self::peers::Dialed;
-use crate::archive::Archiving;
 use crate::log::NEWS;
 use crate::metrics::Metrics;
 use crate::net::listen::{Listener, Port, STREAMS_MAX};
@@ -66,7 +67,7 @@ use crate::net::site::Site;
 use crate::net::stop::{self, Stop};
 use crate::net::task::CallOptions;
 use crate::net::tls::Tls;
-use crate::net::{self, listen, site};
+use crate::net::{listen, site};
 use crate::services::{self, Backend, Services};
 
 /// The name under which clients and consoles find the cluster of a server.
@@ -107,7 +108,10 @@ where
     let (_, peer_listeners) = listen::bind("--listen-peer-urls", listen_peer).await?;
     let heartbeat = Duration::from_millis(settings.timing.heartbeat_ms);
     let metrics = Metrics::new(settings.measures_calls).with_heartbeat(heartbeat);
-    let (node, mut end) = start_member(&mut settings, open, metrics.clone())?;
+    let follow = args.follow.source()?;
+    let duties = Duties { follows: follow.is_some(), archives: archive.is_some() };
+    let (node, mut end) = start_member(&mut settings, open, duties, metrics.clone())?;
+    let (sidecar, mut halted) = sidecar_host::start(&node, follow, archive);
 
     let urls = [urls, http_urls, metrics_urls, settings.advertise_client.clone()].concat();
     let addresses = args.access.addresses(urls);
@@ -136,9 +140,7 @@ where
         }
     }));
     let pages = site::router(&site, &[]).layer(middleware::from_fn(services::unknown));
-    let (follower, feed) = args.follow.start(&node, &metrics)?.unzip();
-    let router = follower.clone().map(|follower| follower as Arc<dyn net::task::FollowRouter>);
-    let task = node.task.clone().routed_by(router);
+    let task = node.task.clone();
     let services = Services::new(Backend::Node { cluster: CLUSTER, task }, &page)
         .with_request_bytes(settings.limits.requests.bytes)
         .counted_by(metrics.clone());
@@ -151,8 +153,7 @@ where
     let mut router = Router::new()
         .route("/relay", any(enter).with_state(of_clients))
         .merge(probes)
-        .merge(services.router(checked))
-        .route_service("/kvorumpb.Follow/{rpc}", follow::service(follower.clone()));
+        .merge(services.router(checked));
     if site != Site::None {
         let file = site::build_file(&build, &json!({ "members": false }));
         router = router.route("/build.json", get(async || file));
@@ -183,34 +184,29 @@ where
     drop(client_stop);
     tokio::spawn(attend::attend(node.clone(), relay.clone()));
     tokio::spawn(majority::watch(node.clone()));
-    // The history of a follower is compacted when that of the followed cluster is.
-    if let Some(retention) = settings.retention.filter(|_| follower.is_none()) {
-        tokio::spawn(compactor::run(retention, node.report(), node.task.clone()));
+    if let Some(retention) = settings.retention {
+        let (sidecar, node) = (sidecar.clone(), node.clone());
+        tokio::spawn(async move {
+            // The history of a replica is compacted when that of the followed cluster is.
+            sidecar.until_independent().await;
+            compactor::run(retention, node.report(), node.task).await;
+        });
     }
-    let archiving = archive.map(|settings| Archiving::start(settings, node.clone()));
     connect_peers(&settings, (peer_listeners, of_peers), peer_tls, &node, &stop);
     // `stopper` waits until all clones of this are dropped.
     drop(stop);
     tracing::info!(target: NEWS, "clients are served at {page}");
     tokio::spawn(report_ready(node.clone(), health));
 
-    let following = async {
-        match feed {
-            Some(feed) => feed.await,
-            None => Ok(()),
-        }
-    };
     let result = tokio::select! {
-        Err(error) = following => {
+        Some(reason) = halted.recv() => {
             client_stopper.order(CLOSE_MAX).await;
-            leave(&node, end).await.and(Err(error))
+            leave(&node, end).await.and(Err(anyhow!(reason)))
         }
         signal = stop::wait_for_signal() => match signal {
             Ok(signal) => {
                 client_stopper.order(CLOSE_MAX).await;
-                if let Some(archiving) = archiving {
-                    archiving.finish().await;
-                }
+                sidecar.finish().await;
                 leave(&node, end).await.map(|()| signal)
             }
             Err(error) => Err(error),
@@ -266,6 +262,7 @@ fn notify_systemd() -> std::io::Result<()> {
 fn start_member<D>(
     settings: &mut Settings,
     open: impl FnOnce(&Path) -> Result<D, FileError>,
+    duties: Duties,
     metrics: Metrics,
 ) -> Result<(NodeHandle, End)>
 where
@@ -284,6 +281,7 @@ where
         format!("cannot use the data directory {}", settings.data_dir.display())
     })?;
     node.void_earlier_logins();
+    node.handle(0, Input::Sidecar(duties.into()));
     drop(recovered);
     let disk = Disk::start(journal, store_worker, metrics.clone())?;
     Ok(NodeHandle::start(node, started, disk, metrics, settings.timing.election_ms))

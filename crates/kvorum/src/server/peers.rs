@@ -109,7 +109,7 @@ async fn accept(
     upgrade(request, async move |socket| {
         // This fails only if the process is ending.
         let Ok(link) = node.open(LinkKind::Peer).await else { return };
-        match serve(socket, link, None, stop).await {
+        match serve(socket, link, <_>::default(), stop).await {
             Ended::Stopped | Ended::Replaced => {}
             Ended::Lost(reason) => tracing::info!("peer at {from}: {reason}"),
             Ended::Refused(reason) => tracing::warn!("peer at {from}: {reason}"),
@@ -318,7 +318,7 @@ async fn dial_once(
     let socket = connected.context("no answer in time")??;
     let Ok(link) = node.open(to.kind()).await else { return Ok(Ended::Stopped) };
     // `serve` gets the order to stop itself, and then closes the socket.
-    Ok(serve(socket, link, None, stop.clone()).await)
+    Ok(serve(socket, link, <_>::default(), stop.clone()).await)
 }
 
 async fn connect(

@@ -1,16 +1,15 @@
-//! The Cluster and Maintenance services.
+//! The Cluster and Maintenance services, and Kvorum's own service Follow.
 
-use std::time::{Duration, UNIX_EPOCH};
-
+use api::follow::{FinishRequest, FinishResponse};
 use api::{Bytes, Error};
 use backup::Export;
 use etcdpb::etcdserverpb as pb;
+use etcdpb::kvorumpb::follow_server::Follow;
 use futures_util::stream::try_unfold;
 use tonic::codegen::BoxStream;
 use tonic::{Code, Request, Response, Result};
 
 use super::{Backend, Services};
-use crate::metrics::Metrics;
 
 /// The size of the parts in which a backup is sent, as in etcd.
 const BLOB_BYTES: usize = 32 * 1024;
@@ -94,21 +93,20 @@ impl pb::cluster_server::Cluster for Services {
 }
 
 #[tonic::async_trait]
+impl Follow for Services {
+    async fn finish(&self, request: Request<FinishRequest>) -> Result<Response<FinishResponse>> {
+        self.answer(request).await
+    }
+}
+
+#[tonic::async_trait]
 impl pb::maintenance_server::Maintenance for Services {
     async fn status(
         &self,
         request: Request<pb::StatusRequest>,
     ) -> Result<Response<pb::StatusResponse>> {
-        let followed = self.task(request.metadata())?.follow_state();
-        let archived = self.metrics.as_ref().and_then(Metrics::archived).map(|seconds| {
-            let until =
-                humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(seconds));
-            format!("archived until {until}")
-        });
         let mut answer: Response<pb::StatusResponse> = self.answer(request).await?;
         let status = answer.get_mut();
-        // etcd's clients show only these texts.
-        status.errors.extend(followed.into_iter().chain(archived));
         // etcd's file is never empty, so etcdctl divides by its size.
         status.db_size_in_use = status.db_size_in_use.max(1);
         status.db_size = status.db_size.max(1);

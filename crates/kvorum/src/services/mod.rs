@@ -36,6 +36,7 @@ use etcdpb::etcdserverpb::cluster_server::ClusterServer;
 use etcdpb::etcdserverpb::lease_server::LeaseServer;
 use etcdpb::etcdserverpb::maintenance_server::MaintenanceServer;
 use etcdpb::etcdserverpb::watch_server::WatchServer;
+use etcdpb::kvorumpb::follow_server::FollowServer;
 use etcdpb::to_status;
 use etcdpb::v3electionpb::election_server::ElectionServer;
 use etcdpb::v3lockpb::lock_server::LockServer;
@@ -251,6 +252,7 @@ impl Services {
         let election = with_limits!(ElectionServer::new(self.clone()), max);
         let auth = with_limits!(AuthServer::new(self.clone()), max);
         let cluster = with_limits!(ClusterServer::new(self.clone()), max);
+        let follow = FollowServer::new(self.clone());
         let maintenance = with_limits!(MaintenanceServer::new(self), max);
         let grpc = Router::new()
             .route_service("/etcdserverpb.KV/{rpc}", kv)
@@ -261,6 +263,7 @@ impl Services {
             .route_service("/etcdserverpb.Auth/{rpc}", auth)
             .route_service("/etcdserverpb.Cluster/{rpc}", cluster)
             .route_service("/etcdserverpb.Maintenance/{rpc}", maintenance)
+            .route_service("/kvorumpb.Follow/{rpc}", follow)
             .route_service("/grpc.health.v1.Health/{rpc}", health)
             .layer(middleware::from_fn(explain));
         let web = grpc.clone().layer(GrpcWebLayer::new());

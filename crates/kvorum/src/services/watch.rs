@@ -1,7 +1,6 @@
 //! The Watch service. Each stream has its own session at the member, so that the member can choose
 //! the watch ids.
 
-use api::{Code, Error};
 use etcdpb::etcdserverpb as pb;
 use etcdpb::to_status;
 use futures_util::stream::unfold;
@@ -9,18 +8,7 @@ use tonic::codegen::BoxStream;
 use tonic::{Result, Streaming};
 
 use super::{Services, normalize_status, options};
-use crate::net::task::{CallOptions, Stream, TaskHandle};
-
-/// The answer for a watch that is refused. Others of the same stream go on.
-fn refused(error: &Error) -> pb::WatchResponse {
-    pb::WatchResponse {
-        watch_id: -1,
-        created: true,
-        canceled: true,
-        cancel_reason: format!("rpc error: code = {:?} desc = {error}", error.code()),
-        ..pb::WatchResponse::default()
-    }
-}
+use crate::net::task::Stream;
 
 /// Both directions of a gRPC stream.
 struct Both {
@@ -28,8 +16,6 @@ struct Both {
     /// Whether the client has sent its last request. It still receives events.
     silent: bool,
     stream: Stream,
-    task: TaskHandle,
-    options: CallOptions,
 }
 
 #[tonic::async_trait]
@@ -41,9 +27,9 @@ impl pb::watch_server::Watch for Services {
         self.check_learner(None)?;
         let metadata = request.metadata();
         let (task, options) = (self.task(metadata)?, options(metadata, request.extensions())?);
-        let stream = task.watch(options.clone());
+        let stream = task.watch(options);
         let requests = request.into_inner();
-        let both = Both { requests, silent: false, stream, task, options };
+        let both = Both { requests, silent: false, stream };
         let answers = unfold(Some(both), async |both| {
             let mut both = both?;
             let answer = both.next().await;
@@ -60,16 +46,7 @@ impl Both {
         loop {
             tokio::select! {
                 request = self.requests.message(), if !self.silent => match request {
-                    Ok(Some(request)) => {
-                        let admitted = self.task.admit_watch(&request, &self.options).await;
-                        match admitted {
-                            Ok(credentials) => self.stream.send_as(request, credentials),
-                            Err(error) if error.code() == Code::Unavailable => {
-                                return Err(to_status(&error));
-                            }
-                            Err(error) => return Ok(refused(&error)),
-                        }
-                    }
+                    Ok(Some(request)) => self.stream.send(request),
                     Ok(None) => self.silent = true,
                     Err(status) => return Err(normalize_status(status)),
                 },

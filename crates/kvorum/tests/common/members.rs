@@ -236,6 +236,7 @@ impl Run {
                     Output::Halt(reason) => panic!("the member halted: {reason}"),
                     Output::Reply { .. }
                     | Output::Close { .. }
+                    | Output::Sidecar(_)
                     | Output::Formed(_)
                     | Output::Peers { .. }
                     | Output::Left => {}

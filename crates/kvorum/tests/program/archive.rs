@@ -9,6 +9,14 @@ use crate::common::WAIT;
 use crate::common::etcd::run;
 use crate::common::server::{self, Load, Server};
 
+impl Bucket {
+    /// Gives a server the flags and variables to archive into this bucket.
+    fn archive(&self, server: Server, url: &str) -> Server {
+        let server = server.with(&["--archive", url, "--archive-interval", "200ms"]);
+        self.env().into_iter().fold(server, |server, (name, value)| server.with_env(name, value))
+    }
+}
+
 fn ours() -> &'static Path {
     Path::new(env!("CARGO_BIN_EXE_kvorum"))
 }
@@ -65,7 +73,7 @@ async fn started_from(data: &Path) -> Server {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_moment_before_a_wrong_deletion_comes_back_from_a_bucket() {
-    let bucket = Bucket::start().await;
+    let bucket = Bucket::start(server::free_port());
     let url = "s3://bucket/some/where";
     let mut first = bucket.archive(server::members(&["default"]).remove(0), url);
     first.start();
@@ -124,7 +132,7 @@ async fn a_moment_before_a_wrong_deletion_comes_back_from_a_bucket() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_acknowledged_comes_back_when_all_disks_are_lost() {
-    let mut bucket = Bucket::start().await;
+    let mut bucket = Bucket::start(server::free_port());
     let url = "s3://bucket";
     let members = server::members(&["a", "b", "c"]).into_iter();
     let mut servers: Vec<Server> = members.map(|server| bucket.archive(server, url)).collect();
@@ -224,7 +232,7 @@ fn copy(from: &Path, to: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn compacted_history_stays_until_it_is_archived() {
-    let mut bucket = Bucket::start().await;
+    let mut bucket = Bucket::start(server::free_port());
     let url = "s3://bucket/x";
     let mut server = bucket.archive(server::members(&["default"]).remove(0), url);
     server.start();
@@ -299,5 +307,31 @@ async fn an_empty_member_begins_with_the_archive_only_if_it_is_told() {
     while !other.said().contains("has the history of another cluster") {
         assert!(since.elapsed() < WAIT, "{}", other.said());
         tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_compaction_frees_space_while_changes_are_archived() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let flags = ["--archive", dir.path().to_str().expect("a name"), "--archive-interval", "200ms"];
+    let mut server = server::members(&["default"]).remove(0).with(&flags);
+    server.start();
+    server.ready().await;
+    let large = "x".repeat(1_000_000);
+    for value in [&*large, "small"] {
+        server.kv().put(server::put("k", value)).await.expect("it writes");
+    }
+    archived(&[&server]).await;
+    ctl(&server, &["compact", "3"]);
+    let since = Instant::now();
+    loop {
+        ctl(&server, &["put", "more", "changes"]);
+        let status = ctl(&server, &["endpoint", "status", "-w", "json"]);
+        let status: serde_json::Value = serde_json::from_str(&status).expect("it is JSON");
+        if status[0]["Status"]["dbSizeInUse"].as_u64().expect("a size") < 500_000 {
+            break;
+        }
+        assert!(since.elapsed() < 3 * WAIT, "the large value is still there: {status}");
+        tokio::time::sleep(Duration::from_millis(200)).await;
     }
 }

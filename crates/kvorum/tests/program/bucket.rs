@@ -10,8 +10,6 @@ use s3s_fs::FileSystem;
 use tempfile::TempDir;
 use tokio::task::{JoinHandle, JoinSet};
 
-use crate::common::server::{self, Server};
-
 const USER: &str = "somebody";
 pub(crate) const SECRET: &str = "a-secret-that-no-log-shows";
 
@@ -24,12 +22,11 @@ pub(crate) struct Bucket {
 }
 
 impl Bucket {
-    pub(crate) async fn start() -> Self {
+    pub(crate) fn start(port: u16) -> Self {
         let dir = tempfile::tempdir().expect("a directory");
         std::fs::create_dir(dir.path().join("bucket")).expect("a directory");
         let mut service = S3ServiceBuilder::new(FileSystem::new(dir.path()).expect("a directory"));
         service.set_auth(SimpleAuth::from_single(USER, SECRET));
-        let port = server::free_port();
         let mut bucket = Self { port, service: service.build(), serving: None, _dir: dir };
         bucket.open();
         bucket
@@ -69,11 +66,5 @@ impl Bucket {
             ("AWS_SECRET_ACCESS_KEY", SECRET.into()),
             ("AWS_REGION", "nowhere".into()),
         ]
-    }
-
-    /// The server archives into it.
-    pub(crate) fn archive(&self, server: Server, url: &str) -> Server {
-        let server = server.with(&["--archive", url, "--archive-interval", "200ms"]);
-        self.env().into_iter().fold(server, |server, (name, value)| server.with_env(name, value))
     }
 }

@@ -18,8 +18,8 @@ async fn etcd() -> Server {
     etcd
 }
 
-/// A follower of this server, with these flags as well.
-fn follower(of: &Server, flags: &[&str]) -> Server {
+/// A replica of this server, with these flags as well.
+fn replica(of: &Server, flags: &[&str]) -> Server {
     server::members(&["default"]).remove(0).with(&["--follow", &of.address()]).with(flags)
 }
 
@@ -52,7 +52,7 @@ async fn until_whole(server: &Server) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
-async fn a_follower_has_the_history_of_etcd_and_takes_its_place() {
+async fn a_replica_has_the_history_of_etcd_and_takes_its_place() {
     let etcdctl = program("ETCDCTL", "etcdctl");
     let mut etcd = etcd().await;
     let say = |line: &str| ask(&etcdctl, &etcd.address(), line);
@@ -63,7 +63,7 @@ async fn a_follower_has_the_history_of_etcd_and_takes_its_place() {
     let lease = lease.split(' ').nth(1).expect("its id").to_owned();
     say(&format!("put leased x --lease={lease}"));
 
-    let mut ours = follower(&etcd, &[]);
+    let mut ours = replica(&etcd, &[]);
     ours.start();
     ours.ready().await;
     until_whole(&ours).await;
@@ -82,7 +82,7 @@ async fn a_follower_has_the_history_of_etcd_and_takes_its_place() {
         sleep(Duration::from_millis(50)).await;
     }
 
-    // What etcd has compacted while the follower was away is missed by nobody.
+    // What etcd has compacted while the replica was away is missed by nobody.
     ours.kill();
     for line in ["del a", "put c 2", "put c 3", "del turn", "put d 1", "put d 2"] {
         say(line);
@@ -107,7 +107,7 @@ async fn a_follower_has_the_history_of_etcd_and_takes_its_place() {
     all_there(&ours, &keys).await;
     until_same(&etcdctl, &etcd, &ours).await;
 
-    // The clients of the follower do not notice that etcd has gone.
+    // The clients of the replica do not notice that etcd has gone.
     let mut watch = std::process::Command::new(&etcdctl);
     watch.args(["--endpoints", &ours.address(), "watch", "moved", "--rev", &revision.to_string()]);
     let watch = watch.stdout(std::process::Stdio::piped()).spawn().expect("etcdctl starts");
@@ -143,7 +143,7 @@ async fn value_revision(server: &Server) -> i64 {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
-async fn a_follower_lets_etcd_check_logins() {
+async fn a_replica_lets_etcd_check_logins() {
     let (etcdctl, etcd) = (program("ETCDCTL", "etcdctl"), etcd().await);
     for line in [
         "put a 1",
@@ -158,7 +158,7 @@ async fn a_follower_lets_etcd_check_logins() {
     ] {
         ask(&etcdctl, &etcd.address(), line);
     }
-    let mut ours = follower(&etcd, &["--follow-user", "root:secret"]);
+    let mut ours = replica(&etcd, &["--follow-user", "root:secret"]);
     ours.start();
     let as_ann = |words: &[&str]| {
         run(&etcdctl, &ours.address(), &[&["--user", "ann:secret"], words].concat(), b"")
@@ -193,12 +193,12 @@ async fn a_follower_lets_etcd_check_logins() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
-async fn a_follower_refuses_another_history() {
+async fn a_replica_refuses_another_history() {
     let mut first = etcd().await;
     for n in 0..5 {
         first.kv().put(put("a", &n.to_string())).await.expect("it writes");
     }
-    let mut ours = follower(&first, &[]);
+    let mut ours = replica(&first, &[]);
     ours.start();
     ours.ready().await;
     until_whole(&ours).await;
@@ -216,12 +216,12 @@ async fn a_follower_refuses_another_history() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
-async fn a_follower_may_follow_only_some_keys() {
+async fn a_replica_may_follow_only_some_keys() {
     let (etcdctl, mut etcd) = (program("ETCDCTL", "etcdctl"), etcd().await);
     for line in ["put a/1 x", "put b/1 x", "put a/2 x", "put b/2 x"] {
         ask(&etcdctl, &etcd.address(), line);
     }
-    let mut ours = follower(&etcd, &["--follow-prefix", "a/"]);
+    let mut ours = replica(&etcd, &["--follow-prefix", "a/"]);
     ours.start();
     ours.ready().await;
     until_whole(&ours).await;

@@ -109,6 +109,7 @@ async fn three_servers_keep_what_three_etcds_had_acknowledged() {
     load.more(300).await;
     members.iter_mut().for_each(Server::kill);
     let keys = load.stop().await;
+    assert_diff_reads(&members[0]);
 
     let ours = |it: Server| it.run_by(env!("CARGO_BIN_EXE_kvorum"), Vec::new());
     let mut members: Vec<_> = members.into_iter().map(ours).collect();
@@ -120,6 +121,17 @@ async fn three_servers_keep_what_three_etcds_had_acknowledged() {
             all_there(member, &keys).await;
         }
     }
+    members[2].kill();
+    assert_diff_reads(&members[2]);
+}
+
+/// Checks that `diff` finds keys in the directory of a stopped member, and does not change it.
+fn assert_diff_reads(member: &Server) {
+    let (dir, before) = (member.data().display().to_string(), files(&member.data()));
+    let args = ["diff", "--data-dir", &dir, "--rev", "1"];
+    let said = run(env!("CARGO_BIN_EXE_kvorum").as_ref(), &member.address(), &args, b"");
+    assert!(said.out.starts_with("+ "), "{said:?}");
+    assert_eq!(files(&member.data()), before);
 }
 
 /// The real etcd, with the ports and the directory of this server.

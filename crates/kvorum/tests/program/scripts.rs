@@ -78,7 +78,7 @@ fn an_unknown_command_is_reported() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn diff_shows_what_has_changed() {
-    let (server, other) = (one().await, one().await);
+    let (server, mut other) = (one().await, one().await);
     let ctl = |args: &[&str]| {
         let said = run(ETCDCTL.as_ref(), &server.address(), args, b"");
         (said.code, said.out)
@@ -95,6 +95,15 @@ async fn diff_shows_what_has_changed() {
     let all = "- \"b\" \"two\\nlines\"\n- \"c\" \"1\"\n";
     assert_eq!(ctl(&["diff", "--to", &other.address()]), (Some(1), all.into()));
     assert_eq!(ctl(&["diff"]).0, Some(128));
+
+    let dir = other.data().display().to_string();
+    run(ETCDCTL.as_ref(), &other.address(), &["put", "c", "1"], b"");
+    assert_eq!(ctl(&["diff", "--to-data-dir", &dir]).0, Some(128), "its server runs");
+    other.kill();
+    let only_here = "- \"b\" \"two\\nlines\"\n";
+    assert_eq!(ctl(&["diff", "--to-data-dir", &dir]), (Some(1), only_here.into()));
+    let added = "+ \"c\" \"1\"\n";
+    assert_eq!(ctl(&["diff", "--data-dir", &dir, "--rev", "1"]), (Some(1), added.into()));
 }
 
 /// A process that is killed at the end of the test.

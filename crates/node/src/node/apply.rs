@@ -20,7 +20,6 @@ use crate::auth::{AuthInfo, Users};
 use crate::caller::Caller;
 use crate::command::Command;
 use crate::committed::{Applying, Work, command_of};
-use crate::followed::Followed;
 use crate::leases::Leases;
 use crate::level::Raised;
 use crate::log::LogPosition;
@@ -111,13 +110,6 @@ impl State {
 }
 
 impl Node {
-    /// Whether this cluster follows another one now; `None` if it has never followed one.
-    #[must_use]
-    pub fn follows(&self) -> Option<bool> {
-        let followed = self.state.followed;
-        (followed != Followed::default()).then(|| followed.is_on())
-    }
-
     /// Handles what raft has ready, until there is no more, or until the budget of this turn is
     /// spent.
     pub(super) fn run_raft(&mut self) {

@@ -12,6 +12,7 @@ mod propose;
 mod reconfigure;
 mod reports;
 mod requests;
+mod sidecar;
 mod snapshots;
 mod space;
 mod time;
@@ -89,6 +90,9 @@ pub struct Node {
     passwords: Passwords,
     outbox: Outbox,
     reporter: Reporter,
+    sidecar: sidecar::Sidecar,
+    /// Whether leases keep their time to live, as in a branch.
+    has_frozen_leases: bool,
 }
 
 /// The replicated state, and the clients' requests that wait for it.
@@ -188,6 +192,8 @@ impl Node {
             passwords: Passwords::default(),
             outbox,
             reporter: Reporter::default(),
+            sidecar: <_>::default(),
+            has_frozen_leases: false,
         })
     }
 
@@ -216,7 +222,7 @@ impl Node {
             Input::Done(done) => self.done(done),
             Input::Hashed(hashing) => self.hashed(&hashing),
             Input::Room { bytes, low } => self.room(bytes, low),
-            Input::Archived { revision } => self.scheduler.archived = revision,
+            Input::Sidecar(message) => self.handle_sidecar(message),
             Input::Leave => self.leave(),
         }
     }
@@ -229,7 +235,7 @@ impl Node {
             self.turn();
             self.clock.rests = self.work_waits();
         }
-        let next = self.outbox.pop();
+        let next = self.state_for_sidecar().or_else(|| self.outbox.pop().map(sidecar::redirect));
         self.clock.rests &= next.is_some();
         next
     }

@@ -24,7 +24,6 @@ impl Node {
             watchers: self.state.watchers.len(),
             leases: store.leases().len(),
             compact_revision: store.compact_revision(),
-            purged_revision: store.base().map_or(-1, |base| base.summary().purge.target),
         }
     }
 

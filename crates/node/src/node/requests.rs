@@ -7,6 +7,7 @@ use api::lease::LeaseGrantRequest;
 use api::limits::LEARNERS;
 use api::maintenance::{DowngradeInfo, MoveLeaderResponse, StatusResponse};
 use api::session::{Call, ClientMessage, Credentials, Request, Response, WatchCall};
+use api::sidecar::SessionMessage;
 use api::watch::{WatchRequest, WatchResponse};
 use api::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Error, Message, Result};
 use mvcc::{Budget, check};
@@ -15,6 +16,7 @@ use super::reconfigure::check_urls;
 use super::{Node, State};
 use crate::auth::{AuthInfo, has_password};
 use crate::caller::{Caller, Origin};
+use crate::io::Output;
 use crate::leader_requests::is_question;
 use crate::paged_read::PagedRead;
 use crate::phase::Phase;
@@ -28,7 +30,14 @@ impl Node {
     /// Handles a message of a client behind a link. If it cannot be decoded, the session ends.
     pub(super) fn client(&mut self, origin: Origin, session: u64, body: &[u8]) {
         match ClientMessage::decode(body) {
-            Ok(message) => self.handle_client_message(origin, session, message),
+            Ok(mut message) => {
+                if let Some(credentials) = message.credentials_mut() {
+                    // Only the host can vouch for a user, so nothing but a token counts here.
+                    let token = credentials.take().map(|credentials| credentials.token);
+                    *credentials = token.filter(|token| !token.is_empty()).map(Credentials::token);
+                }
+                self.handle_client_message(origin, session, message);
+            }
             Err(_) => {
                 let error = Error::Invalid("the client's message cannot be read".into());
                 self.outbox.push(lost(origin, session, error));
@@ -42,7 +51,7 @@ impl Node {
         &mut self,
         origin: Origin,
         session: u64,
-        message: ClientMessage,
+        mut message: ClientMessage,
     ) {
         if matches!(message, ClientMessage::End(_)) {
             return self.end_session(origin, session);
@@ -50,6 +59,10 @@ impl Node {
         let Some(number) = self.state.sessions.number(origin, session) else {
             return self.outbox.push(lost(origin, session, Error::TooManyRequests));
         };
+        if self.is_routed(&mut message) {
+            let routed = SessionMessage { session: number, message };
+            return self.outbox.push(Output::Sidecar(routed.into()));
+        }
         match message {
             ClientMessage::Request(Call { id, request, credentials }) => {
                 let caller = Caller { session: number, id };
@@ -73,7 +86,7 @@ impl Node {
         }
     }
 
-    fn end_session(&mut self, origin: Origin, session: u64) {
+    pub(super) fn end_session(&mut self, origin: Origin, session: u64) {
         if let Some(number) = self.state.sessions.end(origin, session) {
             self.state.watchers.end(number);
         }
@@ -139,7 +152,7 @@ impl Node {
         }
         check::request(&request, &self.config.limits.requests)?;
         self.state.followed.check(&request)?;
-        // Only the server that follows asks so. It speaks as this member's host.
+        // Only the sidecar makes these requests, in a session of the host.
         let is_for_host = match &request {
             Request::Follow(_) => true,
             Request::HistoryPart(part) => part.incomplete,
@@ -169,6 +182,9 @@ impl Node {
             Request::Status(_) => self.answer(caller, Ok(Response::Status(self.status()))),
             Request::Defragment(_) => self.defragment(caller),
             Request::MoveLeader(to) => return self.move_leader(caller, to.target_id),
+            Request::Finish(_) | Request::ArchiveRange(_) => {
+                return self.ask_sidecar(caller, request);
+            }
             _ if has_password(&request) => return self.hash_password(caller, request, who),
             _ if request.is_change() => return self.write(caller, request, who),
             _ => match self.state.users.lease_keys(&who, &request, &self.state.store) {
@@ -399,6 +415,11 @@ impl Node {
     /// Postpones purges while somebody reads the history part by part, and refuses to go on after
     /// one that could not wait.
     fn mark_history(&mut self, part: HistoryPartRequest) -> Result<HistoryPartRequest> {
+        // Archives and replicas read the newest changes every few seconds, and would postpone all
+        // purges. They notice a purge by `MemberState::purged`.
+        if part.purges == 0 && part.main > 1 {
+            return Ok(part);
+        }
         let purges = self.identity.boot().nonce.wrapping_add(self.scheduler.purges).max(1);
         if part.purges != 0 && part.purges != purges {
             return Err(Error::Unavailable(
@@ -493,6 +514,7 @@ impl Node {
             }
         }
         status.errors.extend(self.state.alarms.errors());
+        status.errors.extend(self.sidecar.status_lines());
         status
     }
 }
@@ -504,6 +526,7 @@ fn is_read(request: &Request) -> bool {
         // A login reads the stored password.
         Request::Authenticate(_) => true,
         Request::Status(_) | Request::Defragment(_) | Request::MoveLeader(_) => false,
+        Request::Finish(_) | Request::ArchiveRange(_) => false,
         _ => !request.is_change() && !is_question(request),
     }
 }

@@ -11,6 +11,12 @@ impl Node {
         self.next_tick() - self.clock.stepped_back
     }
 
+    /// Stops the time for leases, so that none expires. This is for a copy of a cluster, in which
+    /// the holders of leases cannot renew them.
+    pub fn freeze_leases(&mut self) {
+        self.has_frozen_leases = true;
+    }
+
     fn next_tick(&self) -> u64 {
         if self.work_waits() {
             return self.clock.now;
@@ -45,7 +51,8 @@ impl Node {
         }
         let tick = self.config.timing.heartbeat_ms.max(1);
         // Ticks are always a little late. That does not count.
-        self.state.leases.stall(gap.saturating_sub(2 * tick));
+        let late = gap.saturating_sub(2 * tick);
+        self.state.leases.stall(if self.has_frozen_leases { gap } else { late });
         while self.clock.ticked + tick <= now {
             self.clock.ticked += tick;
             let refused = self.is_refused();

@@ -12,6 +12,9 @@ use super::{bindgen, package};
 /// The directory of the project's own files.
 const PROJECT: &str = "worker/cloudflare";
 
+/// The scripts that the project shares with other hosts.
+const SHARED: [&str; 3] = ["worker/host.js", "worker/package/s3.js", "worker/package/upstream.js"];
+
 /// Writes all files for the deployment to `target/edge`.
 pub(crate) fn build(kind: Kind) -> Result<PathBuf> {
     let dir = root::target().join("edge");
@@ -23,7 +26,9 @@ pub(crate) fn build(kind: Kind) -> Result<PathBuf> {
         fs::write(&glue, package::instances(&fs::read_to_string(&glue)?)?)?;
     }
     copy(&root::path(PROJECT), &dir)?;
-    fs::copy(root::path("worker/host.js"), dir.join("host.js"))?;
+    for shared in SHARED.map(root::path) {
+        fs::copy(&shared, dir.join(shared.file_name().unwrap_or_default()))?;
+    }
     run::step("Built", "target/edge");
     Ok(dir)
 }

@@ -6,6 +6,7 @@
 //! host.js, opfs.js, *.mjs                 from worker, as in the site
 //! kvorum_worker.js                        wasm-bindgen's script, as a function
 //! kvorum_worker_bg.wasm                   the module
+//! kvorum_sidecar.js, …_bg.wasm            the same for following and archiving
 //! *.cjs, *.d.cts                          the files for Node, converted for `require`
 //! ```
 
@@ -13,7 +14,7 @@ mod commonjs;
 
 use std::fs;
 use std::num::NonZeroU64;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use crate::compile::{self, Kind};
 use crate::{root, run};
@@ -33,9 +34,7 @@ const HOSTS: [(&str, &str); 4] = [
 
 /// Builds the module and packs it. Returns the package.
 pub(crate) fn package() -> Result<PathBuf> {
-    let modules = compile::modules(compile::OBJECT_MODULES, Kind::Release)?;
-    let (module, wasm) = modules.first().context("the node's module is not built")?;
-    let files = files(&bindgen::generate(module.name, wasm, Kind::Release)?)?;
+    let files = files()?;
     let file = root::target().join("npm").join(format!("kvorum-{}.tgz", env!("CARGO_PKG_VERSION")));
     fs::create_dir_all(file.parent().unwrap_or(&file))?;
     let packed = gzip(&archive::tar(files.iter().map(|(name, bytes)| Entry {
@@ -60,10 +59,17 @@ fn gzip(bytes: &[u8]) -> Result<Vec<u8>> {
 }
 
 /// The files of the package.
-fn files(module: &Path) -> Result<Files> {
+fn files() -> Result<Files> {
     let mut files = Files::new();
     collect(&root::path("worker/package"), "", &mut files)?;
-    collect(module, "", &mut files)?;
+    for (module, wasm) in compile::modules(compile::OBJECT_MODULES, Kind::Release)? {
+        if [compile::NODE, compile::SIDECAR.name].contains(&module.name) {
+            collect(&bindgen::generate(module.name, &wasm, Kind::Release)?, "", &mut files)?;
+            let glue = format!("{}.js", module.name);
+            let text = files.get_mut(&glue).with_context(|| format!("there is no {glue}"))?;
+            *text = instances(str::from_utf8(text)?)?.into_bytes();
+        }
+    }
     for (from, to) in HOSTS {
         files.insert(to.into(), fs::read(root::path("worker").join(from))?);
     }
@@ -73,9 +79,6 @@ fn files(module: &Path) -> Result<Files> {
             *bytes = text.into_bytes();
         }
     }
-    let glue = format!("{}.js", compile::NODE);
-    let text = files.get_mut(&glue).with_context(|| format!("there is no {glue}"))?;
-    *text = instances(str::from_utf8(text)?)?.into_bytes();
     commonjs::add_package(&mut files)?;
     Ok(files)
 }

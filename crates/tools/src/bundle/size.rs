@@ -17,14 +17,15 @@ const LOAD_MAX: usize = 1_000_000;
 pub(crate) const NODE_WASM: &str = "kvorum_worker_bg.wasm";
 
 /// Files that are loaded only for a lesson, the terminal, embedding, the manual, data of an early
-/// version, or without a hub.
-const ON_DEMAND: [&str; 8] = [
+/// version, an archive, or without a hub.
+const ON_DEMAND: [&str; 9] = [
     "docs/",
     "lessons/",
     "assets/embed.js",
     "assets/manual.",
     "assets/terminal.js",
     "convert.js",
+    "folder.js",
     "offline.js",
     "tabs.js",
 ];

@@ -149,6 +149,11 @@ fn prepare_one(need: Need, prepared: &mut Prepared) -> Result<()> {
                 ("KVORUM_EDGE", bundle::edge::build(Kind::Release)?),
             ]
         }
+        Need::Bucket => {
+            let build = ["build", "--workspace", "--features", "tools/wasm-tests"];
+            run::run(run::cargo().args(build).args(["--example", "bucket"]))?;
+            vec![("KVORUM_BUCKET", run::ours("examples/bucket")?)]
+        }
         Need::Package => vec![("KVORUM_PACKAGE", package::package()?)],
         Need::Site => {
             // The page is built as for a release. The program is a debug build, because a release

@@ -31,6 +31,8 @@ pub(crate) enum Need {
     Package,
     /// The project of worker/cloudflare, and workerd.
     Edge,
+    /// A server that speaks S3.
+    Bucket,
     /// The runner of wasm tests in a browser.
     WasmRunner,
 }
@@ -92,7 +94,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step {
         name: "package",
         about: "the npm package, installed from its tarball in an empty directory",
-        needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Package],
+        needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Package, Need::Bucket],
         run: |prepared| scenes("package", prepared),
     },
     Step {
@@ -104,7 +106,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step {
         name: "edge",
         about: "clusters of Durable Objects under workerd",
-        needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Edge],
+        needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Edge, Need::Bucket],
         run: |prepared| scenes("edge", prepared),
     },
     Step {

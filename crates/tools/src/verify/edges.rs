@@ -20,6 +20,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("client", &["api"]),
     ("recipes", &["api"]),
     ("relay", &["api"]),
+    ("sidecar", &["api", "archive", "backup", "mvcc"]),
     ("etcd-log", &["api"]),
     ("etcdpb", &["api"]),
     ("gateway", &[]),
@@ -28,7 +29,7 @@ const EDGES: &[(&str, &[&str])] = &[
         "kvorum",
         &[
             "api", "archive", "backup", "client", "ctl", "etcd-log", "etcdpb", "gateway",
-            "migrate", "mvcc", "node", "recipes", "relay", "storage",
+            "migrate", "node", "recipes", "relay", "sidecar", "storage",
         ],
     ),
     // The simulator's disk returns the contents of a log, in types of `wal`.
@@ -36,6 +37,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("lab", &["api", "node", "sim", "storage", "web"]),
     ("disk", &["storage"]),
     ("convert", &["disk", "migrate", "node", "storage"]),
+    ("sidecar-js", &["api", "gateway", "sidecar"]),
     ("tabs", &["relay"]),
     ("web", &["api", "client"]),
     (

@@ -14,54 +14,28 @@ use std::collections::BTreeSet;
 use api::follow::FollowRequest;
 use api::history::HistoryRow;
 use api::kv::KeyValue;
-use api::maintenance::SnapshotRequest;
-use api::{Bytes, Error, Message as _, Result};
-use backup::Import;
-use ctl::{Cluster as _, Stream as _, methods};
+use api::{Error, Message as _, Result};
 use mvcc::Revision;
 use mvcc::history::{history_row, read_key};
 
+use super::load::Loaded;
+use super::local::Local;
 use super::parts::{Parts, Taken};
-use super::router::{Follower, Local};
-use super::source::Source;
-use crate::log::NEWS;
+use super::replica::Replica;
+use crate::NEWS;
 
 /// The position, in its revision, of the first deletion that this server adds: behind all real
 /// ones.
 const ADDED: u32 = 1 << 30;
 
-/// Loads a backup of the followed cluster.
-pub(super) async fn load(source: &Source) -> Result<Import> {
-    let broken = |why: &dyn ToString| {
-        let why = why.to_string();
-        Error::Unavailable(format!("kvorum: the backup of the followed cluster: {why}"))
-    };
-    let mut stream = source.own().open::<methods::Snapshot>(SnapshotRequest {});
-    let (mut file, mut left) = (Vec::new(), u64::MAX);
-    while let Some(part) = stream.next().await {
-        let part = part?;
-        if left == u64::MAX {
-            file.reserve(usize::try_from(part.remaining_bytes).unwrap_or(0) + part.blob.len());
-        }
-        file.extend_from_slice(&part.blob);
-        left = part.remaining_bytes;
-    }
-    if left != 0 {
-        return Err(broken(&"it ended before it was complete"));
-    }
-    let file = Bytes::from(file);
-    let database = backup::check(&file).map_err(|why| broken(&why))?;
-    Import::open(database.unwrap_or(file)).map_err(|why| broken(&why))
-}
-
-impl Follower {
+impl Replica {
     /// Brings this cluster to the state of a backup.
-    pub(super) async fn take_over(&self, cluster: u64, database: &Import) -> Result<()> {
-        let damaged = |why: &dyn ToString| Error::Invalid(format!("kvorum: {}", why.to_string()));
-        let compacted = database.compact_revision().map_err(|why| damaged(&why))?;
+    pub(super) async fn take_over(&self, cluster: u64) -> Result<()> {
+        let Loaded { rows, compact_revision: compacted, leases: granted, auth } =
+            self.source.load().await?;
         let Local { revision, leases, .. } = self.local().await?;
-        let mut gone = match compacted > revision + 1 {
-            true => self.gone(database, compacted).await?,
+        let mut gone = match compacted > revision {
+            true => self.gone(&rows, compacted).await?,
             false => Vec::new(),
         };
         tracing::info!(target: NEWS, "taking over the data of cluster {cluster:x}");
@@ -70,14 +44,14 @@ impl Follower {
             rows,
             more,
             before,
-            compact_revision: compacted.max(0),
+            compact_revision: compacted,
             incomplete: true,
             ..<_>::default()
         };
         let (mut parts, mut newest) = (Parts::default(), revision);
-        for row in database.rows() {
-            let row = row.map_err(|why| damaged(&why))?;
-            let at = read_key(&row.key).map_err(|why| damaged(&why.0))?;
+        for row in rows {
+            let at =
+                read_key(&row.key).map_err(|why| Error::Invalid(format!("kvorum: {}", why.0)))?;
             newest = at.main.max(newest);
             if at.main > revision + 1 {
                 // The deletions belong to the first revision that is missing here.
@@ -94,17 +68,16 @@ impl Follower {
         while let Some(taken) = parts.take(true) {
             self.send(part(taken)).await?;
         }
-        let granted = database.leases().map_err(|why| damaged(&why))?;
         let kept: BTreeSet<i64> = granted.iter().map(|lease| lease.id).collect();
         let ended = leases.iter().map(|lease| lease.id).filter(|id| !kept.contains(id)).collect();
         let revision = newest.max(compacted);
         self.send(FollowRequest {
             cluster,
             revision,
-            compact_revision: compacted.max(0),
+            compact_revision: compacted,
             granted,
             ended,
-            auth: Some(database.auth().map_err(|why| damaged(&why))?),
+            auth: Some(auth),
             ..<_>::default()
         })
         .await?;
@@ -114,21 +87,24 @@ impl Follower {
 
     /// Whether a change is of a key that is followed.
     fn follows(&self, row: &HistoryRow) -> bool {
-        let prefix = &self.source.prefix;
+        let prefix = &self.source.settings.prefix;
         let key = || KeyValue::decode(row.value.clone()).unwrap_or_default().key;
         prefix.is_empty() || key().starts_with(prefix)
     }
 
     /// Deletions of the keys that exist here and were deleted in the part of history that the
     /// followed cluster has compacted.
-    async fn gone(&self, database: &Import, compacted: i64) -> Result<Vec<(Revision, HistoryRow)>> {
+    async fn gone(
+        &self,
+        rows: &[HistoryRow],
+        compacted: i64,
+    ) -> Result<Vec<(Revision, HistoryRow)>> {
         let (mut keys, revision) = self.keys().await?;
-        for row in database.rows() {
-            let row = row.map_err(|why| Error::Invalid(format!("kvorum: {why}")))?;
+        for row in rows {
             if read_key(&row.key).is_ok_and(|at| at.main > compacted) {
                 break;
             }
-            if let Ok(pair) = KeyValue::decode(row.value) {
+            if let Ok(pair) = KeyValue::decode(row.value.clone()) {
                 keys.remove(&pair.key);
             }
         }

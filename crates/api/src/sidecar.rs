@@ -1,0 +1,139 @@
+//! The messages between a node and its sidecar.
+//!
+//! The sidecar runs in the node's process, and does the work that needs other systems: it follows
+//! another cluster, and writes the archive. Hosts pass these messages on without reading them.
+//! Both ends have the same build, and no message is stored.
+
+use prost::Message;
+
+use crate::one_of::one_of;
+use crate::session::{Answer, Call, ClientMessage};
+
+/// The token of a cluster that was restored from an archive may begin with this text and the id of
+/// the archived cluster, in 16 hexadecimal digits.
+pub const RESTORED_FROM: &str = "from archive ";
+
+one_of! {
+    /// A message from a node to its sidecar.
+    ToSidecar {
+        /// The member's state has changed. This precedes all answers that depend on the change.
+        State(MemberState) = 1,
+        /// The answer to a call of the sidecar.
+        Answer(Answer) = 2,
+        /// A message of a client, while the cluster follows another one. The node has not checked
+        /// it. The sidecar replies to it, or passes it back.
+        Route(SessionMessage) = 3,
+        /// A call that only the sidecar can answer. The node has checked the user's permission.
+        Serve(SessionCall) = 4,
+    }
+}
+
+one_of! {
+    /// A message from a sidecar to its node.
+    FromSidecar {
+        /// The first message, which says what the sidecar does. Without any duty it is the last.
+        Duties(Duties) = 1,
+        /// A call of the sidecar itself.
+        Call(Call) = 2,
+        /// A routed message that the node is to answer.
+        Pass(SessionMessage) = 3,
+        /// The answer for a client.
+        Reply(SessionAnswer) = 4,
+        /// The archive has grown.
+        Archived(Archived) = 5,
+        /// The lines that the sidecar adds to the member's status.
+        Status(StatusLines) = 6,
+    }
+}
+
+/// The tasks of a sidecar.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct Duties {
+    /// Whether it follows another cluster, and routes the requests of clients.
+    #[prost(bool, tag = "1")]
+    pub follows: bool,
+    /// Whether it writes an archive. The node then keeps compacted history until that is archived.
+    #[prost(bool, tag = "2")]
+    pub archives: bool,
+}
+
+/// The state of a member, as far as its sidecar needs it.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct MemberState {
+    /// The id of the member's cluster; 0 until that has formed.
+    #[prost(uint64, tag = "1")]
+    pub cluster: u64,
+    /// Whether the member is the leader.
+    #[prost(bool, tag = "2")]
+    pub leads: bool,
+    /// Whether the cluster follows another one now; `None` if it has never followed one.
+    #[prost(bool, optional, tag = "3")]
+    pub follows: Option<bool>,
+    /// The revision of the followed cluster that the member has reached. It is 0 while a part of
+    /// the history is missing, and if the cluster follows none.
+    #[prost(int64, tag = "4")]
+    pub reached: i64,
+    /// Changes up to this revision may be missing in the member's history.
+    #[prost(int64, tag = "5")]
+    pub purged: i64,
+    /// The cluster that the token names after [`RESTORED_FROM`]; 0 if it names none.
+    #[prost(uint64, tag = "6")]
+    pub restored_from: u64,
+}
+
+/// A message of a client.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct SessionMessage {
+    /// The node's number for the client's session.
+    #[prost(uint64, tag = "1")]
+    pub session: u64,
+    /// The message.
+    #[prost(message, required, tag = "2")]
+    pub message: ClientMessage,
+}
+
+/// A call of a client.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct SessionCall {
+    /// The node's number for the client's session.
+    #[prost(uint64, tag = "1")]
+    pub session: u64,
+    /// The call.
+    #[prost(message, required, tag = "2")]
+    pub call: Call,
+}
+
+/// An answer for a client.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct SessionAnswer {
+    /// The node's number for the client's session.
+    #[prost(uint64, tag = "1")]
+    pub session: u64,
+    /// The answer.
+    #[prost(message, required, tag = "2")]
+    pub answer: Answer,
+}
+
+impl SessionAnswer {
+    /// The id of an answer that refuses a watch.
+    pub const WATCH: u64 = u64::MAX;
+}
+
+/// The end of the archive.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct Archived {
+    /// The history up to this revision is in the archive.
+    #[prost(int64, tag = "1")]
+    pub revision: i64,
+}
+
+/// Lines for `endpoint status`. Empty ones are left out.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct StatusLines {
+    /// Which cluster the member follows, and how far behind it is. It begins with `follows`.
+    #[prost(string, tag = "1")]
+    pub follow: String,
+    /// How recent the archive is. It begins with `archived`.
+    #[prost(string, tag = "2")]
+    pub archive: String,
+}

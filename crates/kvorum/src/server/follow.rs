@@ -1,0 +1,139 @@
+//! `--follow`: its flags, and gRPC to the followed cluster. The crate `sidecar` does the following.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Result, anyhow};
+use api::maintenance::{SnapshotRequest, SnapshotResponse};
+use api::session::{Request, Response};
+use api::watch::{WatchCreateRequest, WatchRequest, WatchResponse};
+use async_trait::async_trait;
+use ctl::{Cluster, Stream, Target, methods};
+use sidecar::follow::{Answers, Settings, Source, Upstream};
+
+use crate::ctl::grpc::{Members, Talk};
+
+const DIAL_MAX: Duration = Duration::from_secs(2);
+/// The connection is checked after this time without an answer, …
+const KEEPALIVE: Duration = Duration::from_secs(10);
+/// … and given up after this time more.
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// Flags for following another cluster.
+#[derive(Clone, Debug, Default, clap::Args)]
+#[command(next_help_heading = "Following another cluster")]
+pub(crate) struct FollowArgs {
+    /// The cluster to follow, by the client URLs of its members: this server serves its data, and
+    /// sends writes there
+    #[arg(long, env = "KVORUM_FOLLOW", value_name = "URLS", value_delimiter = ',')]
+    follow: Vec<String>,
+    /// Follow only the keys that begin with this
+    #[arg(
+        long,
+        env = "KVORUM_FOLLOW_PREFIX",
+        value_name = "PREFIX",
+        default_value = "",
+        requires = "follow"
+    )]
+    follow_prefix: String,
+    /// A user of the followed cluster who has the role root, as NAME:PASSWORD
+    #[arg(
+        long,
+        env = "KVORUM_FOLLOW_USER",
+        hide_env_values = true,
+        value_name = "USER",
+        requires = "follow"
+    )]
+    follow_user: Option<String>,
+    /// CA certificates for the followed cluster, in PEM
+    #[arg(long, env = "KVORUM_FOLLOW_CACERT", value_name = "FILE", requires = "follow")]
+    follow_cacert: Option<PathBuf>,
+    /// The certificate for connections to the followed cluster, in PEM
+    #[arg(long, env = "KVORUM_FOLLOW_CERT", value_name = "FILE", requires = "follow_key")]
+    follow_cert: Option<PathBuf>,
+    /// The private key of --follow-cert, in PEM
+    #[arg(long, env = "KVORUM_FOLLOW_KEY", value_name = "FILE", requires = "follow_cert")]
+    follow_key: Option<PathBuf>,
+}
+
+impl FollowArgs {
+    /// The cluster to follow; `None` if the flags name none.
+    pub(super) fn source(&self) -> Result<Option<Source>> {
+        if self.follow.is_empty() {
+            return Ok(None);
+        }
+        let certificate = self.follow_cert.as_ref().zip(self.follow_key.as_ref());
+        let target = target(self.follow.clone(), self.follow_cacert.as_ref(), certificate);
+        let members = Members::at(target).map_err(|why| anyhow!("--follow: {why}"))?;
+        let settings = Settings {
+            urls: self.follow.join(","),
+            prefix: self.follow_prefix.clone().into(),
+            user: self.follow_user.clone(),
+            has_certificate: certificate.is_some(),
+            has_progress_requests: true,
+            memory_bytes: u64::MAX,
+        };
+        Source::new(members, settings).map(Some).map_err(|why| anyhow!("--follow-user: {why}"))
+    }
+}
+
+/// How a process connects to the members of another cluster.
+pub(crate) fn target(
+    endpoints: Vec<String>,
+    authority: Option<&PathBuf>,
+    certificate: Option<(&PathBuf, &PathBuf)>,
+) -> Target {
+    let path = |path: &PathBuf| path.display().to_string();
+    Target {
+        endpoints,
+        dial_timeout: DIAL_MAX,
+        keepalive_time: KEEPALIVE,
+        keepalive_timeout: KEEPALIVE_TIMEOUT,
+        authority: authority.map(path),
+        certificate: certificate.map(|(certificate, key)| (path(certificate), path(key))),
+        ..Target::default()
+    }
+}
+
+#[async_trait]
+impl Upstream for Members {
+    async fn call(&self, request: Request, token: &str) -> api::Result<Response> {
+        self.send(request, token).await
+    }
+
+    fn watch(&self, create: WatchCreateRequest, token: &str) -> Box<dyn Answers<WatchResponse>> {
+        Box::new(as_user(self, token).open::<methods::Watch>(create.into()))
+    }
+
+    fn snapshot(&self, token: &str) -> Box<dyn Answers<SnapshotResponse>> {
+        Box::new(as_user(self, token).open::<methods::Snapshot>(SnapshotRequest {}))
+    }
+
+    fn trouble(&self) -> Option<String> {
+        Cluster::trouble(self)
+    }
+}
+
+/// The connection with this token. One that cannot be sent is left out, and the call is refused.
+fn as_user(members: &Members, token: &str) -> Members {
+    let token = Some(token).filter(|token| !token.is_empty());
+    members.with_token(token).unwrap_or_else(|_| members.clone())
+}
+
+#[async_trait]
+impl Answers<WatchResponse> for Talk<methods::Watch> {
+    async fn next(&mut self) -> Option<api::Result<WatchResponse>> {
+        Stream::next(self).await
+    }
+
+    fn request_progress(&mut self) {
+        self.say(WatchRequest::Progress(<_>::default()));
+    }
+}
+
+#[async_trait]
+impl Answers<SnapshotResponse> for Talk<methods::Snapshot> {
+    async fn next(&mut self) -> Option<api::Result<SnapshotResponse>> {
+        Stream::next(self).await
+    }
+}

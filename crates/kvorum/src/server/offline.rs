@@ -1,0 +1,77 @@
+//! Reads the data directory of a stopped member, of Kvorum or of etcd.
+//!
+//! The newest changes are only in the log, and applying them writes files. So a member runs on a
+//! temporary copy, as a cluster of its own and without any socket.
+
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use api::Error;
+use api::report::MemberReport;
+use clap::Parser;
+use ctl::ReadRange;
+use storage::std_fs::StdDirectory;
+use tokio::time::timeout;
+
+use super::flags::ServerArgs;
+use super::{disk, restore, start_member};
+use crate::metrics::Metrics;
+use crate::net::task::CallOptions;
+
+/// How long the member may take to apply its log.
+const START_MAX: Duration = Duration::from_secs(120);
+
+#[derive(Parser)]
+struct Flags {
+    #[command(flatten)]
+    server: ServerArgs,
+}
+
+/// Opens a directory. The copy is removed when the result is dropped.
+pub(crate) async fn open<'a>(dir: &Path) -> Result<ReadRange<'a>> {
+    ensure!(!disk::is_empty(dir) || restore::is_due(dir), "it is no data directory of a member");
+    let copy = tempfile::tempdir().context("cannot make a temporary directory")?;
+    let data = copy.path().join("data");
+    copy_files(dir, &data)?;
+    let flags = ["kvorum", "--force-new-cluster", "--data-dir"].map(Path::new);
+    let flags = Flags::try_parse_from(flags.into_iter().chain([&*data]))?;
+    let open = |dir: &Path| StdDirectory::open(dir).map(Arc::new);
+    let mut settings = flags.server.settings()?;
+    let (node, _) = start_member(&mut settings, open, <_>::default(), Metrics::new(false))?;
+    let has_applied = |report: &Option<MemberReport>| {
+        report.as_ref().is_some_and(|it| it.leader.is_some() && it.applied == it.last)
+    };
+    let started = timeout(START_MAX, async { node.report().wait_for(has_applied).await.is_ok() });
+    ensure!(started.await == Ok(true), "its log cannot be applied; `kvorum server` says why");
+    Ok(Box::new(move |range| {
+        let (node, _kept) = (node.clone(), &copy);
+        Box::pin(async move {
+            let answer = node.task.call(range.into(), CallOptions::own()).await?;
+            answer.try_into().map_err(|_| Error::Stopped)
+        })
+    }))
+}
+
+fn copy_files(from: &Path, to: &Path) -> Result<()> {
+    fs::DirBuilder::new().mode(disk::DIR_MODE).create(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        if from.is_dir() {
+            copy_files(&from, &to)?;
+        } else if from.is_file() {
+            let is_locked =
+                matches!(File::open(&from)?.try_lock_shared(), Err(TryLockError::WouldBlock));
+            ensure!(!is_locked, "a server runs on it: stop that, or ask it by its endpoint");
+            io::copy(&mut File::open(&from)?, &mut File::create(&to)?).with_context(|| {
+                format!("cannot copy it to {}; TMPDIR names another place", to.display())
+            })?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,139 @@
+//! The node's end of the link to its sidecar, which follows another cluster or writes the archive.
+//!
+//! ```text
+//!  client ─► node ─ Route ─► sidecar ─┬─ Reply ─► node ─► client   the followed cluster answered
+//!                                     └─ Pass ──► node ─► client   this member answers
+//! ```
+
+use api::session::{Call, ClientMessage, Request, ServerMessage};
+use api::sidecar::{
+    Duties, FromSidecar, MemberState, RESTORED_FROM, SessionAnswer, SessionCall, SessionMessage,
+    StatusLines,
+};
+use api::{Code, Error, Result};
+
+use super::Node;
+use crate::caller::{Caller, Origin};
+use crate::io::Output;
+use crate::raft_node::RaftNode;
+use crate::sessions::lost;
+
+/// The session of the sidecar's own calls, among the sessions of the host.
+const SESSION: u64 = u64::MAX;
+
+/// What a node knows of its sidecar.
+#[derive(Default)]
+pub(super) struct Sidecar {
+    duties: Duties,
+    /// The member's state, as it was last sent.
+    sent: MemberState,
+    restored_from: u64,
+    lines: StatusLines,
+}
+
+impl Sidecar {
+    /// The sidecar's lines for the member's status.
+    pub(super) fn status_lines(&self) -> impl Iterator<Item = String> {
+        let StatusLines { follow, archive } = &self.lines;
+        [follow, archive].into_iter().filter(|line| !line.is_empty()).cloned()
+    }
+}
+
+/// Turns the answer to a call of the sidecar into a message for it. Other outputs stay unchanged.
+pub(super) fn redirect(output: Output) -> Output {
+    match output {
+        Output::Reply { session: SESSION, message: ServerMessage::Response(answer) } => {
+            Output::Sidecar(answer.into())
+        }
+        output => output,
+    }
+}
+
+impl Node {
+    /// Handles a message of the sidecar.
+    pub(super) fn handle_sidecar(&mut self, message: FromSidecar) {
+        match message {
+            FromSidecar::Duties(duties) => {
+                // Answers for an earlier sidecar must not reach this one.
+                self.end_session(Origin::Host, SESSION);
+                let restored_from = restored_from(&self.config.token).unwrap_or(0);
+                self.sidecar = Sidecar { duties, restored_from, ..Sidecar::default() };
+                self.scheduler.archived = if duties.archives { 0 } else { i64::MAX };
+            }
+            FromSidecar::Call(call) => {
+                self.handle_client_message(Origin::Host, SESSION, call.into());
+            }
+            FromSidecar::Pass(SessionMessage { session, message }) => {
+                if let Some((origin, session)) = self.state.sessions.find(session) {
+                    self.handle_client_message(origin, session, message);
+                }
+            }
+            FromSidecar::Reply(reply) => self.reply_for_sidecar(reply),
+            FromSidecar::Archived(archived) => self.scheduler.archived = archived.revision,
+            FromSidecar::Status(lines) => self.sidecar.lines = lines,
+            FromSidecar::Nothing => {}
+        }
+    }
+
+    fn reply_for_sidecar(&mut self, SessionAnswer { session, answer }: SessionAnswer) {
+        let caller = Caller { session, id: answer.id };
+        match (answer.result, self.state.sessions.find(session)) {
+            // Clients open a broken stream again, but they give up a watch that is refused.
+            (Err(error), Some((origin, session)))
+                if caller.is_watch() && error.code() == Code::Unavailable =>
+            {
+                self.outbox.push(lost(origin, session, error));
+                self.end_session(origin, session);
+            }
+            (result, _) => self.answer(caller, result),
+        }
+    }
+
+    /// Whether the sidecar decides who answers this message.
+    pub(super) fn is_routed(&self, message: &mut ClientMessage) -> bool {
+        self.sidecar.duties.follows
+            && self.state.followed.state() != Some(false)
+            && message.credentials_mut().is_some_and(|it| !it.as_ref().is_some_and(|it| it.is_own))
+    }
+
+    /// Hands a request to the sidecar that only the sidecar can answer.
+    pub(super) fn ask_sidecar(&mut self, caller: Caller, request: Request) -> Result<()> {
+        let Duties { follows, archives } = self.sidecar.duties;
+        let refusal = match request {
+            Request::Finish(_) if !follows || !self.state.followed.is_on() => {
+                "kvorum: this server does not follow another cluster"
+            }
+            Request::ArchiveRange(_) if !archives => "kvorum: this server has no archive",
+            request => {
+                let (session, call) = (caller.session, Call::new(caller.id, request));
+                self.outbox.push(Output::Sidecar(SessionCall { session, call }.into()));
+                return Ok(());
+            }
+        };
+        Err(Error::Other(Code::FailedPrecondition, refusal.into()))
+    }
+
+    /// The member's state, if there is a sidecar that does not know it yet.
+    pub(super) fn state_for_sidecar(&mut self) -> Option<Output> {
+        if self.sidecar.duties == Duties::default() {
+            return None;
+        }
+        let (followed, store) = (self.state.followed, &self.state.store);
+        let is_readable = followed.is_on() && !followed.is_incomplete();
+        let state = MemberState {
+            cluster: self.me().map_or(0, |(cluster, _)| cluster.0),
+            leads: self.raft.as_ref().is_some_and(RaftNode::is_leader),
+            follows: followed.state(),
+            reached: if is_readable { store.revision() } else { 0 },
+            purged: store.base().map_or(-1, |base| base.summary().purge.target),
+            restored_from: self.sidecar.restored_from,
+        };
+        let before = std::mem::replace(&mut self.sidecar.sent, state);
+        (before != state).then(|| Output::Sidecar(state.into()))
+    }
+}
+
+/// The archived cluster that a token names.
+fn restored_from(token: &str) -> Option<u64> {
+    u64::from_str_radix(token.strip_prefix(RESTORED_FROM)?.get(..16)?, 16).ok()
+}

@@ -1,0 +1,22 @@
+//! The archive: changes go to object storage every few seconds, and a full state from time to time.
+//!
+//! ```text
+//!  node ◄─ HistoryPart ─ upload, series ──► objects ──► rebuild ──► a new cluster, or a backup
+//!                        (at the leader)                   └──────► reader: keys for a branch
+//! ```
+//!
+//! The history is read as for a backup, so no put waits for the archive. The crate `archive`
+//! defines the names and contents of the objects.
+
+mod objects;
+mod reader;
+mod rebuild;
+mod series;
+mod settings;
+mod upload;
+
+pub use archive::{At, Key, Rebuilt};
+
+pub use self::objects::{Archive, Storage};
+pub use self::settings::{Settings, format_time, parse_keep, parse_moment};
+pub(crate) use self::upload::Archiving;

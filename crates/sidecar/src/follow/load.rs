@@ -1,0 +1,109 @@
+//! Loads all data of the followed cluster into memory.
+
+use std::time::Duration;
+
+use api::history::{GrantedLease, HistoryRow, StoredAuth};
+use api::kv::{RangeRequest, RangeResponse};
+use api::{Bytes, Code, Error, Message as _, Result, prefix_range};
+use backup::Import;
+use mvcc::Revision;
+use mvcc::history::history_row;
+
+use super::source::Source;
+use super::unversioned::switched;
+use crate::runtime::timeout;
+
+/// The keys that one request reads.
+const PAGE_KEYS: i64 = 200;
+/// The longest wait for the next part of a backup.
+const PART_MAX: Duration = Duration::from_secs(5 * 60);
+
+/// The data of the followed cluster.
+pub(super) struct Loaded {
+    /// The changes, in the order of their revisions.
+    pub(super) rows: Vec<HistoryRow>,
+    pub(super) compact_revision: i64,
+    pub(super) leases: Vec<GrantedLease>,
+    pub(super) auth: StoredAuth,
+}
+
+impl Source {
+    /// Loads a backup. If that is too large for this host, loads the keys of the prefix without
+    /// their history.
+    pub(super) async fn load(&self) -> Result<Loaded> {
+        let bytes = u64::try_from(self.status().await?.db_size).unwrap_or(0);
+        match self.check_size(bytes) {
+            Ok(()) => self.load_backup().await,
+            Err(error) if self.settings.prefix.is_empty() => Err(error),
+            Err(_) => self.load_keys().await,
+        }
+    }
+
+    fn check_size(&self, bytes: u64) -> Result<()> {
+        let max = self.settings.memory_bytes;
+        if bytes <= max {
+            return Ok(());
+        }
+        let text = format!(
+            "kvorum: the data to follow have at least {bytes} bytes, and this host can load {max}: \
+             follow a prefix with fewer keys, or use `kvorum server`"
+        );
+        Err(Error::Other(Code::FailedPrecondition, text))
+    }
+
+    async fn load_backup(&self) -> Result<Loaded> {
+        let broken = |why: String| {
+            Error::Unavailable(format!("kvorum: the backup of the followed cluster: {why}"))
+        };
+        let mut stream = self.snapshot();
+        let (mut file, mut left) = (Vec::new(), u64::MAX);
+        while let Some(Some(part)) = timeout(PART_MAX, stream.next()).await {
+            let part = part?;
+            if left == u64::MAX {
+                // A checksum follows, which the remaining bytes do not count.
+                let rest = usize::try_from(part.remaining_bytes).unwrap_or(0);
+                file.reserve_exact(part.blob.len() + rest + 32);
+            }
+            file.extend_from_slice(&part.blob);
+            left = part.remaining_bytes;
+        }
+        if left != 0 {
+            return Err(broken("it ended before it was complete".into()));
+        }
+        read_backup(file.into()).map_err(|why| broken(why.to_string()))
+    }
+
+    async fn load_keys(&self) -> Result<Loaded> {
+        let (key, range_end) = prefix_range(&self.settings.prefix);
+        let mut range = RangeRequest { key, range_end, limit: PAGE_KEYS, ..<_>::default() };
+        range.revision = self.newest().await?;
+        let (mut pairs, mut bytes) = (Vec::new(), 0);
+        loop {
+            let page: RangeResponse = self.call(range.clone()).await?;
+            bytes += page.encoded_len() as u64;
+            self.check_size(bytes)?;
+            pairs.extend(page.kvs);
+            let Some(last) = pairs.last().filter(|_| page.more) else { break };
+            range.key = [&*last.key, &[0]].concat().into();
+        }
+        pairs.sort_by_key(|pair| pair.mod_revision);
+        let revisions = pairs.chunk_by(|a, b| a.mod_revision == b.mod_revision);
+        let rows = revisions.flat_map(|pairs| (0..).zip(pairs));
+        let rows = rows
+            .map(|(sub, pair)| history_row(Revision { main: pair.mod_revision, sub }, pair))
+            .collect();
+        let auth = switched(StoredAuth::default(), self.ask_auth_enabled().await?);
+        // The next poll brings the leases.
+        Ok(Loaded { rows, compact_revision: range.revision, leases: Vec::new(), auth })
+    }
+}
+
+fn read_backup(file: Bytes) -> anyhow::Result<Loaded> {
+    let database = Import::open(backup::check(&file)?.unwrap_or(file))?;
+    Ok(Loaded {
+        rows: database.rows().collect::<Result<_, _>>()?,
+        compact_revision: database.compact_revision()?.max(0),
+        leases: database.leases()?,
+        auth: database.auth()?,
+    })
+}

@@ -1,0 +1,50 @@
+//! A read replica: this cluster takes over the data of another one, such as an etcd, and then
+//! each of its changes, with the same revisions.
+//!
+//! ```text
+//!                  backup, then a watch                    Request::Follow
+//!  followed ─────────────────────────────► feed ─────────────────────────────► log ─► each member
+//!  cluster  ◄── writes, logins ──┐         (at the leader)                                 │
+//!           ◄── newest revision? ┴─ router ◄── requests of clients ──► reads, watches ─────┘
+//! ```
+//!
+//! A write is answered once this member has its result. A linearizable read first asks the followed
+//! cluster for its revision, and waits until this member has it, too.
+
+mod feed;
+mod finish;
+mod import;
+mod load;
+mod local;
+mod parts;
+mod replica;
+mod router;
+mod source;
+mod unversioned;
+
+use std::sync::Arc;
+
+pub(crate) use self::replica::Replica;
+pub use self::source::{Answers, Settings, Source, Upstream};
+use crate::member::Member;
+
+/// Starts to follow. The work ends when this cluster has stopped following.
+pub(crate) fn start(source: Source, member: &Arc<Member>) -> Arc<Replica> {
+    let replica = Arc::new(Replica::new(source, member.clone()));
+    let running = replica.clone();
+    member.spawn(async move {
+        let member = &running.member;
+        tokio::select! {
+            biased;
+            () = member.until(|state| state.follows == Some(false)) => tracing::info!(
+                target: crate::NEWS,
+                "this cluster has stopped following another one: --follow has no effect any more"
+            ),
+            never = running.measure_lag() => match never {},
+            reason = running.feed() => member.host.halt(reason),
+        }
+        member.update_status(|lines| lines.follow.clear());
+        member.host.set_follow_lag(None);
+    });
+    replica
+}

@@ -1,0 +1,126 @@
+//! The state of a replica, and how far it is behind the followed cluster.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use api::follow::{FollowRequest, FollowResponse};
+use api::sidecar::MemberState;
+use api::{Bytes, Error, Result};
+use tokio::sync::{Notify, Semaphore, oneshot};
+
+use super::source::Source;
+use crate::member::{Member, lock};
+use crate::runtime::{sleep, timeout};
+
+/// How long a request waits for this member, for example until it has a revision.
+const WAIT_MAX: Duration = Duration::from_secs(7);
+/// The most requests of clients that are routed at once.
+const ROUTED_MAX: usize = 20_000;
+/// How often the lag is measured.
+const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause between two calls to a member that is still starting.
+const START_PAUSE: Duration = Duration::from_millis(20);
+
+/// A member whose cluster follows another one.
+pub(crate) struct Replica {
+    pub(super) source: Source,
+    pub(super) member: Arc<Member>,
+    /// The number of requests for the followed cluster's revision that have begun.
+    revision_requests: AtomicU64,
+    /// The number of the last such request that has ended, and its result.
+    newest: tokio::sync::Mutex<(u64, Result<i64>)>,
+    /// The time at which each token was last allowed to read a range.
+    pub(super) admitted: Mutex<BTreeMap<(String, Bytes, Bytes), u64>>,
+    /// A permit for each request that is routed.
+    pub(super) permits: Arc<Semaphore>,
+    /// A channel that closes once the latest watch request is routed.
+    pub(super) last_watch: Mutex<Option<oneshot::Receiver<()>>>,
+    /// Tells the feed that a request waits for a revision.
+    pub(super) progress_wanted: Notify,
+    /// How far behind this member is, in words.
+    lag: Mutex<String>,
+}
+
+impl Replica {
+    pub(super) fn new(source: Source, member: Arc<Member>) -> Self {
+        Self {
+            source,
+            member,
+            revision_requests: AtomicU64::new(0),
+            newest: tokio::sync::Mutex::new((0, Ok(0))),
+            admitted: <_>::default(),
+            permits: Arc::new(Semaphore::new(ROUTED_MAX)),
+            last_watch: <_>::default(),
+            progress_wanted: Notify::new(),
+            lag: Mutex::new("is not connected yet".into()),
+        }
+    }
+
+    /// Writes a part of the followed cluster's history to the log of this one.
+    pub(super) async fn send(&self, part: FollowRequest) -> Result<FollowResponse> {
+        self.member.call(part).await
+    }
+
+    /// The revision that this member has reached; 0 while it lacks a part of the history.
+    pub(super) fn reached(&self) -> i64 {
+        self.member.state().reached
+    }
+
+    /// Waits until this member has a revision of the followed cluster.
+    pub(super) async fn reach(&self, revision: i64) -> Result<()> {
+        if self.reached() < revision {
+            self.progress_wanted.notify_one();
+        }
+        self.wait_for(|state| state.reached >= revision || state.follows == Some(false)).await
+    }
+
+    /// Waits until the member's state meets a condition, but no longer than a request may.
+    pub(super) async fn wait_for(&self, condition: impl FnMut(&MemberState) -> bool) -> Result<()> {
+        let met = timeout(WAIT_MAX, self.member.until(condition)).await;
+        met.ok_or_else(|| Error::Unavailable(format!("kvorum: this server {}", lock(&self.lag))))
+    }
+
+    /// The newest revision of the followed cluster. Callers share a request, but only one that
+    /// began after they came: an earlier one could miss a write that they have seen.
+    pub(super) async fn newest(&self) -> Result<i64> {
+        let begun = self.revision_requests.load(Ordering::SeqCst);
+        let mut newest = self.newest.lock().await;
+        if newest.0 <= begun {
+            let number = self.revision_requests.fetch_add(1, Ordering::SeqCst) + 1;
+            *newest = (number, self.source.newest().await);
+        }
+        newest.1.clone()
+    }
+
+    /// Measures how far behind this member is, for the metrics and the status.
+    pub(super) async fn measure_lag(&self) -> Infallible {
+        let local = loop {
+            match self.local().await {
+                Ok(local) => break local,
+                Err(_) => sleep(START_PAUSE).await,
+            }
+        };
+        if self.reached() > 0 {
+            self.source.set_auth_enabled(local.auth.enabled);
+        }
+        loop {
+            let behind = async {
+                self.source.ask_auth_enabled().await?;
+                Ok::<_, Error>((self.newest().await? - self.reached()).max(0))
+            };
+            let behind = behind.await;
+            let lag = match &behind {
+                Ok(behind) => format!("is {behind} revisions behind"),
+                Err(error) => format!("does not know how far behind it is: {error}"),
+            };
+            let line = format!("follows {}: {lag}", self.source.settings.urls);
+            self.member.update_status(|lines| lines.follow = line);
+            self.member.host.set_follow_lag(behind.ok());
+            *lock(&self.lag) = lag;
+            sleep(MEASURE_INTERVAL).await;
+        }
+    }
+}

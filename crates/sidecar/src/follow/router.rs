@@ -1,0 +1,195 @@
+//! Decides who answers each request of a client: the followed cluster, or this member.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::kv::RangeRequest;
+use api::maintenance::AlarmAction;
+use api::session::{Call, ClientMessage, Credentials, Request, Response, WatchCall};
+use api::sidecar::{SessionAnswer, SessionMessage};
+use api::watch::{WatchCreateRequest, WatchRequest};
+use api::{Bytes, Error, Result};
+use mvcc::check;
+use tokio::sync::oneshot;
+
+use super::replica::Replica;
+use crate::member::lock;
+use crate::runtime::{now_ms, since};
+
+/// How long a permission of the followed cluster is cached. A user who has lost it may still read
+/// during this time.
+const ADMITTED_TIME: Duration = Duration::from_secs(2);
+/// The most permissions that are cached.
+const ADMITTED_MAX: usize = 10_000;
+
+/// The decision about a request.
+enum Route {
+    /// The followed cluster has answered it.
+    Answered(Box<Response>),
+    /// This member answers it. The followed cluster has checked the user's permission.
+    Local,
+    /// This cluster no longer follows, so this member checks the permission itself.
+    Independent,
+}
+
+impl Replica {
+    /// Answers a message of a client, or passes it back to the member.
+    pub(crate) fn route(self: &Arc<Self>, SessionMessage { session, mut message }: SessionMessage) {
+        let id = match &message {
+            ClientMessage::Request(call) => call.id,
+            _ => SessionAnswer::WATCH,
+        };
+        let Ok(permit) = self.permits.clone().try_acquire_owned() else {
+            return self.member.reply(session, id, Err(Error::TooManyRequests));
+        };
+        // Watch requests keep their order, by which clients match them with their answers.
+        let (done, is_done) = oneshot::channel();
+        let is_watch = id == SessionAnswer::WATCH;
+        let previous = if is_watch { lock(&self.last_watch).replace(is_done) } else { None };
+        let this = self.clone();
+        self.member.spawn(async move {
+            let _held = (permit, done);
+            let route = this.decide(&message).await;
+            if let Some(previous) = previous {
+                let _ = previous.await;
+            }
+            match (route, message.credentials_mut()) {
+                (Err(error), _) => return this.member.reply(session, id, Err(error)),
+                (Ok(Route::Answered(answer)), _) => {
+                    return this.member.reply(session, id, Ok(*answer));
+                }
+                (Ok(Route::Local), Some(credentials)) => *credentials = Some(Credentials::own()),
+                (Ok(_), _) => {}
+            }
+            this.member.host.send(SessionMessage { session, message }.into());
+        });
+    }
+
+    async fn decide(&self, message: &ClientMessage) -> Result<Route> {
+        // Requests wait while the data is loaded, except for the status, which shows how that goes.
+        if !matches!(message, ClientMessage::Request(Call { request: Request::Status(_), .. })) {
+            self.reach(1).await?;
+        }
+        if self.member.state().follows == Some(false) {
+            return Ok(Route::Independent);
+        }
+        match message {
+            ClientMessage::Request(call) => {
+                self.route_call(&call.request, token(call.credentials.as_ref())).await
+            }
+            ClientMessage::Watch(WatchCall {
+                request: WatchRequest::Create(create),
+                credentials,
+            }) => self.route_watch(create, token(credentials.as_ref())).await,
+            _ => Ok(Route::Local),
+        }
+    }
+
+    async fn route_call(&self, request: &Request, token: &str) -> Result<Route> {
+        let source = &self.source;
+        let has_auth = source.is_auth_enabled();
+        let covers = |range: &RangeRequest| source.covers(&range.key, &range.range_end);
+        let is_linearizable = match request {
+            // A linearizable read with a login would need two round trips, so it is forwarded.
+            Request::Range(range) if covers(range) && (range.serializable || !has_auth) => {
+                self.admit(token, &range.key, &range.range_end).await?;
+                !range.serializable
+            }
+            Request::RangePart(part) if covers(&part.range) => {
+                self.admit(token, &part.range.key, &part.range.range_end).await?;
+                !part.range.serializable
+            }
+            Request::Txn(txn)
+                if request.is_read() && !has_auth && source.settings.prefix.is_empty() =>
+            {
+                !check::is_serializable(txn)
+            }
+            request => match same_permission(request) {
+                Some(probe) if has_auth => source.send(probe, token).await.map(|_| false)?,
+                Some(_) => false,
+                None => return self.forward(request, token).await,
+            },
+        };
+        if is_linearizable {
+            self.reach(self.newest().await?).await?;
+        }
+        Ok(Route::Local)
+    }
+
+    async fn route_watch(&self, watch: &WatchCreateRequest, token: &str) -> Result<Route> {
+        if !self.source.covers(&watch.key, &watch.range_end) {
+            let text = "kvorum: this server follows only the keys that begin with";
+            let prefix = String::from_utf8_lossy(&self.source.settings.prefix);
+            return Err(Error::Invalid(format!("{text} {prefix:?}")));
+        }
+        self.admit(token, &watch.key, &watch.range_end).await?;
+        Ok(Route::Local)
+    }
+
+    /// Refuses a read that the followed cluster does not allow the caller.
+    async fn admit(&self, token: &str, key: &Bytes, range_end: &Bytes) -> Result<()> {
+        if !self.source.is_auth_enabled() {
+            return Ok(());
+        }
+        let entry = (token.to_owned(), key.clone(), range_end.clone());
+        if lock(&self.admitted).get(&entry).is_some_and(|at| since(*at) < ADMITTED_TIME) {
+            return Ok(());
+        }
+        let read = RangeRequest {
+            // In a watch, an empty key stands for the lowest one.
+            key: if key.is_empty() { Bytes::from_static(&[0]) } else { key.clone() },
+            range_end: range_end.clone(),
+            limit: 1,
+            count_only: true,
+            serializable: true,
+            ..<_>::default()
+        };
+        self.source.send(read.into(), token).await?;
+        let mut admitted = lock(&self.admitted);
+        if admitted.len() >= ADMITTED_MAX {
+            admitted.clear();
+        }
+        admitted.insert(entry, now_ms());
+        Ok(())
+    }
+
+    /// Has the followed cluster answer a request, and waits until this member has the result.
+    async fn forward(&self, request: &Request, token: &str) -> Result<Route> {
+        match self.source.send(request.clone(), token).await {
+            Ok(answer) => {
+                // The write has taken effect, even if it does not arrive here in time.
+                let _ = self.reach(answer.header().revision).await;
+                Ok(Route::Answered(Box::new(answer)))
+            }
+            Err(Error::Corrupt) => {
+                // `kvorum ctl follow finish` stops the writes there. They go on here in a moment.
+                let finished = self.wait_for(|state| state.follows == Some(false)).await;
+                finished.map(|()| Route::Independent).map_err(|_| Error::Corrupt)
+            }
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// For a request about this member or its own cluster: a harmless request that needs the same
+/// permission, so that the followed cluster can check the user. `None` for all other requests.
+fn same_permission(request: &Request) -> Option<Request> {
+    let (any_user, root) = (Request::Status(<_>::default()), Request::RoleList(<_>::default()));
+    match request {
+        Request::Status(_) | Request::MemberList(_) => Some(any_user),
+        Request::Alarm(alarm) if alarm.action() == AlarmAction::Get => Some(any_user),
+        Request::Alarm(_)
+        | Request::HashKv(_)
+        | Request::HistoryPart(_)
+        | Request::ArchiveRange(_)
+        | Request::Defragment(_)
+        | Request::MoveLeader(_)
+        | Request::Finish(_) => Some(root),
+        _ => request.changes_members().then_some(root),
+    }
+}
+
+/// The token of a caller; empty if it has none.
+fn token(credentials: Option<&Credentials>) -> &str {
+    credentials.map_or("", |credentials| &credentials.token)
+}

@@ -1,0 +1,194 @@
+//! The connection to the followed cluster.
+
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use api::auth::{AuthStatusRequest, AuthStatusResponse, AuthenticateRequest, AuthenticateResponse};
+use api::kv::{RangeRequest, RangeResponse};
+use api::maintenance::{SnapshotResponse, StatusRequest, StatusResponse};
+use api::session::{Request, Response};
+use api::watch::{WatchCreateRequest, WatchResponse};
+use api::{Bytes, Error, Result, prefix_end};
+use async_trait::async_trait;
+
+use crate::member::{lock, typed};
+use crate::runtime::timeout;
+
+/// How long a call may take, as for members of etcd.
+const CALL_MAX: Duration = Duration::from_secs(7);
+
+/// The transport to the followed cluster. An empty token stands for no user.
+#[async_trait]
+pub trait Upstream: Send + Sync {
+    /// Makes a call, without a time limit.
+    async fn call(&self, request: Request, token: &str) -> Result<Response>;
+
+    /// Opens a watch at once, before its first answer is awaited.
+    fn watch(&self, create: WatchCreateRequest, token: &str) -> Box<dyn Answers<WatchResponse>>;
+
+    /// Asks for a backup.
+    fn snapshot(&self, token: &str) -> Box<dyn Answers<SnapshotResponse>>;
+
+    /// The reason why no member can be reached now, if it is known.
+    fn trouble(&self) -> Option<String> {
+        None
+    }
+}
+
+/// A stream of answers. Dropping it ends the call.
+#[async_trait]
+pub trait Answers<T>: Send {
+    /// The next answer; `None` at the end. If the future is dropped, no answer is lost.
+    async fn next(&mut self) -> Option<Result<T>>;
+
+    /// Sends a progress request on a watch: see [`Settings::has_progress_requests`].
+    fn request_progress(&mut self) {}
+}
+
+/// What to follow, and what the host is able to do.
+pub struct Settings {
+    /// The addresses of the followed cluster, for messages.
+    pub urls: String,
+    /// The prefix of the followed keys.
+    pub prefix: Bytes,
+    /// A user who has the role root, as `NAME:PASSWORD`.
+    pub user: Option<String>,
+    /// Whether the host shows a certificate, which may identify a user.
+    pub has_certificate: bool,
+    /// Whether the transport can send progress requests. Otherwise all keys are watched, because
+    /// only their events show which revision the followed cluster has reached.
+    pub has_progress_requests: bool,
+    /// The most bytes of the followed cluster's data that the host can hold in memory.
+    pub memory_bytes: u64,
+}
+
+/// The followed cluster.
+pub struct Source {
+    upstream: Box<dyn Upstream>,
+    pub(super) settings: Settings,
+    /// Whether the cluster asks its clients to log in. This is assumed until it is known.
+    auth_enabled: AtomicBool,
+    /// The login of the replica's own user.
+    login: Option<AuthenticateRequest>,
+    /// The token of that user's last login.
+    token: Mutex<String>,
+}
+
+impl Source {
+    /// Checks the settings. Nothing is sent yet.
+    pub fn new(upstream: impl Upstream + 'static, settings: Settings) -> Result<Self, String> {
+        let login = settings.user.as_ref().map(|user| {
+            let (name, password) = user.split_once(':').ok_or("give the user as NAME:PASSWORD")?;
+            let (name, password) = (name.to_owned(), password.to_owned());
+            Ok::<_, String>(AuthenticateRequest { name, password, ..<_>::default() })
+        });
+        Ok(Self {
+            upstream: Box::new(upstream),
+            login: login.transpose()?,
+            settings,
+            auth_enabled: AtomicBool::new(true),
+            token: Mutex::default(),
+        })
+    }
+
+    /// Whether all keys of a range are followed.
+    pub(super) fn covers(&self, key: &Bytes, range_end: &Bytes) -> bool {
+        let end = prefix_end(&self.settings.prefix);
+        let is_within = range_end.is_empty() || **range_end != [0] && *range_end <= end;
+        self.settings.prefix.is_empty() || key.starts_with(&self.settings.prefix) && is_within
+    }
+
+    fn token(&self) -> String {
+        lock(&self.token).clone()
+    }
+
+    /// Opens a watch as the replica's own user.
+    pub(super) fn watch(&self, create: WatchCreateRequest) -> Box<dyn Answers<WatchResponse>> {
+        self.upstream.watch(create, &self.token())
+    }
+
+    /// Asks for a backup as the replica's own user.
+    pub(super) fn snapshot(&self) -> Box<dyn Answers<SnapshotResponse>> {
+        self.upstream.snapshot(&self.token())
+    }
+
+    /// Makes a call as the replica's own user, who logs in again if the token has expired.
+    pub(super) async fn call<A: TryFrom<Response>>(
+        &self,
+        request: impl Into<Request>,
+    ) -> Result<A> {
+        let request = request.into();
+        let mut answer = self.call_in_time(request.clone(), &self.token()).await;
+        if let Err(Error::InvalidAuthToken | Error::UserEmpty | Error::AuthOldRevision) = answer
+            && let Some(login) = self.login.clone()
+        {
+            let login: AuthenticateResponse = typed(self.call_in_time(login.into(), "").await?)?;
+            *lock(&self.token) = login.token;
+            answer = self.call_in_time(request, &self.token()).await;
+        }
+        typed(answer?)
+    }
+
+    pub(super) async fn status(&self) -> Result<StatusResponse> {
+        self.call(StatusRequest {}).await
+    }
+
+    /// Sends a client's request, with the client's own token.
+    pub(super) async fn send(&self, request: Request, token: &str) -> Result<Response> {
+        let is_login = matches!(request, Request::Authenticate(_));
+        if token.is_empty() && !is_login && self.settings.has_certificate && self.is_auth_enabled()
+        {
+            // Otherwise the client would have the rights of this server's certificate.
+            return Err(Error::UserEmpty);
+        }
+        self.call_in_time(request, token).await
+    }
+
+    /// The newest revision of the followed cluster.
+    pub(super) async fn newest(&self) -> Result<i64> {
+        Ok(self.call::<RangeResponse>(smallest_key()).await?.header.revision)
+    }
+
+    /// Whether the followed cluster asked its clients to log in when that was last checked.
+    pub(super) fn is_auth_enabled(&self) -> bool {
+        self.auth_enabled.load(Ordering::Relaxed)
+    }
+
+    /// Assumes this setting until the followed cluster answers.
+    pub(super) fn set_auth_enabled(&self, enabled: bool) {
+        self.auth_enabled.store(enabled, Ordering::Relaxed);
+    }
+
+    /// Checks whether the followed cluster asks its clients to log in.
+    pub(super) async fn ask_auth_enabled(&self) -> Result<bool> {
+        let enabled = match self.settings.has_certificate {
+            true => self.call::<AuthStatusResponse>(AuthStatusRequest {}).await?.enabled,
+            // This is cheaper for the cluster: an anonymous read, which it refuses then.
+            false => {
+                let read = RangeRequest { serializable: true, ..smallest_key() };
+                match self.call_in_time(read.into(), "").await {
+                    Err(Error::UserEmpty | Error::PermissionDenied) => true,
+                    answer => answer.map(|_| false)?,
+                }
+            }
+        };
+        self.auth_enabled.store(enabled, Ordering::Relaxed);
+        Ok(enabled)
+    }
+
+    async fn call_in_time(&self, request: Request, token: &str) -> Result<Response> {
+        timeout(CALL_MAX, self.upstream.call(request, token)).await.unwrap_or_else(|| {
+            let why = self.upstream.trouble().unwrap_or_else(|| "it takes too long".into());
+            let urls = &self.settings.urls;
+            Err(Error::Unavailable(format!(
+                "kvorum: the followed cluster at {urls} does not answer: {why}"
+            )))
+        })
+    }
+}
+
+/// A read of one key that hardly anybody has: its answer tells the revision.
+fn smallest_key() -> RangeRequest {
+    RangeRequest { key: Bytes::from_static(&[0]), count_only: true, ..<_>::default() }
+}

@@ -1,0 +1,113 @@
+//! The work of a member that needs other systems: it follows another cluster, and writes the
+//! archive. The native server and the hosts in JavaScript all use this code.
+//!
+//! ```text
+//!                                      ┌─► follow ──── Upstream ──► the followed cluster
+//!  node ◄── api::sidecar ──► Sidecar ──┤
+//!                                      └─► archive ─── Storage ───► a bucket or a directory
+//! ```
+//!
+//! A host passes the messages between node and sidecar, and implements the two traits.
+
+pub mod archive;
+mod duration;
+pub mod follow;
+mod member;
+mod runtime;
+
+use std::sync::Arc;
+
+use api::Error;
+use api::session::{Call, Request};
+use api::sidecar::{FromSidecar, SessionCall, ToSidecar};
+
+use crate::archive::Archiving;
+pub use crate::duration::parse_duration;
+use crate::follow::Replica;
+use crate::member::Member;
+
+/// The target of log messages that are meant for users. They are shown by default.
+pub const NEWS: &str = "news";
+
+/// The process in which a sidecar runs.
+pub trait Host: Send + Sync {
+    /// Passes a message to the node.
+    fn send(&self, message: FromSidecar);
+
+    /// Stops the member, because its data would differ from that of the followed cluster.
+    fn halt(&self, reason: String);
+
+    /// Sets the metric of how many revisions the member is behind; `None` if that is unknown.
+    fn set_follow_lag(&self, _revisions: Option<i64>) {}
+
+    /// Sets the metric of the Unix time before which every change is archived.
+    fn set_archived_until(&self, _seconds: u64) {}
+}
+
+/// A running sidecar. Dropping it ends all of its work.
+pub struct Sidecar {
+    member: Arc<Member>,
+    replica: Option<Arc<Replica>>,
+    archiving: Option<Archiving>,
+}
+
+impl Sidecar {
+    /// Starts the work. Before this, and before any request of a client, the host has to tell the
+    /// node the [`Duties`](api::sidecar::Duties).
+    pub fn start(
+        host: impl Host + 'static,
+        follow: Option<follow::Source>,
+        archive: Option<archive::Settings>,
+    ) -> Self {
+        let member = Arc::new(Member::new(Box::new(host)));
+        let replica = follow.map(|source| follow::start(source, &member));
+        let archiving = archive.map(|settings| Archiving::start(settings, &member));
+        Self { member, replica, archiving }
+    }
+
+    /// Handles a message of the node.
+    pub fn handle(&self, message: ToSidecar) {
+        match (message, &self.replica) {
+            (ToSidecar::State(state), _) => self.member.set_state(state),
+            (ToSidecar::Answer(answer), _) => self.member.answered(answer),
+            (ToSidecar::Route(routed), Some(replica)) => replica.route(routed),
+            (ToSidecar::Serve(call), _) => self.serve(call),
+            (ToSidecar::Route(_) | ToSidecar::Nothing, _) => {}
+        }
+    }
+
+    fn serve(&self, SessionCall { session, call: Call { id, request, .. } }: SessionCall) {
+        let (member, replica) = (self.member.clone(), self.replica.clone());
+        let reader = self.archiving.as_ref().map(Archiving::reader);
+        self.member.spawn(async move {
+            let result = match (request, replica, reader) {
+                (Request::Finish(_), Some(replica), _) => replica.finish().await.map(Into::into),
+                (Request::ArchiveRange(range), _, Some(reader)) => {
+                    reader.range(range).await.map(Into::into)
+                }
+                _ => Err(Error::Unimplemented("kvorum: the sidecar has no such call".into())),
+            };
+            member.reply(session, id, result);
+        });
+    }
+
+    /// Waits until the cluster takes writes itself: at once, unless it follows another one.
+    pub async fn until_independent(&self) {
+        if self.replica.is_some() {
+            self.member.until(|state| state.follows == Some(false)).await;
+        }
+    }
+
+    /// Archives the last changes, before the member leaves.
+    pub async fn finish(&self) {
+        if let Some(archiving) = &self.archiving {
+            archiving.finish().await;
+        }
+    }
+}
+
+impl Drop for Sidecar {
+    fn drop(&mut self) {
+        self.member.end_tasks();
+    }
+}

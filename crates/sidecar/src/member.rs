@@ -1,0 +1,106 @@
+//! The member that a sidecar belongs to: calls to it, and its state.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use api::session::{Answer, Call, Credentials, Request, Response};
+use api::sidecar::{MemberState, SessionAnswer, StatusLines};
+use api::{Code, Error, Result};
+use tokio::sync::{oneshot, watch};
+
+use crate::{Host, runtime};
+
+pub(crate) struct Member {
+    pub(crate) host: Box<dyn Host>,
+    state: watch::Sender<MemberState>,
+    last_call: AtomicU64,
+    /// The calls without an answer, by id.
+    calls: Mutex<BTreeMap<u64, oneshot::Sender<Result<Response>>>>,
+    lines: Mutex<StatusLines>,
+    has_ended: watch::Sender<bool>,
+}
+
+impl Member {
+    pub(crate) fn new(host: Box<dyn Host>) -> Self {
+        let (state, last_call, calls, lines, has_ended) = <_>::default();
+        Self { host, state, last_call, calls, lines, has_ended }
+    }
+
+    /// Makes a call as root. The member answers it itself.
+    pub(crate) async fn call<A: TryFrom<Response>>(
+        &self,
+        request: impl Into<Request>,
+    ) -> Result<A> {
+        let id = self.last_call.fetch_add(1, Ordering::Relaxed) + 1;
+        let (reply, answer) = oneshot::channel();
+        lock(&self.calls).insert(id, reply);
+        let call = Call { id, request: request.into(), credentials: Some(Credentials::own()) };
+        self.host.send(call.into());
+        typed(answer.await.map_err(|_| Error::Stopped)??)
+    }
+
+    /// Passes an answer of the member to its caller.
+    pub(crate) fn answered(&self, Answer { id, result }: Answer) {
+        if let Some(reply) = lock(&self.calls).remove(&id) {
+            // The caller may have stopped waiting.
+            let _ = reply.send(result);
+        }
+    }
+
+    /// Answers a call of a client.
+    pub(crate) fn reply(&self, session: u64, id: u64, result: Result<Response>) {
+        self.host.send(SessionAnswer { session, answer: Answer { id, result } }.into());
+    }
+
+    pub(crate) fn state(&self) -> MemberState {
+        *self.state.borrow()
+    }
+
+    pub(crate) fn set_state(&self, state: MemberState) {
+        self.state.send_replace(state);
+    }
+
+    /// Waits until the member's state meets a condition.
+    pub(crate) async fn until(&self, condition: impl FnMut(&MemberState) -> bool) {
+        // This cannot fail, because `self` has the sender.
+        let _ = self.state.subscribe().wait_for(condition).await;
+    }
+
+    /// Changes the lines that `endpoint status` shows.
+    pub(crate) fn update_status(&self, update: impl FnOnce(&mut StatusLines)) {
+        let mut lines = lock(&self.lines);
+        let before = lines.clone();
+        update(&mut lines);
+        if *lines != before {
+            self.host.send(lines.clone().into());
+        }
+    }
+
+    /// Runs a task, at most until [`end_tasks`](Self::end_tasks).
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        let mut has_ended = self.has_ended.subscribe();
+        runtime::spawn(async move {
+            tokio::select! {
+                biased;
+                _ = has_ended.wait_for(|has_ended| *has_ended) => {}
+                () = task => {}
+            }
+        });
+    }
+
+    pub(crate) fn end_tasks(&self) {
+        self.has_ended.send_replace(true);
+    }
+}
+
+/// Converts an answer to the type that belongs to its request.
+pub(crate) fn typed<A: TryFrom<Response>>(response: Response) -> Result<A> {
+    let text = "kvorum: the answer is of another kind than the request";
+    A::try_from(response).map_err(|_| Error::Other(Code::Internal, text.into()))
+}
+
+/// Locks a mutex. The values here stay valid even after a panic.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

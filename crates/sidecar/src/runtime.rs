@@ -1,0 +1,91 @@
+//! Tasks, time and randomness: from tokio and the operating system, or from JavaScript.
+
+use std::time::Duration;
+
+pub(crate) use platform::{fill_random, now_ms, sleep, spawn};
+
+/// Waits for a result; `None` if that takes too long.
+pub(crate) async fn timeout<T>(limit: Duration, work: impl Future<Output = T>) -> Option<T> {
+    tokio::select! {
+        biased;
+        result = work => Some(result),
+        () = sleep(limit) => None,
+    }
+}
+
+/// The time since a value of [`now_ms`]. A clock that was set back counts as if time had passed, so
+/// that nothing waits or stays valid for too long.
+pub(crate) fn since(then_ms: u64) -> Duration {
+    Duration::from_millis(now_ms().abs_diff(then_ms))
+}
+
+/// Random bytes that nobody can predict.
+pub(crate) fn random<const N: usize>() -> anyhow::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    anyhow::ensure!(fill_random(&mut bytes).is_ok(), "the system gives no randomness");
+    Ok(bytes)
+}
+
+#[cfg(not(target_arch = "wasm32"))]
+mod platform {
+    use std::time::UNIX_EPOCH;
+
+    pub(crate) use getrandom::fill as fill_random;
+    pub(crate) use tokio::spawn;
+    pub(crate) use tokio::time::sleep;
+
+    /// Milliseconds since 1970.
+    pub(crate) fn now_ms() -> u64 {
+        u64::try_from(UNIX_EPOCH.elapsed().unwrap_or_default().as_millis()).unwrap_or(u64::MAX)
+    }
+}
+
+#[cfg(target_arch = "wasm32")]
+mod platform {
+    use std::time::Duration;
+
+    use js_sys::{Date, Function, Promise};
+    use send_wrapper::SendWrapper;
+    use wasm_bindgen::prelude::*;
+    use wasm_bindgen_futures::JsFuture;
+    pub(crate) use wasm_bindgen_futures::spawn_local as spawn;
+
+    #[wasm_bindgen]
+    extern "C" {
+        #[wasm_bindgen(js_name = setTimeout)]
+        fn set_timeout(then: &Function, millis: f64) -> JsValue;
+
+        #[wasm_bindgen(js_name = clearTimeout)]
+        fn clear_timeout(timer: &JsValue);
+
+        #[wasm_bindgen(catch, js_namespace = crypto, js_name = getRandomValues)]
+        pub(crate) fn fill_random(bytes: &mut [u8]) -> Result<(), JsValue>;
+    }
+
+    /// A timer, and the function that resolves its promise.
+    struct Timer(JsValue, Function);
+
+    impl Drop for Timer {
+        fn drop(&mut self) {
+            clear_timeout(&self.0);
+            // The callbacks of a promise are freed only once it is resolved.
+            let _ = self.1.call0(&JsValue::UNDEFINED);
+        }
+    }
+
+    pub(crate) fn sleep(time: Duration) -> impl Future<Output = ()> + Send {
+        SendWrapper::new(async move {
+            let mut timer = None;
+            let elapsed = Promise::new(&mut |resolve, _| {
+                timer = Some(Timer(set_timeout(&resolve, time.as_millis() as f64), resolve));
+            });
+            // The promise is never rejected.
+            let _ = JsFuture::from(elapsed).await;
+        })
+    }
+
+    /// Milliseconds since 1970.
+    pub(crate) fn now_ms() -> u64 {
+        Date::now() as u64
+    }
+}

@@ -1,0 +1,69 @@
+// An archive in a bucket of R2, by its binding. `Storage` in crates/sidecar/src/archive/objects.rs
+// describes the methods.
+
+/**
+ * @typedef {{ objects: { key: string }[], delimitedPrefixes: string[], cursor?: string }} Listing
+ *
+ * @typedef {object} Bucket the methods of `R2Bucket` that are used here
+ * @property {(key: string, bytes: Uint8Array, options: object) => Promise<object | null>} put
+ * @property {(key: string) => Promise<{ arrayBuffer(): Promise<ArrayBuffer> } | null>} get
+ * @property {(key: string) => Promise<void>} delete
+ * @property {(options: object) => Promise<Listing>} list
+ */
+
+export class R2 {
+  /** @type {Bucket} */
+  #bucket;
+  #prefix;
+
+  /**
+   * @param {string} url `r2://BINDING/PREFIX`
+   * @param {Record<string, any>} env
+   */
+  constructor(url, env) {
+    const [binding, ...prefix] = url.slice('r2://'.length).split('/').filter(Boolean);
+    if (!env[binding]?.put) throw new Error(`ARCHIVE names ${binding}, and r2_buckets has no such binding`);
+    this.#bucket = env[binding];
+    this.#prefix = prefix.map((part) => `${part}/`).join('');
+  }
+
+  /** @param {string} name @param {Uint8Array} bytes */
+  async create(name, bytes) {
+    const onlyIf = new Headers({ 'If-None-Match': '*' });
+    return await this.#bucket.put(this.#prefix + name, bytes, { onlyIf }) !== null;
+  }
+
+  /** @param {string} name */
+  async read(name) {
+    const object = await this.#bucket.get(this.#prefix + name);
+    if (!object) throw new Error('there is no such object');
+    return object.arrayBuffer();
+  }
+
+  /** @param {string} name */
+  async remove(name) {
+    await this.#bucket.delete(this.#prefix + name);
+  }
+
+  /** @param {string} directory @param {string} after */
+  async list(directory, after) {
+    const options = { prefix: `${this.#prefix}${directory}/`, ...after && { startAfter: this.#prefix + after } };
+    return this.#list(options, ({ objects }) => objects.map(({ key }) => key));
+  }
+
+  async directories() {
+    const names = await this.#list({ prefix: this.#prefix, delimiter: '/' }, (page) => page.delimitedPrefixes);
+    return names.map((name) => name.slice(0, -1));
+  }
+
+  /** @param {object} options @param {(page: Listing) => string[]} namesOf */
+  async #list(options, namesOf) {
+    let page = await this.#bucket.list(options);
+    const names = namesOf(page);
+    while (page.cursor) {
+      page = await this.#bucket.list({ ...options, cursor: page.cursor });
+      names.push(...namesOf(page));
+    }
+    return names.map((name) => name.slice(this.#prefix.length));
+  }
+}

@@ -1,0 +1,44 @@
+// Makes the sidecar of a Durable Object from the variables FOLLOW… and ARCHIVE….
+
+import { R2 } from './r2.js';
+
+/** The most bytes of a backup or of a restored moment. Several objects may share 128 MB of memory. */
+const MEMORY_BYTES = 16 * 1024 * 1024;
+
+/**
+ * The code that the build copies into this project.
+ * @typedef {object} Parts
+ * @property {() => ReturnType<typeof import('../package/kvorum_sidecar.js').instantiate>} load
+ * @property {typeof import('../package/s3.js').S3} S3
+ * @property {typeof import('../package/upstream.js').Upstream} Upstream
+ */
+
+/**
+ * Returns the sidecar; nothing if the variables need none.
+ *
+ * @param {Record<string, any>} env
+ * @param {Parts} parts
+ */
+export async function openSidecar(env, { load, S3, Upstream }) {
+  /** A variable as text; wrangler.jsonc also allows numbers and booleans. @param {string} name */
+  const text = (name) => String(env[name] ?? '') || undefined;
+  const [urls, url, binding] = [text('FOLLOW'), text('ARCHIVE'), env.FOLLOW_BINDING];
+  if (!urls && !url) return undefined;
+  if (url && !/^(r2|s3):\/\//.test(url)) throw new Error('ARCHIVE is r2://BINDING/PREFIX or s3://BUCKET/PREFIX');
+  const follow = urls ? {
+    upstream: new Upstream(urls.split(','), binding?.fetch.bind(binding)),
+    prefix: text('FOLLOW_PREFIX'),
+    user: text('FOLLOW_USER'),
+    hasCertificate: Boolean(binding),
+  } : undefined;
+  const archive = url ? {
+    storage: url.startsWith('r2') ? new R2(url, env) : new S3(url, env),
+    url,
+    interval: text('ARCHIVE_INTERVAL'),
+    keep: text('ARCHIVE_KEEP'),
+    key: text('ARCHIVE_KEY'),
+    restore: text('ARCHIVE_RESTORE'),
+  } : undefined;
+  const { Sidecar } = await load();
+  return new Sidecar(follow, archive, MEMORY_BYTES);
+}

@@ -1,0 +1,67 @@
+// The flags of `npx kvorum` for following and archiving, which are those of `kvorum server`.
+
+/// <reference types="node" />
+
+import { readFileSync } from 'node:fs';
+
+export const SIDECAR_USAGE = `
+Both can follow another cluster, and archive their changes:
+
+  --follow URLS             be a read replica of this etcd; KVORUM_FOLLOW_USER may be NAME:PASSWORD
+  --follow-prefix PREFIX    follow only the keys that begin with this
+  --follow-cacert FILE, --follow-cert FILE, --follow-key FILE
+  --archive URL             s3://BUCKET/PREFIX, with the variables AWS_…, or a directory
+  --archive-interval TIME   how often changes are written [5s]
+  --archive-keep RULES      what to keep, such as 48h,14d,8w [everything]
+  --archive-key-file FILE   encrypt the archive with the key in this file
+  --archive-restore         without data, begin with the newest moment of the archive
+  --archive-restore-at WHEN or with this revision, or time in UTC
+`;
+
+const WITH_VALUE = [
+  'follow', 'follow-prefix', 'follow-user', 'follow-cacert', 'follow-cert', 'follow-key',
+  'archive', 'archive-interval', 'archive-keep', 'archive-key-file', 'archive-restore-at',
+];
+
+export const SIDECAR_FLAGS = {
+  ...Object.fromEntries(WITH_VALUE.map((name) => [name, { type: 'string' }])),
+  'archive-restore': { type: 'boolean' },
+};
+
+/**
+ * The options `follow` and `archive` of `open`, from the flags or their variables.
+ *
+ * @param {Record<string, string | undefined>} values
+ */
+export function sidecarOptions(values) {
+  /** @param {string} name */
+  const flag = (name) => values[name] ?? process.env[`KVORUM_${name.toUpperCase().replaceAll('-', '_')}`];
+  /** @param {string} name */
+  const file = (name) => {
+    const path = flag(name);
+    return path && readFileSync(path, 'utf8');
+  };
+  for (const name of Object.keys(SIDECAR_FLAGS)) {
+    const [main] = name.split('-');
+    if (values[name] && !flag(main)) throw new Error(`--${name} needs --${main}`);
+  }
+  const [user, password] = flag('follow-user')?.split(/:(.*)/s) ?? [];
+  return {
+    follow: flag('follow') && {
+      url: flag('follow'),
+      prefix: flag('follow-prefix'),
+      user,
+      password,
+      ca: file('follow-cacert'),
+      cert: file('follow-cert'),
+      key: file('follow-key'),
+    },
+    archive: flag('archive') && {
+      url: flag('archive'),
+      interval: flag('archive-interval'),
+      keep: flag('archive-keep'),
+      key: file('archive-key-file'),
+      restore: flag('archive-restore-at') ?? flag('archive-restore'),
+    },
+  };
+}

@@ -1,0 +1,4 @@
+/** Makes an instance of the module in worker/sidecar. The build generates the script. */
+export function instantiate(module: WebAssembly.Module): Promise<{
+  Sidecar: new (follow: object | undefined, archive: object | undefined, memoryBytes: number) => object;
+}>;

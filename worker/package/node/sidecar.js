@@ -1,0 +1,67 @@
+// Makes the sidecar of a member in Node from the options `follow` and `archive`.
+
+/// <reference types="node" />
+
+import { accessTo } from '../access.js';
+import { instantiate } from '../kvorum_sidecar.js';
+import { checkOptions } from '../options.js';
+import { S3 } from '../s3.js';
+import { Upstream } from '../upstream.js';
+import { Directory } from './directory.js';
+import { secured } from './https.js';
+import { sidecarModule } from './parts.js';
+
+/** The most bytes of a backup or of a restored moment. A wasm module has at most 4 GiB of memory. */
+const MEMORY_BYTES = 1024 ** 3;
+
+/**
+ * Returns the sidecar; nothing if the options need none.
+ *
+ * @param {import('../index.js').OpenOptions} options
+ */
+export async function openSidecar({ follow, archive }) {
+  if (!follow && !archive) return undefined;
+  const { Sidecar } = await instantiate(await sidecarModule());
+  return new Sidecar(
+    follow ? following(typeof follow === 'string' ? { url: follow } : follow) : undefined,
+    archive ? archiving(typeof archive === 'string' ? { url: archive } : archive) : undefined,
+    MEMORY_BYTES,
+  );
+}
+
+/** @param {import('../index.js').FollowOptions} options */
+function following(options) {
+  checkOptions('follow', options, ['url', 'prefix', 'user', 'password', 'ca', 'cert', 'key']);
+  const { url, prefix, ...access } = options;
+  const urls = [url].flat().flatMap((list) => String(list).split(','));
+  if (urls.length === 0 || !urls.every((one) => URL.canParse(one))) {
+    throw new TypeError('follow needs the url of the cluster, such as http://127.0.0.1:2379');
+  }
+  const { servers, login, means } = accessTo(urls, access, secured);
+  return {
+    upstream: new Upstream(servers, means.fetch),
+    prefix: prefix?.toString(),
+    user: login && `${login.user}:${login.password}`,
+    hasCertificate: access.cert !== undefined,
+  };
+}
+
+/** @param {import('../index.js').ArchiveOptions} options */
+function archiving(options) {
+  checkOptions('archive', options, ['url', 'interval', 'keep', 'key', 'restore']);
+  const { url } = options;
+  const scheme = /^(\w+):\/\//.exec(url)?.[1] ?? 'file';
+  if (typeof url !== 'string' || !['s3', 'file'].includes(scheme)) {
+    throw new TypeError('the url of an archive is s3://BUCKET/PREFIX or a directory');
+  }
+  const storage = scheme === 's3' ? new S3(url, process.env) : new Directory(url.replace('file://', ''));
+  const texts = Object.entries(options).map(([name, value]) => [name, textOf(value)]);
+  return { ...Object.fromEntries(texts), storage };
+}
+
+/** An option in the form of a flag. @param {unknown} value */
+function textOf(value) {
+  if (value instanceof Date) return value.toISOString();
+  if (value instanceof Uint8Array) return new TextDecoder().decode(value);
+  return value?.toString();
+}

@@ -1,0 +1,154 @@
+// An archive in a bucket that speaks S3. It needs only `fetch` and Web Crypto, so Node and
+// Cloudflare share it. `Storage` in crates/sidecar/src/archive/objects.rs describes the methods.
+
+/** The longest time for a request and its answer. */
+const REQUEST_MS = 120_000;
+
+/** @param {string} text */
+const utf8 = (text) => new TextEncoder().encode(text);
+
+/** @param {ArrayBuffer} bytes */
+const hex = (bytes) => Array.from(new Uint8Array(bytes), (byte) => byte.toString(16).padStart(2, '0')).join('');
+
+/** @param {BufferSource} bytes */
+const sha256 = async (bytes) => hex(await crypto.subtle.digest('SHA-256', bytes));
+
+/** @param {BufferSource} secret @param {string} text */
+async function hmac(secret, text) {
+  const key = await crypto.subtle.importKey('raw', secret, { name: 'HMAC', hash: 'SHA-256' }, false, ['sign']);
+  return crypto.subtle.sign('HMAC', key, utf8(text));
+}
+
+/** Escapes all characters that RFC 3986 reserves, as signatures require. @param {string} text */
+const escaped = (text) => encodeURIComponent(text)
+  .replace(/[!'()*]/g, (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`);
+
+/** @type {Record<string, string>} */
+const ENTITIES = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
+
+/** The texts of all XML elements with this name. @param {string} xml @param {string} name */
+const elements = (xml, name) => [...xml.matchAll(new RegExp(`<${name}>([^<]*)</`, 'g'))]
+  .map(([, text]) => text.replace(/&(#?)(\w+);/g, (_, isNumber, entity) => (
+    isNumber ? String.fromCodePoint(Number(`0${entity}`)) : ENTITIES[entity])));
+
+export class S3 {
+  #bucket;
+  #prefix;
+  #region;
+  #env;
+
+  /**
+   * @param {string} url `s3://BUCKET/PREFIX`
+   * @param {Record<string, string | undefined>} env the usual variables of AWS
+   */
+  constructor(url, env) {
+    if (url.includes('@') || !env.AWS_ACCESS_KEY_ID || !env.AWS_SECRET_ACCESS_KEY) {
+      throw new Error('put the credentials for the archive into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
+    }
+    const [bucket, ...prefix] = url.slice('s3://'.length).split('/').filter(Boolean);
+    if (!bucket) throw new Error('an archive is s3://BUCKET/PREFIX, and the bucket is missing');
+    this.#region = env.AWS_REGION || env.AWS_DEFAULT_REGION || 'us-east-1';
+    const endpoint = env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL || `https://s3.${this.#region}.amazonaws.com`;
+    this.#bucket = `${endpoint.replace(/\/+$/, '')}/${bucket}`;
+    this.#prefix = prefix.map((part) => `${part}/`).join('');
+    this.#env = env;
+  }
+
+  /** @param {string} name @param {Uint8Array<ArrayBuffer>} bytes */
+  async create(name, bytes) {
+    return await this.#request('PUT', this.#path(name), bytes) !== undefined;
+  }
+
+  /** @param {string} name */
+  async read(name) {
+    return this.#request('GET', this.#path(name));
+  }
+
+  /** @param {string} name */
+  async remove(name) {
+    await this.#request('DELETE', this.#path(name));
+  }
+
+  /** @param {string} directory @param {string} after */
+  async list(directory, after) {
+    const prefix = `${this.#prefix}${directory}/`;
+    return this.#list('Key', { prefix, ...after && { 'start-after': this.#prefix + after } });
+  }
+
+  async directories() {
+    const names = await this.#list('Prefix', { prefix: this.#prefix, delimiter: '/' });
+    return names.filter(Boolean).map((name) => name.slice(0, -1));
+  }
+
+  /** @param {string} name */
+  #path(name) {
+    return `/${(this.#prefix + name).split('/').map(escaped).join('/')}`;
+  }
+
+  /** @param {string} element @param {Record<string, string>} parameters */
+  async #list(element, parameters) {
+    const names = [];
+    let token = '';
+    do {
+      const all = { ...parameters, 'list-type': '2', ...token && { 'continuation-token': token } };
+      const query = Object.entries(all).map(([name, value]) => `${name}=${escaped(value)}`).sort();
+      const xml = new TextDecoder().decode(await this.#request('GET', `?${query.join('&')}`));
+      names.push(...elements(xml, element).map((name) => name.slice(this.#prefix.length)));
+      [token] = elements(xml, 'NextContinuationToken');
+    } while (token);
+    return names;
+  }
+
+  /**
+   * Returns the body of the answer; nothing if an object to create exists already.
+   *
+   * @param {string} method
+   * @param {string} target the path in the bucket, or a query
+   * @param {Uint8Array<ArrayBuffer>} [body]
+   */
+  async #request(method, target, body) {
+    const url = new URL(this.#bucket + target);
+    const headers = await this.#signedHeaders(method, url, body);
+    const signal = AbortSignal.timeout(REQUEST_MS);
+    const response = await fetch(url, { method, headers, body, signal }).catch((error) => {
+      throw new Error(`${url.origin}: ${error.cause?.message || error.message}`, { cause: error });
+    });
+    const answer = await response.arrayBuffer();
+    if (response.ok || (method === 'DELETE' && response.status === 404)) return answer;
+    if (body && response.status === 412) return undefined;
+    // The other elements of an error may repeat credentials.
+    const xml = new TextDecoder().decode(answer);
+    throw new Error([`HTTP ${response.status}`, ...elements(xml, 'Code'), ...elements(xml, 'Message')].join(': '));
+  }
+
+  /**
+   * The headers of a request, with AWS's signature of version 4.
+   *
+   * @param {string} method
+   * @param {URL} url
+   * @param {Uint8Array<ArrayBuffer>} [body]
+   */
+  async #signedHeaders(method, url, body) {
+    const { AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret, AWS_SESSION_TOKEN: session } = this.#env;
+    const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
+    const hash = await sha256(body ?? new Uint8Array());
+    // The signature needs the headers in alphabetical order.
+    const headers = {
+      ...body && { 'if-none-match': '*' },
+      'x-amz-content-sha256': hash,
+      'x-amz-date': time,
+      ...session && { 'x-amz-security-token': session },
+    };
+    const signed = Object.entries({ host: url.host, ...headers });
+    const names = signed.map(([name]) => name).join(';');
+    const lines = signed.map((header) => header.join(':'));
+    const request = [method, url.pathname, url.search.slice(1), ...lines, '', names, hash].join('\n');
+    const scope = [time.slice(0, 8), this.#region, 's3', 'aws4_request'];
+    /** @type {BufferSource} */
+    let key = utf8(`AWS4${secret}`);
+    for (const part of scope) key = await hmac(key, part);
+    const text = ['AWS4-HMAC-SHA256', time, scope.join('/'), await sha256(utf8(request))].join('\n');
+    const fields = `Credential=${id}/${scope.join('/')}, SignedHeaders=${names}, Signature=${hex(await hmac(key, text))}`;
+    return { ...headers, authorization: `AWS4-HMAC-SHA256 ${fields}` };
+  }
+}

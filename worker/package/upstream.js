@@ -1,0 +1,138 @@
+// The transport of a replica to the cluster that it follows: etcd's JSON gateway, by `fetch`.
+
+/** gRPC's code for a server that cannot be reached. */
+const UNAVAILABLE = 14;
+/** Reading pauses while answers of this many characters wait for the replica. */
+const WAITING_MAX = 2 * 1024 * 1024;
+
+/** An error with a code of gRPC. */
+class Failure extends Error {
+  /** @param {number} code @param {string} message */
+  constructor(code, message) {
+    super(message);
+    this.code = code;
+  }
+}
+
+export class Upstream {
+  #fetch;
+  /** The index of the URL that gets the requests. */
+  #current = 0;
+
+  /**
+   * @param {string[]} urls the client URLs of the members
+   * @param {typeof fetch} [send]
+   */
+  constructor(urls, send = (...args) => fetch(...args)) {
+    this.urls = urls.map((given) => {
+      if (given.includes('@')) {
+        throw new TypeError('the address of the followed cluster is shown in logs: give the user apart from it');
+      }
+      const url = given.trim().replace(/\/+$/, '');
+      if (/^https?:\/\/./.test(url)) return url;
+      throw new TypeError(`the address of the followed cluster must begin with http:// or https://: ${given}`);
+    });
+    this.#fetch = send;
+  }
+
+  /**
+   * Sends a request. If the member does not answer, the next request goes to the next one.
+   *
+   * @param {string} path
+   * @param {string} body
+   * @param {string} token the token of a user, or an empty text
+   */
+  open(path, body, token) {
+    const index = this.#current;
+    const url = this.urls[index];
+    // A member without a leader would keep a watch open, and report nothing on it.
+    const headers = { 'Grpc-Metadata-Hasleader': 'true', ...token && { Authorization: token } };
+    return new Exchange(
+      url,
+      (signal) => this.#fetch(url + path, { method: 'POST', body, headers, signal }),
+      () => { this.#current = (index + 1) % this.urls.length; },
+    );
+  }
+}
+
+/** One request, and its answers. */
+class Exchange {
+  #abort = new AbortController();
+  /** @type {string[]} */
+  #answers = [];
+  #waiting = 0;
+  #isAnswered = false;
+  #hasEnded = false;
+  /** @type {Failure | undefined} */
+  #failure;
+  /** Wakes whichever waits: `take` for answers, or `#read` for room. */
+  #wake = () => {};
+
+  /**
+   * @param {string} url
+   * @param {(signal: AbortSignal) => Promise<Response>} send
+   * @param {() => void} onUnavailable
+   */
+  constructor(url, send, onUnavailable) {
+    this.#read(send).catch((error) => {
+      const why = error.cause?.message || error.cause?.code || error.message;
+      this.#failure = error instanceof Failure ? error
+        : new Failure(UNAVAILABLE, `kvorum: the followed cluster at ${url} does not answer: ${why}`);
+      const isDone = this.#abort.signal.aborted && this.#isAnswered;
+      if (this.#failure.code === UNAVAILABLE && !isDone) onUnavailable();
+    }).finally(() => {
+      this.#hasEnded = true;
+      this.#wake();
+    });
+  }
+
+  /** Returns all answers that have come, in JSON; none at the end. Throws a `Failure`. */
+  async take() {
+    while (this.#answers.length === 0 && !this.#hasEnded) await this.#sleep();
+    if (this.#answers.length === 0 && this.#failure) throw this.#failure;
+    this.#waiting = 0;
+    this.#wake();
+    return this.#answers.splice(0);
+  }
+
+  close() {
+    if (!this.#hasEnded) this.#abort.abort();
+    this.#wake();
+  }
+
+  #sleep() {
+    return new Promise((resolve) => { this.#wake = () => resolve(undefined); });
+  }
+
+  /** @param {(signal: AbortSignal) => Promise<Response>} send */
+  async #read(send) {
+    const response = await send(this.#abort.signal);
+    this.#isAnswered = true;
+    if (!response.body) throw new Error(`HTTP ${response.status}`);
+    const [reader, decoder] = [response.body.getReader(), new TextDecoder()];
+    let rest = '';
+    for (let read = await reader.read(); !read.done; read = await reader.read()) {
+      const lines = decoder.decode(read.value, { stream: true }).split('\n');
+      lines[0] = rest + lines[0];
+      rest = lines.pop() ?? '';
+      for (const line of lines) this.#add(line, response);
+      if (this.#waiting > WAITING_MAX) await this.#sleep();
+    }
+    this.#add(rest, response);
+  }
+
+  /** @param {string} line @param {Response} response */
+  #add(line, { ok, status }) {
+    if (line.trim() === '') return;
+    if (!line.startsWith('{')) throw new Error(`HTTP ${status}: ${line.slice(0, 200)}`);
+    const answer = JSON.parse(line);
+    if (!ok || answer.error) {
+      // The form of errors differs between calls, and between versions of etcd.
+      const { code, grpc_code: grpcCode, message } = answer.error?.message ? answer.error : answer;
+      throw new Failure(code ?? grpcCode ?? UNAVAILABLE, String(message ?? `HTTP ${status}`));
+    }
+    this.#answers.push(answer.result ? JSON.stringify(answer.result) : line);
+    this.#waiting += line.length;
+    this.#wake();
+  }
+}

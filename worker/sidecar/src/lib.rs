@@ -1,0 +1,131 @@
+//! The crate `sidecar` as a wasm module, which a host in JavaScript loads only if its member
+//! follows another cluster or writes an archive.
+//!
+//! ```text
+//!  Member (wasm) ◄─ bytes ─► host.js ◄─ bytes ─► Sidecar ─► upstream.js: etcd's JSON gateway
+//!                                                        └► s3.js, directory.js, r2.js, folder.js
+//! ```
+
+mod log;
+mod options;
+mod storage;
+mod upstream;
+
+use std::rc::Rc;
+
+use api::history::HistoryPartResponse;
+use api::sidecar::{Duties, FromSidecar, RESTORED_FROM, ToSidecar};
+use api::{Bytes, Message as _};
+use js_sys::{Array, Promise, Uint8Array};
+use send_wrapper::SendWrapper;
+use sidecar::archive::{self, Archive, At, Rebuilt};
+use sidecar::follow::Source;
+use wasm_bindgen::prelude::*;
+use wasm_bindgen_futures::future_to_promise;
+
+pub use crate::options::{ArchiveOptions, FollowOptions};
+
+#[wasm_bindgen]
+extern "C" {
+    /// The host of the member. Its methods must not call the sidecar.
+    pub type Host;
+
+    /// Passes a `FromSidecar` to the member.
+    #[wasm_bindgen(method)]
+    fn send(this: &Host, message: Vec<u8>);
+
+    /// Stops the member, for this reason.
+    #[wasm_bindgen(method)]
+    fn halt(this: &Host, reason: String);
+}
+
+struct JsHost(SendWrapper<Host>);
+
+impl sidecar::Host for JsHost {
+    fn send(&self, message: FromSidecar) {
+        self.0.send(message.encode_to_vec());
+    }
+
+    fn halt(&self, reason: String) {
+        self.0.halt(reason);
+    }
+}
+
+/// The sidecar of one run of a member. Freeing it ends its work.
+#[wasm_bindgen]
+pub struct Sidecar {
+    follow: Option<Source>,
+    archive: Option<archive::Settings>,
+    /// The moment with which a member without data begins.
+    restore: Option<At>,
+    running: Option<Rc<sidecar::Sidecar>>,
+}
+
+#[wasm_bindgen]
+impl Sidecar {
+    /// Checks the options, and throws an error if one is wrong.
+    #[wasm_bindgen(constructor)]
+    pub fn new(
+        follow: Option<FollowOptions>,
+        archive: Option<ArchiveOptions>,
+        memory_bytes: u32,
+    ) -> Result<Self, JsError> {
+        log::start();
+        let wrong = |why: String| JsError::new(&why);
+        let follow = follow.map(|it| it.read(memory_bytes.into())).transpose().map_err(wrong)?;
+        let archive = archive.map(|it| it.read(memory_bytes.into())).transpose().map_err(wrong)?;
+        let (archive, restore) = archive.unzip();
+        Ok(Self { follow, archive, restore: restore.flatten(), running: None })
+    }
+
+    /// Finds the data with which a member of a new cluster begins. The promise gives `[backup,
+    /// token, revision]` for the node's `restore`, or an empty array to begin with nothing.
+    pub fn restore(&self, is_alone: bool) -> Promise {
+        let (settings, at) = (self.archive.clone(), self.restore);
+        future_to_promise(async move {
+            let Some(settings) = settings else { return Ok(Array::new().into()) };
+            let found = restore(&settings.archive, at, is_alone).await;
+            Ok(found.map_err(|why| JsError::new(&format!("{why:#}")))?.into())
+        })
+    }
+
+    /// Starts the work. Call this before the member gets any request of a client.
+    pub fn start(&mut self, host: Host) {
+        let (follow, archive) = (self.follow.take(), self.archive.take());
+        let duties = Duties { follows: follow.is_some(), archives: archive.is_some() };
+        host.send(FromSidecar::from(duties).encode_to_vec());
+        let host = JsHost(SendWrapper::new(host));
+        self.running = Some(Rc::new(sidecar::Sidecar::start(host, follow, archive)));
+    }
+
+    /// Handles a `ToSidecar` of the member, which has the same build.
+    pub fn handle(&self, message: Vec<u8>) {
+        if let Some(running) = &self.running {
+            running.handle(ToSidecar::decode(Bytes::from(message)).unwrap_or_default());
+        }
+    }
+
+    /// Archives the last changes, before the member leaves.
+    pub fn finish(&self) -> Promise {
+        let running = self.running.clone();
+        future_to_promise(async move {
+            if let Some(running) = running {
+                running.finish().await;
+            }
+            Ok(JsValue::UNDEFINED)
+        })
+    }
+}
+
+async fn restore(archive: &Archive, at: Option<At>, is_alone: bool) -> anyhow::Result<Array> {
+    let Some((cluster, at)) = archive.to_restore(at, is_alone).await?.zip(at) else {
+        return Ok(Array::new());
+    };
+    let Rebuilt { moment, compact_revision, rows, unversioned } =
+        archive.rebuild(&cluster, at).await?;
+    let (leases, auth) = (unversioned.leases, Some(unversioned.auth));
+    let backup = HistoryPartResponse { rows, compact_revision, leases, auth, ..<_>::default() };
+    let backup = Uint8Array::from(&*backup.encode_to_vec());
+    let token = format!("{RESTORED_FROM}{cluster}");
+    Ok(Array::of3(&backup, &token.into(), &moment.revision.to_string().into()))
+}

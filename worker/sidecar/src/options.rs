@@ -1,0 +1,101 @@
+//! The options that a host passes. Their texts have the same form as the flags of a server.
+
+use std::sync::Arc;
+
+use send_wrapper::SendWrapper;
+use sidecar::archive::{self, Archive, At, Key, parse_keep, parse_moment};
+use sidecar::follow::{self, Source};
+use sidecar::parse_duration;
+use wasm_bindgen::prelude::*;
+
+use crate::storage::{JsStorage, Storage};
+use crate::upstream::{JsUpstream, Upstream};
+
+#[wasm_bindgen]
+extern "C" {
+    /// The cluster to follow.
+    pub type FollowOptions;
+
+    /// The transport.
+    #[wasm_bindgen(method, getter)]
+    fn upstream(this: &FollowOptions) -> Upstream;
+
+    /// The prefix of the followed keys.
+    #[wasm_bindgen(method, getter)]
+    fn prefix(this: &FollowOptions) -> Option<String>;
+
+    /// `NAME:PASSWORD`.
+    #[wasm_bindgen(method, getter)]
+    fn user(this: &FollowOptions) -> Option<String>;
+
+    /// Whether the transport shows a certificate.
+    #[wasm_bindgen(method, getter, js_name = hasCertificate)]
+    fn has_certificate(this: &FollowOptions) -> Option<bool>;
+
+    /// The archive.
+    pub type ArchiveOptions;
+
+    /// The bucket or the directory.
+    #[wasm_bindgen(method, getter)]
+    fn storage(this: &ArchiveOptions) -> Storage;
+
+    /// Where the archive is, for messages.
+    #[wasm_bindgen(method, getter)]
+    fn url(this: &ArchiveOptions) -> String;
+
+    /// How often changes are written, such as `5s`.
+    #[wasm_bindgen(method, getter)]
+    fn interval(this: &ArchiveOptions) -> Option<String>;
+
+    /// What to keep, such as `48h,14d,8w`.
+    #[wasm_bindgen(method, getter)]
+    fn keep(this: &ArchiveOptions) -> Option<String>;
+
+    /// The key that encrypts the archive.
+    #[wasm_bindgen(method, getter)]
+    fn key(this: &ArchiveOptions) -> Option<String>;
+
+    /// The moment with which a new cluster begins, or `true` for the newest one.
+    #[wasm_bindgen(method, getter)]
+    fn restore(this: &ArchiveOptions) -> Option<String>;
+}
+
+impl FollowOptions {
+    pub(crate) fn read(&self, memory_bytes: u64) -> Result<Source, String> {
+        let upstream = self.upstream();
+        let settings = follow::Settings {
+            urls: upstream.urls().join(","),
+            prefix: self.prefix().unwrap_or_default().into(),
+            user: self.user(),
+            has_certificate: self.has_certificate().unwrap_or(false),
+            // `fetch` cannot send more on a request whose answer has begun.
+            has_progress_requests: false,
+            memory_bytes,
+        };
+        Source::new(JsUpstream(SendWrapper::new(upstream)), settings)
+    }
+}
+
+impl ArchiveOptions {
+    /// Returns the settings, and the moment to restore.
+    pub(crate) fn read(
+        &self,
+        memory_bytes: u64,
+    ) -> Result<(archive::Settings, Option<At>), String> {
+        let wrong = |option: &str, why: String| format!("the archive's option {option}: {why}");
+        let key = self.key().map(|key| Key::new(key.as_bytes())).transpose();
+        let key = key.map_err(|why| wrong("key", why.to_string()))?;
+        let interval = parse_duration(self.interval().as_deref().unwrap_or("5s"));
+        let interval = interval.map_err(|why| wrong("interval", why))?;
+        let keep = self.keep().as_deref().map(parse_keep).transpose();
+        let keep = keep.map_err(|why| wrong("keep", why))?;
+        let restore = match self.restore().as_deref() {
+            None | Some("false") => None,
+            Some("true") => Some(At::Newest),
+            Some(moment) => Some(parse_moment(moment).map_err(|why| wrong("restore", why))?),
+        };
+        let storage = Arc::new(JsStorage(SendWrapper::new(self.storage())));
+        let archive = Archive { url: self.url(), storage, key, memory_bytes };
+        Ok((archive::Settings { archive, interval, keep, origin: None }, restore))
+    }
+}
