@@ -21,6 +21,7 @@ let directory = null; // of this member in OPFS, if there is one
 let files = null; // in it
 let disk; // for the module
 let host;
+let clusterName;
 let pausing = false; // it leaves to go on later
 
 const post = (message, transfer = []) => self.postMessage(message, transfer);
@@ -72,7 +73,11 @@ async function mark(cluster) {
 
 // The member's files: in OPFS, or in memory where the browser refuses them. In some private windows
 // it refuses directories, in others only to open a file.
-async function open({ cluster, member, backup }) {
+async function open({ cluster, member, backup, inMemory }) {
+  if (inMemory) {
+    openInMemory(new Error('the page has asked for that'));
+    return;
+  }
   try {
     const root = await navigator.storage.getDirectory();
     const top = await root.getDirectoryHandle('kvorum', { create: true });
@@ -114,6 +119,7 @@ class DataRefused extends Error {
 
 async function start(options) {
   host = new Host(wasm, options, tell);
+  clusterName = options.cluster;
   try {
     await loaded;
     await open(options);
@@ -169,6 +175,16 @@ async function isConverted(options) {
   return converted;
 }
 
+// Archives into the folder that the user has chosen, or stops archiving if there is none.
+async function archive() {
+  try {
+    const sidecar = await (await import('./folder.js')).openSidecar(clusterName);
+    if (host.runs) host.attach(sidecar);
+  } catch (error) {
+    console.warn('kvorum: the archive could not be opened:', error);
+  }
+}
+
 // Somebody watches the member, or plays with it. Until then it costs nothing.
 function stage() {
   host.stage ??= new Stage(wasm.glance, post);
@@ -188,6 +204,9 @@ self.onmessage = ({ data }) => {
       break;
     case 'client':
       host.client(data.session, data.body);
+      break;
+    case 'archive':
+      if (host?.runs) archive();
       break;
     case 'stop':
     case 'pause':

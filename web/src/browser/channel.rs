@@ -16,6 +16,8 @@ pub(crate) enum Word {
     Rebound,
     /// The sender took, freed, started or stopped a member.
     Changed,
+    /// The user has chosen another folder for the archive, or none.
+    Archive,
 }
 
 impl Word {
@@ -26,6 +28,7 @@ impl Word {
             }
             Self::Rebinding => js::object(&[("type", "rebinding".into())]),
             Self::Rebound => js::object(&[("type", "rebound".into())]),
+            Self::Archive => js::object(&[("type", "archive".into())]),
             Self::Changed => js::object(&[("type", "changed".into())]),
         }
     }
@@ -35,6 +38,7 @@ impl Word {
             "handover" => Some(Self::HandOver(js::get_string(data, "member")?)),
             "rebinding" => Some(Self::Rebinding),
             "rebound" => Some(Self::Rebound),
+            "archive" => Some(Self::Archive),
             "changed" => Some(Self::Changed),
             // A message from a tab of another build.
             _ => None,

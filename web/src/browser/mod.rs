@@ -5,6 +5,7 @@ pub(crate) mod build;
 pub(crate) mod channel;
 pub(crate) mod clipboard;
 pub(crate) mod files;
+pub(crate) mod folder;
 pub(crate) mod js;
 pub(crate) mod locks;
 pub(crate) mod offline;

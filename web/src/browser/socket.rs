@@ -1,8 +1,21 @@
 //! A WebSocket that carries frames.
 
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
 use js_sys::{ArrayBuffer, Uint8Array};
+use leptos::prelude::{IntervalHandle, set_interval_with_handle};
 use wasm_bindgen::prelude::*;
 use web_sys::{BinaryType, CloseEvent, Event, MessageEvent, WebSocket};
+
+/// A relay sends a keepalive every two seconds. Safari may lose a socket without an event, so one
+/// that is silent for this many checks counts as closed. Checks are counted instead of time,
+/// because a suspended page gets no messages either.
+const SILENT_CHECKS: u32 = 10;
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// WebSocket's code for a connection that was lost.
+const ABNORMAL_CLOSURE: u16 = 1006;
 
 /// An event of a socket or of another link.
 pub(crate) enum Happened {
@@ -14,6 +27,7 @@ pub(crate) enum Happened {
 /// A WebSocket. It is closed when this is dropped, and then has no more events.
 pub(crate) struct Socket {
     inner: WebSocket,
+    checking: IntervalHandle,
     _on_open: Closure<dyn FnMut(Event)>,
     _on_message: Closure<dyn FnMut(MessageEvent)>,
     _on_close: Closure<dyn FnMut(CloseEvent)>,
@@ -28,7 +42,20 @@ impl Socket {
         inner.set_binary_type(BinaryType::Arraybuffer);
         let (opened, closed) = (happened.clone(), happened.clone());
         let on_open = Closure::new(move |_| opened(Happened::Open));
+        // This is `None` until the first keepalive, because older relays send none.
+        let silent_checks = Rc::new(Cell::new(None));
+        let (checks, lost) = (silent_checks.clone(), happened.clone());
+        let check = move || {
+            checks.set(checks.get().map(|checks| checks + 1));
+            if checks.get() == Some(SILENT_CHECKS) {
+                lost(Happened::Closed { code: ABNORMAL_CLOSURE, reason: String::new() });
+            }
+        };
+        let checking = set_interval_with_handle(check, CHECK_INTERVAL)?;
         let on_message = Closure::new(move |event: MessageEvent| {
+            if event.data().is_string() || silent_checks.get().is_some() {
+                silent_checks.set(Some(0));
+            }
             if let Ok(buffer) = event.data().dyn_into::<ArrayBuffer>() {
                 happened(Happened::Frame(Uint8Array::new(&buffer).to_vec()));
             }
@@ -39,7 +66,13 @@ impl Socket {
         inner.set_onopen(Some(on_open.as_ref().unchecked_ref()));
         inner.set_onmessage(Some(on_message.as_ref().unchecked_ref()));
         inner.set_onclose(Some(on_close.as_ref().unchecked_ref()));
-        Ok(Self { inner, _on_open: on_open, _on_message: on_message, _on_close: on_close })
+        Ok(Self {
+            inner,
+            checking,
+            _on_open: on_open,
+            _on_message: on_message,
+            _on_close: on_close,
+        })
     }
 
     pub(crate) fn send(&self, frame: &[u8]) {
@@ -50,6 +83,7 @@ impl Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
+        self.checking.clear();
         self.inner.set_onopen(None);
         self.inner.set_onmessage(None);
         self.inner.set_onclose(None);

@@ -18,10 +18,14 @@ pub(crate) fn ask(name: &str, value: &str) {
     let location = window().location();
     let before = location.search().unwrap_or_default();
     let sign = if before.is_empty() { "?" } else { "&" };
-    let query = format!("{before}{sign}{name}={value}{}", location.hash().unwrap_or_default());
+    replace(&format!("{before}{sign}{name}={value}{}", location.hash().unwrap_or_default()));
+}
+
+/// Replaces the query of the page's address. The page is not loaded again.
+pub(crate) fn replace(query: &str) {
     // The browser may refuse this to a page in a frame. Then the address stays as it was.
     let history = window().history();
-    let _ = history.and_then(|h| h.replace_state_with_url(&JsValue::NULL, "", Some(&query)));
+    let _ = history.and_then(|h| h.replace_state_with_url(&JsValue::NULL, "", Some(query)));
 }
 
 /// The page's address without what follows its `?`.

@@ -29,7 +29,20 @@ pub(crate) struct Start {
     pub(crate) relay: String,
     pub(crate) build: String,
     /// The backup with which an empty directory begins.
-    pub(crate) backup: Option<Uint8Array>,
+    pub(crate) backup: Option<Backup>,
+    /// Whether the member runs a branch.
+    pub(crate) is_branch: bool,
+    /// Whether the data stays in memory, even if the browser has files.
+    pub(crate) in_memory: bool,
+}
+
+/// The data with which a new cluster begins.
+#[derive(Clone)]
+pub(crate) struct Backup {
+    /// A `HistoryPartResponse` with all rows.
+    pub(crate) bytes: Uint8Array,
+    /// The token of the new cluster, if the data is from an archive that it may continue.
+    pub(crate) token: Option<String>,
 }
 
 /// A message from the page to a Worker.
@@ -39,6 +52,8 @@ pub(crate) enum ToWorker {
         session: u64,
         body: Vec<u8>,
     },
+    /// To archive into the folder that the user has chosen, or to stop if there is none.
+    Archive,
     Stop,
     Pause,
     /// To end a member in memory without a word to its peers. It can resume.
@@ -161,7 +176,10 @@ fn write(message: &ToWorker) -> JsValue {
                 ("key", (&start.key).into()),
                 ("relay", (&start.relay).into()),
                 ("build", (&start.build).into()),
-                ("backup", start.backup.clone().into()),
+                ("backup", start.backup.clone().map(|backup| backup.bytes).into()),
+                ("token", start.backup.clone().and_then(|backup| backup.token).into()),
+                ("isBranch", start.is_branch.into()),
+                ("inMemory", start.in_memory.into()),
             ])
         }
         ToWorker::Client { session, body } => js::object(&[
@@ -170,6 +188,7 @@ fn write(message: &ToWorker) -> JsValue {
             ("session", (*session as f64).into()),
             ("body", Uint8Array::from(body.as_slice()).into()),
         ]),
+        ToWorker::Archive => js::object(&[("type", "archive".into())]),
         ToWorker::Stop => js::object(&[("type", "stop".into())]),
         ToWorker::Pause => js::object(&[("type", "pause".into())]),
         ToWorker::Crash => js::object(&[("type", "crash".into())]),

@@ -48,7 +48,13 @@ impl Page {
             if self.alarms.get_untracked() != raised {
                 self.alarms.set(raised);
             }
+            self.status_lines.set(status.errors);
         }
+    }
+
+    /// The line of the last status that begins with this word.
+    pub(crate) fn status_line(self, word: &str) -> Option<String> {
+        self.status_lines.with(|lines| lines.iter().find(|line| line.starts_with(word)).cloned())
     }
 
     /// Reads the alarms soon, because one of them was the reason why a request was refused.

@@ -57,7 +57,7 @@ impl Page {
             format!("{scheme}://{}", location.host().unwrap_or_default())
         };
         let hub = self.address().hub.unwrap_or_else(beside);
-        format!("{hub}/relay?page={}", self.secret.get_value())
+        format!("{hub}/relay?keepalive&page={}", self.secret.get_value())
     }
 
     /// Opens the link.

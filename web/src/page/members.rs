@@ -9,7 +9,7 @@ use super::Page;
 use crate::browser::bell::Bell;
 use crate::browser::channel::Word;
 use crate::browser::locks::{self, Held};
-use crate::browser::worker::{FromWorker, Start, ToWorker, Worker};
+use crate::browser::worker::{Backup, FromWorker, Start, ToWorker, Worker};
 use crate::browser::{shared, storage, time, visit};
 use crate::rules::life::{Duty, Happening, Life, Phase, Storage};
 use crate::rules::plan::{self, Binding, Place, Verdict};
@@ -29,7 +29,8 @@ pub(crate) struct Host {
     worker: Option<Worker>,
     /// Whether the Worker was told to start the member.
     is_started: bool,
-    _lock: Held,
+    /// A branch has no lock, because it also runs on insecure pages, which get none.
+    _lock: Option<Held>,
     /// The lock by which the other tabs know that the member is at work.
     pub(super) at_work: Option<Held>,
     /// A bell that rings when the member has left.
@@ -81,6 +82,16 @@ impl Page {
         });
     }
 
+    /// Starts the only member of a branch. If it runs already, it is replaced.
+    pub(super) fn start_branch(self, name: &str, backup: Option<&[u8]>, in_memory: bool) {
+        self.let_go(name);
+        self.unbind();
+        self.backup.set_value(backup.map(|bytes| Backup { bytes: bytes.into(), token: None }));
+        self.wants_memory.set_value(in_memory);
+        self.hold(name.into(), None, Life::default());
+        self.start_worker(name);
+    }
+
     /// The button `Run here`: takes a member, if its lock is free.
     pub(crate) fn run_here(self, name: &str) {
         let name = name.to_owned();
@@ -98,7 +109,7 @@ impl Page {
             self.tell_tabs(&Word::HandOver(name.clone()));
         }
         if let Some(lock) = lock.await {
-            self.hold(name, lock, Life::default());
+            self.hold(name, Some(lock), Life::default());
             self.consider().await;
         }
         self.look_at_locks().await;
@@ -182,7 +193,7 @@ impl Page {
 
     /// Keeps a member's lock, and creates its Worker. The Worker loads its module while the page
     /// finds out whether the member may start.
-    fn hold(self, name: String, lock: Held, life: Life) {
+    fn hold(self, name: String, lock: Option<Held>, life: Life) {
         let host = Host {
             worker: None,
             is_started: false,
@@ -219,7 +230,7 @@ impl Page {
             self.load_worker(name);
         }
         let address = self.address();
-        let within = self.source == Source::Static;
+        let within = !self.source.is_reached_by_others();
         let invitation = self.invited.with_value(|keys| keys.get(name).cloned());
         let joins = invitation.is_some() || address.joins(name);
         let is_initial = address.initial.iter().any(|initial| initial == name);
@@ -235,6 +246,8 @@ impl Page {
             relay: if within { String::new() } else { self.relay_url() },
             build: self.build(),
             backup: self.backup.get_value().filter(|_| !joins),
+            is_branch: self.source == Source::Branch,
+            in_memory: self.wants_memory.get_value(),
         });
         let started = self.hosts.try_update_value(|hosts| {
             let host = hosts.get_mut(name)?;
@@ -287,6 +300,9 @@ impl Page {
                 self.backup.set_value(None);
                 self.learn_cluster(Some(cluster));
                 spawn_local(self.list_directories());
+                if !self.folder.with_untracked(String::is_empty) {
+                    self.say(name, &ToWorker::Archive);
+                }
             }
             FromWorker::Storage(storage) => {
                 if storage == Storage::Files {
@@ -495,7 +511,7 @@ impl Page {
                     return;
                 };
                 let held = if life.can_restart() { life } else { Life::default() };
-                self.hold(name, lock, held);
+                self.hold(name, Some(lock), held);
                 self.consider().await;
             });
         }

@@ -14,6 +14,9 @@
 //! [`rules`](crate::rules).
 
 mod alarms;
+mod archive;
+mod branch;
+mod branch_copy;
 mod bulk_undo;
 mod compact;
 mod deleted;
@@ -48,11 +51,11 @@ use api::frame::MemberIdentity;
 use api::identity::ClusterId;
 use api::maintenance::AlarmMember;
 use api::report::{LinkState, MemberReport, Role};
-use js_sys::Uint8Array;
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
 use crate::browser::channel::Channel;
+use crate::browser::worker::Backup;
 use crate::browser::{offline, time, visit};
 use crate::rules::address::Address;
 use crate::rules::card::{self, Card, Facts, State};
@@ -66,6 +69,7 @@ use crate::rules::source::Source;
 use crate::rules::title::Here;
 
 pub(crate) use alarms::Disarm;
+pub(crate) use branch::Branch;
 pub(crate) use bulk_undo::{BulkChange, BulkUndo};
 pub(crate) use compact::Compact;
 pub(crate) use deleted::Deleted;
@@ -128,6 +132,12 @@ pub(crate) struct Page {
     cannot_host: RwSignal<Option<String>>,
     /// The alarms that a member reported last.
     alarms: RwSignal<Vec<AlarmMember>>,
+    /// The lines of the last status that a member gave, such as how recent the archive is.
+    status_lines: RwSignal<Vec<String>>,
+    /// The name of the folder into which this browser's members archive; empty if there is none.
+    pub(crate) folder: RwSignal<String>,
+    /// Whether members that start here are to keep their data in memory.
+    wants_memory: StoredValue<bool>,
     /// Increased whenever requests take another route, or are made as another user.
     pub(crate) reroutes: RwSignal<u32>,
     /// Whether a member takes requests, judging by the last of them.
@@ -157,14 +167,14 @@ pub(crate) struct Page {
     /// browser have the same one.
     key: StoredValue<String>,
     /// The backup that was read last. It is used only if the user confirms that.
-    chosen_backup: StoredValue<Option<Uint8Array>, LocalStorage>,
+    chosen_backup: StoredValue<Option<Backup>, LocalStorage>,
     /// The backup with which members that start here begin, until their cluster has formed.
-    backup: StoredValue<Option<Uint8Array>, LocalStorage>,
+    backup: StoredValue<Option<Backup>, LocalStorage>,
 }
 
 impl Page {
     /// Opens the page: connects to the hub, then takes the members that the address asks for. A
-    /// page from a server takes none.
+    /// page from a server takes none, and a branch starts its member later.
     pub(crate) fn open(address: Address, source: Source) -> Self {
         let local = RwSignal::<LiteMap<String, MemberReport>>::default();
         let remote = RwSignal::<LiteMap<String, MemberReport>>::default();
@@ -194,6 +204,9 @@ impl Page {
             room: RwSignal::default(),
             cannot_host: RwSignal::default(),
             alarms: RwSignal::default(),
+            status_lines: RwSignal::default(),
+            folder: RwSignal::default(),
+            wants_memory: StoredValue::default(),
             reroutes: RwSignal::default(),
             reached: RwSignal::default(),
             led: Memo::new(move |_| local.with(knows_leader) || remote.with(knows_leader)),
@@ -213,13 +226,18 @@ impl Page {
             chosen_backup: StoredValue::new_local(None),
             backup: StoredValue::new_local(None),
         };
+        if source == Source::Branch {
+            return page;
+        }
         page.follow_visits();
         if source.hosts() {
             page.remember_ended();
         }
+        page.take_login();
         page.connect();
         page.watch_alarms();
         if source.hosts() {
+            page.folder_changed();
             page.join_tabs();
             page.watch_locks();
             page.start_members();

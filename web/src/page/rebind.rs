@@ -21,6 +21,7 @@ use web_sys::File;
 
 use super::{Link, Page};
 use crate::browser::channel::Word;
+use crate::browser::worker::Backup;
 use crate::browser::{js, reader, storage, time};
 use crate::rules::rebind::Rebind;
 
@@ -35,7 +36,8 @@ const REMOVAL_PAUSE_MS: u32 = 100;
 impl Page {
     /// Reads a backup of etcd, for a cluster that begins with it.
     pub(crate) async fn read_backup(self, file: &File) -> Result<(), String> {
-        self.chosen_backup.set_value(Some(reader::backup(file).await?));
+        self.chosen_backup
+            .set_value(Some(Backup { bytes: reader::backup(file).await?, token: None }));
         Ok(())
     }
 
@@ -87,7 +89,7 @@ impl Page {
         }
     }
 
-    async fn remove_directories(self) -> Result<(), String> {
+    pub(super) async fn remove_directories(self) -> Result<(), String> {
         if self.no_files.get_untracked() {
             return Ok(());
         }

@@ -61,8 +61,7 @@ impl Page {
         patience: Patience,
         then: impl FnOnce(Answer) + 'static,
     ) -> CallId {
-        let user = self.requests.with_value(|r| r.client.user().cloned());
-        self.call_as(user, request, patience, then)
+        self.call_as(self.credentials(), request, patience, then)
     }
 
     /// As [`call`](Self::call), for another user than that of this page.
@@ -85,10 +84,15 @@ impl Page {
 
     /// Sends a request, and waits for the answer.
     pub(crate) async fn ask(self, request: &Request) -> Answer {
+        self.ask_within(request, PATIENCE).await
+    }
+
+    /// As [`ask`](Self::ask), with another time limit.
+    pub(super) async fn ask_within(self, request: &Request, patience: Patience) -> Answer {
         let slot = Rc::new(Cell::new(None));
         let answered = Promise::new(&mut |resolve, _| {
             let slot = slot.clone();
-            self.call(request, PATIENCE, move |answer| {
+            self.call(request, patience, move |answer| {
                 slot.set(Some(answer));
                 // The function only resolves a promise.
                 let _ = resolve.call0(&JsValue::UNDEFINED);
@@ -167,6 +171,11 @@ impl Page {
             r.streams.remove(&stream);
         });
         self.drive();
+    }
+
+    /// The credentials with which requests are made.
+    pub(super) fn credentials(self) -> Option<Credentials> {
+        self.requests.with_value(|r| r.client.user().cloned())
     }
 
     /// Makes later requests as this user. Everything that is shown is read again.

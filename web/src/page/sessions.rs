@@ -2,11 +2,13 @@
 //! member, and the page's own client makes their requests.
 
 use api::Message;
-use api::session::{Answer, ClientMessage, ServerMessage};
+use api::session::{Answer, Call, ClientMessage, ServerMessage};
 use web_sys::MessagePort;
 
 use super::{PATIENCE, Page};
 use crate::browser::port::Port;
+use crate::rules::branch;
+use crate::rules::source::Source;
 
 impl Page {
     /// Answers on this port as a member would.
@@ -15,10 +17,16 @@ impl Page {
         Port::open(port, move |port, body| match ClientMessage::decode(&*body) {
             Ok(ClientMessage::Request(call)) => {
                 let (port, id) = (port.clone(), call.id);
-                self.call_as(call.credentials, &call.request, PATIENCE, move |answer| {
-                    let answer = Answer { id, result: answer.result };
-                    port.say(&ServerMessage::Response(answer).encode_to_vec());
-                });
+                let reply = move |result| {
+                    port.say(&ServerMessage::Response(Answer { id, result }).encode_to_vec());
+                };
+                match branch::refusal(&call.request).filter(|_| self.source == Source::Branch) {
+                    Some(error) => reply(Err(error)),
+                    None => {
+                        let Call { credentials, request, .. } = call;
+                        self.call_as(credentials, &request, PATIENCE, move |it| reply(it.result));
+                    }
+                }
             }
             Ok(ClientMessage::Watch(call)) => {
                 let stream = *stream.get_or_insert_with(|| {

@@ -35,6 +35,7 @@ impl Page {
                 // This fails only if the page is being closed.
                 let _ = window().location().reload();
             }
+            Word::Archive => self.folder_changed(),
             Word::Changed => spawn_local(self.look_at_locks()),
         }
     }

@@ -32,6 +32,11 @@ pub fn escaped(bytes: &[u8]) -> String {
     text
 }
 
+/// Reads an escaped text; `None` if an escape is incomplete, or the bytes are no text.
+pub fn unescaped_text(text: &str) -> Option<String> {
+    String::from_utf8(unescaped(text)?).ok()
+}
+
 fn unescaped(text: &str) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     let mut rest = text.as_bytes();

@@ -2,12 +2,15 @@
 
 pub mod address;
 pub mod alarm;
+pub mod archive;
 pub mod backoff;
 pub mod basis;
+pub mod branch;
 pub mod builder;
 pub mod bulk;
 pub mod bytes;
 pub mod card;
+pub mod changes;
 pub mod command;
 pub mod compact;
 pub mod deed;

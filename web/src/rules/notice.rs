@@ -155,8 +155,8 @@ impl Notice {
                 let verb = if missing.len() == 1 { "is" } else { "are" };
                 let who = text::sentence(&text::members(missing));
                 let what = match source {
-                    Source::Hub | Source::UntrustedHub | Source::Static => "not running",
                     Source::Server => "out of reach",
+                    _ => "not running",
                 };
                 format!("{who} {verb} {what}: no majority.")
             }

@@ -1,8 +1,8 @@
 //! The scope of a read: keys with a prefix, now or at a past revision.
 
-use api::Bytes;
 use api::kv::RangeRequest;
 use api::watch::WatchCreateRequest;
+use api::{Bytes, prefix_end};
 
 use crate::rules::text;
 
@@ -79,20 +79,6 @@ impl Scope {
 }
 
 const RULE: &str = "it is a whole number from 1 on, or nothing for now.";
-
-/// The end of the range of all keys with a prefix, as etcd's clients compute it: the prefix with
-/// its last byte incremented. If all bytes are 0xff, the range has no end, which the byte 0
-/// expresses.
-pub fn prefix_end(prefix: &[u8]) -> Bytes {
-    let mut end = prefix.to_vec();
-    while let Some(last) = end.pop() {
-        if last < u8::MAX {
-            end.push(last + 1);
-            return end.into();
-        }
-    }
-    Bytes::from_static(&[0])
-}
 
 /// The smallest key after `key`.
 pub fn key_after(key: &[u8]) -> Bytes {

@@ -13,17 +13,19 @@ pub enum Source {
     Static,
     /// `kvorum server`. The members are servers, and the page is a console of their cluster.
     Server,
+    /// A branch of a server's cluster. Its only member runs in this page, without any link.
+    Branch,
 }
 
 impl Source {
-    /// Whether pages of this source run members.
+    /// Whether pages of this source run members together with other tabs.
     pub fn hosts(self) -> bool {
-        self != Self::Server
+        !matches!(self, Self::Server | Self::Branch)
     }
 
     /// Whether members on other machines can join the cluster.
     pub fn is_reached_by_others(self) -> bool {
-        self != Self::Static
+        !matches!(self, Self::Static | Self::Branch)
     }
 
     /// The name for the header of the page.
@@ -31,7 +33,7 @@ impl Source {
         match self {
             Self::Hub | Self::UntrustedHub => "Hub",
             Self::Static => "Other tabs",
-            Self::Server => "Server",
+            Self::Server | Self::Branch => "Server",
         }
     }
 
@@ -40,7 +42,7 @@ impl Source {
         match self {
             Self::Hub | Self::UntrustedHub => "hub",
             Self::Static => "browser",
-            Self::Server => "server",
+            Self::Server | Self::Branch => "server",
         }
     }
 }

@@ -2,6 +2,8 @@
 
 use leptos::prelude::*;
 
+use super::backup::{BackupOffer, Backups};
+use super::branch::BranchPage;
 use super::data::Data;
 use super::dialog::{Question, QuestionDialog};
 use super::first_minute::FirstMinute;
@@ -13,6 +15,7 @@ use super::login::LoginForm;
 use super::members::Members;
 use super::notices::Notices;
 use super::terminal::{self, Terminal};
+use crate::browser::visit;
 use crate::page::Page;
 use crate::rules::address::Address;
 use crate::rules::lesson::Stage;
@@ -23,7 +26,12 @@ use crate::rules::title;
 /// The page for an address, or the error in the address.
 #[component]
 pub(crate) fn App(address: Result<Address, String>, source: Source) -> impl IntoView {
+    provide_context(Question::default());
+    provide_context(terminal::Typed::default());
     match address {
+        Ok(address) if source == Source::Server && visit::asked("branch").is_some() => {
+            view! { <BranchPage address/> }.into_any()
+        }
         Ok(address) => view! { <Cluster address source/> }.into_any(),
         Err(wrong) => view! { <WrongAddress wrong/> }.into_any(),
     }
@@ -38,8 +46,7 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
     provide_context(page);
     let live = Live::open(page);
     let lessons = lessons(page, live);
-    provide_context(Question::default());
-    provide_context(terminal::Typed::default());
+    provide_context(Backups::new(page));
     if terminal::is_alone() {
         return view! {
             <main>
@@ -54,6 +61,7 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
         <main>
             <LoginForm/>
             <Notices/>
+            <BackupOffer/>
             <LessonPanel lessons/>
             <Members live lessons/>
             <FirstMinute/>

@@ -21,7 +21,7 @@ pub(super) fn is_reached_by_shells() -> bool {
     match page().source {
         Source::Server => true,
         Source::Hub => page().address().cluster == DEFAULT_CLUSTER,
-        Source::UntrustedHub | Source::Static => false,
+        Source::UntrustedHub | Source::Static | Source::Branch => false,
     }
 }
 

@@ -6,11 +6,15 @@ use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 use web_sys::File;
 
+use super::archive::{FolderRow, RewindRow, SidecarStatus};
+use super::backup::BackupRow;
+use super::branch_row::BranchRow;
 use super::context::page;
 use super::deleted::UndoMany;
 use super::dialog::Question;
+use super::field::Field;
 use super::progress::{CourseButton, CourseLines};
-use super::terminal::Typed;
+use crate::browser::folder;
 use crate::page::{Compact, Export, Import};
 use crate::rules::address::Address;
 use crate::rules::progress::Progress;
@@ -24,33 +28,16 @@ pub(super) fn Data() -> impl IntoView {
     view! {
         <section class="panel data">
             <h2>"Data"</h2>
+            <SidecarStatus/>
+            {(!hub).then(|| view! { <BranchRow/> })}
             <BackupRow/>
             {hub.then(|| view! { <RestoreRow/> })}
+            {(hub && folder::is_supported()).then(|| view! { <FolderRow/><RewindRow/> })}
             <ExportRow/>
             <ImportRow/>
             <CompactRow/>
             {hub.then(|| view! { <WipeRow/> })}
         </section>
-    }
-}
-
-/// Saves a backup with etcdctl, in the page's terminal.
-#[component]
-fn BackupRow() -> impl IntoView {
-    let (cluster, typed) = (page().address().cluster, expect_context::<Typed>());
-    let save = move |_| {
-        let day = js_sys::Date::new_0().to_iso_string();
-        let day = String::from(day).split('T').next().unwrap_or_default().to_owned();
-        typed.run(format!("etcdctl snapshot save {cluster}-{day}.db"));
-    };
-    view! {
-        <div class="deed" data-deed="backup">
-            <p>
-                <strong>"Back up"</strong>
-                " everything, history, leases and users included, as a file that etcd reads."
-            </p>
-            <button type="button" on:click=save>"Save"</button>
-        </div>
     }
 }
 
@@ -132,7 +119,7 @@ fn FileButton(
 }
 
 #[component]
-fn ExportRow() -> impl IntoView {
+pub(super) fn ExportRow() -> impl IntoView {
     let export = Export::new(page());
     view! {
         <div class="deed" data-deed="export">
@@ -144,11 +131,7 @@ fn ExportRow() -> impl IntoView {
                 <input type="checkbox" bind:checked=export.readable/>
                 <span>"Readable, as YAML, which Import does not take"</span>
             </label>
-            <label class="deed-name">
-                "Only keys that start with "
-                <input class="mono" type="text" autocomplete="off" spellcheck="false"
-                    autocapitalize="off" placeholder="all" bind:value=export.prefix/>
-            </label>
+            <Field label="Only keys that start with " placeholder="all" value=export.prefix/>
             <CourseButton progress=export.progress name="Export" start=move || export.start()/>
             <CourseLines progress=export.progress/>
         </div>

@@ -4,6 +4,10 @@
 #![allow(unreachable_pub)]
 
 mod app;
+mod archive;
+mod backup;
+mod branch;
+mod branch_row;
 mod builder;
 mod bulk;
 mod command;
@@ -15,6 +19,7 @@ mod dialog;
 mod difference;
 mod editor;
 mod feed;
+mod field;
 mod first_minute;
 mod first_steps;
 mod focus;

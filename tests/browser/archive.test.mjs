@@ -1,0 +1,56 @@
+// A page without a server archives into a folder, or offers backups.
+
+import { readdir } from 'node:fs/promises';
+
+import { archived } from './lib/archive.mjs';
+import { scene } from './lib/scene.mjs';
+import { until } from './lib/until.mjs';
+
+const press = (tab, name) => tab.page.getByRole('button', { name, exact: true }).click();
+
+/** No driver can operate the dialog for folders. This answers it with a folder of the site's storage. */
+const answerPicker = ({ page }) => page.evaluate(() => {
+  window.showDirectoryPicker = async () => (
+    (await navigator.storage.getDirectory()).getDirectoryHandle('picked', { create: true }));
+});
+
+scene('a page archives into a folder, and rewinds to a moment in it', async (stage) => {
+  const hub = await stage.hub();
+  const tab = await (await stage.browser(hub)).open('/');
+  await tab.leader();
+  await answerPicker(tab);
+  await press(tab, 'Choose a folder');
+  await tab.says('[data-field=archived]', /Every change older than/);
+
+  // The next visit and the next leader continue the archive.
+  await tab.page.reload();
+  await tab.press(await tab.leader(), 'Stop');
+  await tab.leader({ running: 2 });
+  await hub.etcdctl.run('put', 'a', 'kept');
+  await hub.etcdctl.run('del', 'a');
+  await archived(hub);
+
+  await answerPicker(tab);
+  await tab.page.getByLabel('Moment').fill('2');
+  await press(tab, 'Rewind');
+  await press(tab, 'Restore it');
+  await tab.row('a', 'kept');
+  await archived(hub);
+  await press(tab, 'End archiving');
+  await until('the archive to end', async () => !/archived/.test(await hub.etcdctl.run('endpoint', 'status')));
+}, { chromium: 'only Chromium lets a page pick a folder' });
+
+scene('a page offers a backup when there are changes', async (stage) => {
+  const hub = await stage.hub();
+  const browser = await stage.browser(hub);
+  const tab = await browser.open('/');
+  await browser.saves(stage.dir);
+  await tab.leader();
+  await tab.page.getByLabel('Offer a new one every hour').check();
+  await tab.page.reload();
+  await tab.leader();
+  await hub.etcdctl.run('put', 'a', '1');
+  await press(tab, 'Save a backup');
+  await until('the file', async () => (await readdir(stage.dir)).some((name) => name.endsWith('.db')));
+  await tab.says('[data-notice=backup]', /^$/);
+});

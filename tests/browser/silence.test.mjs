@@ -1,0 +1,21 @@
+// Sockets that die without any event, as they do in Safari and when a phone changes its network.
+
+import { startLink } from './lib/link.mjs';
+import { HUB_GONE, scene } from './lib/scene.mjs';
+import { freePorts } from './lib/server.mjs';
+import { until } from './lib/until.mjs';
+
+scene('a page and its members notice silent sockets, and connect again', async (stage) => {
+  stage.expects(...HUB_GONE);
+  const [port] = await freePorts(1);
+  const link = await startLink(stage, `http://127.0.0.1:${port}`);
+  const hub = await stage.hub({ port, flags: ['--advertise-client-urls', link.url] });
+  const open = async () => (await stage.browser(link)).open('/');
+  await (await open()).leader();
+  // This browser has no members, so it sees only what comes by its socket.
+  const viewer = await open();
+  await viewer.leader();
+  link.silence();
+  await until('a put through the hub', async () => (await hub.etcdctl.try(['put', 'a', '1'])).code === 0);
+  await viewer.row('a', '1');
+});

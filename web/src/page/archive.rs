@@ -1,0 +1,49 @@
+//! The archive of a cluster in this browser: a folder that the user picks. The Worker of the leader
+//! writes it.
+
+use js_sys::Array;
+use leptos::prelude::*;
+use wasm_bindgen::JsCast as _;
+
+use super::Page;
+use crate::browser::channel::Word;
+use crate::browser::worker::{Backup, ToWorker};
+use crate::browser::{folder, storage};
+
+impl Page {
+    /// The entry of the local storage with the folder's name.
+    fn folder_entry(self) -> String {
+        format!("kvorum/{}/archive", self.address().cluster)
+    }
+
+    /// Calls `choose`, `allow` or `forget` of `folder.js`, and tells all members of this browser.
+    pub(crate) async fn change_folder(self, function: &str) -> Result<(), String> {
+        if let Some(name) = folder::call(function, &self.address().cluster).await?.as_string() {
+            storage::keep(&self.folder_entry(), &name);
+            self.tell_tabs(&Word::Archive);
+            self.folder_changed();
+        }
+        Ok(())
+    }
+
+    /// Reads which folder is chosen, and has the members of this page use it.
+    pub(super) fn folder_changed(self) {
+        self.folder.set(storage::kept(&self.folder_entry()).unwrap_or_default());
+        self.status_lines.set(Vec::new());
+        for name in self.lives.get_untracked().keys() {
+            self.say(name, &ToWorker::Archive);
+        }
+    }
+
+    /// Reads a moment from a folder that the user picks, for a cluster that begins with it. Returns
+    /// its revision; `None` if the user has picked no folder.
+    pub(crate) async fn read_moment(self, at: &str) -> Result<Option<String>, String> {
+        let Ok(found) = folder::call("read", at).await?.dyn_into::<Array>() else {
+            return Ok(None);
+        };
+        let backup =
+            Backup { bytes: found.get(0).unchecked_into(), token: found.get(1).as_string() };
+        self.chosen_backup.set_value(Some(backup));
+        Ok(found.get(2).as_string())
+    }
+}

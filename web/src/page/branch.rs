@@ -1,0 +1,275 @@
+//! A branch in this tab. It has two pages: a console of the server, and a cluster of one member.
+//!
+//! ```text
+//!  origin ── keys at one revision ──► page ── watch ──► changes ── one transaction ──► origin
+//! ```
+
+use api::history::{HistoryPartRequest, HistoryPartResponse};
+use api::session::Response;
+use api::watch::WatchCreateRequest;
+use api::{Bytes, Code, Error, Message as _};
+use client::WatchId;
+use leptos::prelude::*;
+use wasm_bindgen_futures::spawn_local;
+
+use super::branch_copy::KeyCopy;
+use super::{Link, Page, progress};
+use crate::browser::{storage, time, visit};
+use crate::rules::address::Address;
+use crate::rules::branch::Record;
+use crate::rules::bytes::readable_key;
+use crate::rules::changes::{self, Change, Changes};
+use crate::rules::life::Life;
+use crate::rules::progress::Progress;
+use crate::rules::scope::Scope;
+use crate::rules::source::Source;
+use crate::rules::{link, text};
+
+/// The name of the branch's member.
+const MEMBER: &str = "branch";
+/// The entry of the local storage that lists the kept branches.
+const KEPT: &str = "kvorum-branches";
+/// How often the page checks whether the member has started.
+const START_POLL_MS: u32 = 50;
+const GONE: &str = "This browser no longer has this branch.";
+
+/// The branch of this tab. Copies share the same state.
+#[derive(Clone, Copy)]
+pub(crate) struct Branch {
+    /// The console of the copied cluster.
+    pub(crate) origin: Page,
+    /// The branch itself.
+    pub(crate) page: Page,
+    pub(crate) record: RwSignal<Record>,
+    pub(crate) is_open: RwSignal<bool>,
+    /// Whether the branch is in files of this browser, and not only in memory.
+    pub(crate) is_kept: RwSignal<bool>,
+    pub(crate) changes: RwSignal<Changes>,
+    /// The keys because of which the cluster has refused the changes.
+    pub(crate) conflicts: RwSignal<Vec<Bytes>>,
+    pub(crate) progress: RwSignal<Progress>,
+    watch: StoredValue<Option<WatchId>>,
+}
+
+impl Branch {
+    /// The branches that this browser keeps.
+    pub(crate) fn kept() -> Vec<Record> {
+        storage::kept(KEPT).unwrap_or_default().lines().filter_map(Record::read).collect()
+    }
+
+    /// Opens the branch that the page's address names, or makes a new one.
+    pub(crate) fn open(address: Address) -> Self {
+        let name = parameter("branch");
+        let kept = Self::kept().into_iter().find(|record| record.name == name);
+        let is_kept = kept.is_some();
+        let record = kept.unwrap_or_else(|| Record {
+            name: format!("branch-{:.8}", time::secret()),
+            folder: parameter("folder"),
+            ..Record::default()
+        });
+        let (cluster, initial) = (record.name.clone(), vec![MEMBER.into()]);
+        let this = Self {
+            page: Page::open(Address { cluster, initial, ..address.clone() }, Source::Branch),
+            origin: Page::open(address, Source::Server),
+            record: RwSignal::new(record),
+            is_open: RwSignal::default(),
+            is_kept: RwSignal::new(is_kept),
+            changes: RwSignal::default(),
+            conflicts: RwSignal::default(),
+            progress: RwSignal::default(),
+            watch: StoredValue::default(),
+        };
+        if is_kept {
+            this.run(
+                "Opening…",
+                async move { this.start(None, true).await.map(|()| String::new()) },
+            );
+        } else if !name.is_empty() {
+            this.progress.set(Progress::Failed(GONE.into()));
+        } else {
+            // A copy that has failed is tried again after a login, or with a new link.
+            Effect::new(move |_| {
+                this.origin.reroutes.track();
+                if this.origin.link.get() == Link::Up && !this.is_open.get_untracked() {
+                    this.run("Copying…", this.copy());
+                }
+            });
+        }
+        this
+    }
+
+    fn run(
+        self,
+        first: &'static str,
+        work: impl Future<Output = Result<String, String>> + 'static,
+    ) {
+        spawn_local(progress::follow(self.progress, first, Box::pin(work)));
+    }
+
+    async fn copy(self) -> Result<String, String> {
+        let folder = self.record.get_untracked().folder;
+        let copy = KeyCopy::read(self.origin, &folder, &parameter("at"), self.progress).await;
+        let copy = copy.map_err(|error| match error {
+            Error::UserEmpty | Error::InvalidAuthToken => "Log in to copy the keys.".into(),
+            Error::PermissionDenied => {
+                "You may not read all of this. Go back, and choose a folder that you may read. \
+                 Only root may read the archive."
+                    .into()
+            }
+            error => format!("Nothing was copied: {error}"),
+        })?;
+        self.record.update(|it| (it.cluster, it.revision) = (copy.cluster, copy.revision));
+        self.start(Some(&copy.into_backup().await), false).await?;
+        Ok(String::new())
+    }
+
+    /// Starts the member, in files or in memory, and waits until it serves.
+    async fn start(self, backup: Option<&[u8]>, in_files: bool) -> Result<(), String> {
+        let page = self.page;
+        page.start_branch(MEMBER, backup, !in_files);
+        while !page.led.get_untracked() {
+            let (life, card) = untrack(|| (page.life(MEMBER), page.card(MEMBER)));
+            if !life.as_ref().is_some_and(|life| life.is_coming() || Life::runs(life)) {
+                page.let_go(MEMBER);
+                let why = card.note.unwrap_or(card.text);
+                return Err(format!("The branch did not start. Is it open in another tab? {why}"));
+            }
+            time::sleep(START_POLL_MS).await;
+        }
+        if untrack(|| page.revision()) < Some(self.record.get_untracked().revision) {
+            return Err(GONE.into());
+        }
+        self.is_open.set(true);
+        self.watch_changes();
+        Ok(())
+    }
+
+    /// Derives the changes from the branch's whole history, and keeps them up to date.
+    fn watch_changes(self) {
+        if let Some(old) = self.watch.get_value() {
+            self.page.unwatch(old);
+        }
+        self.changes.set(Changes::default());
+        let Record { revision, sent, .. } = self.record.get_untracked();
+        let create = WatchCreateRequest { prev_kv: true, ..Scope::default().watch(revision + 1) };
+        self.watch.set_value(Some(self.page.watch(create, move |response| {
+            self.changes.update(|changes| changes.add(&response.events, &sent));
+        })));
+    }
+
+    /// Takes one change back.
+    pub(crate) fn revert(self, change: &Change) {
+        let request = change.revert().into();
+        self.run("", async move {
+            let result = self.page.ask(&request).await.result;
+            result.map(|_| String::new()).map_err(|error| format!("Not reverted: {error}"))
+        });
+    }
+
+    /// Writes the changes to the copied cluster, in one transaction.
+    pub(crate) fn send_back(self) {
+        self.run("Sending…", async move {
+            let (txn, here) = self.changes.with_untracked(|it| (it.txn(), it.revision));
+            if txn.success.is_empty() {
+                return Ok("There is nothing to send.".into());
+            }
+            let cluster =
+                untrack(|| self.origin.cluster_id()).ok_or("The server is not reachable.")?;
+            if cluster.0 != self.record.get_untracked().cluster {
+                return Err("Nothing was sent: the server has another cluster by now.".into());
+            }
+            let answer = self.origin.ask(&txn.clone().into()).await.result;
+            let Response::Txn(answer) = answer.map_err(|error| not_sent(&error))? else {
+                return Err("The answer is of another kind than the request.".into());
+            };
+            if !answer.succeeded {
+                let keys = changes::conflicts(&txn, &answer);
+                let names: Vec<String> = keys.iter().map(|key| readable_key(key).text).collect();
+                self.conflicts.set(keys);
+                return Err(format!(
+                    "Nothing was sent. These keys have changed in the cluster since the copy: {}. \
+                     Revert them here to send the rest.",
+                    names.join(", ")
+                ));
+            }
+            let (there, sent) = (answer.header.revision, text::keys(txn.success.len() as u64));
+            self.record.update(|record| record.sent.push((here, there)));
+            self.conflicts.set(Vec::new());
+            self.save_record();
+            self.watch_changes();
+            Ok(format!("{sent} sent back, as revision {there} of the cluster."))
+        });
+    }
+
+    /// Moves the branch from memory to files of this browser.
+    pub(crate) fn keep(self) {
+        self.run("Saving…", async move {
+            let backup = self.history().await.map_err(|error| format!("Not kept: {error}"))?;
+            if self.start(Some(&backup), true).await.is_err() {
+                self.start(Some(&backup), false).await?;
+            }
+            if untrack(|| self.page.in_memory()).is_some() {
+                return Err("This browser cannot store the branch. It stays in memory.".into());
+            }
+            self.is_kept.set(true);
+            self.save_record();
+            visit::replace(&format!("?branch={}", self.record.get_untracked().name));
+            Ok("The page of the cluster lists this branch from now on, under Data.".into())
+        });
+    }
+
+    /// The branch's whole history, as a backup.
+    async fn history(self) -> Result<Vec<u8>, Error> {
+        let (mut backup, mut next) = (Vec::new(), Some(HistoryPartRequest::default()));
+        while let Some(request) = next {
+            let answer = self.page.ask(&request.into()).await.result?;
+            let part = HistoryPartResponse::try_from(answer).map_err(|_| Error::Stopped)?;
+            // Protobuf reads consecutive messages as one, with the rows of all of them.
+            backup.extend(part.encode_to_vec());
+            next = part.next;
+        }
+        Ok(backup)
+    }
+
+    /// Removes the branch, and goes back to the cluster.
+    pub(crate) fn discard(self) {
+        self.run("Removing…", async move {
+            self.page.let_go(MEMBER);
+            self.changes.set(Changes::default());
+            if self.is_kept.get_untracked() {
+                self.page.remove_directories().await?;
+                self.is_kept.set(false);
+                self.save_record();
+            }
+            self.origin.go_to("?");
+            Ok(String::new())
+        });
+    }
+
+    /// Updates the list of kept branches.
+    fn save_record(self) {
+        let (mut records, own) = (Self::kept(), self.record.get_untracked());
+        records.retain(|record| record.name != own.name);
+        records.extend(self.is_kept.get_untracked().then_some(own));
+        storage::keep(KEPT, &records.iter().map(Record::line).collect::<String>());
+    }
+}
+
+/// A parameter of the page's address; empty if it is missing.
+fn parameter(name: &str) -> String {
+    let text = visit::asked(name).unwrap_or_default();
+    link::unescaped_text(&text).unwrap_or(text)
+}
+
+fn not_sent(error: &Error) -> String {
+    match (error, error.code()) {
+        (Error::LeaseNotFound, _) => {
+            "Nothing was sent: a changed key has a lease that the cluster does not have.".into()
+        }
+        (_, Code::Unavailable | Code::DeadlineExceeded) => format!(
+            "It is unknown whether the changes have arrived ({error}). Sending them again is \
+             safe: they are never applied twice."
+        ),
+        _ => format!("Nothing was sent: {error}"),
+    }
+}

@@ -1,0 +1,120 @@
+//! Reads the keys with which a branch begins, from the cluster or from its archive.
+
+use api::history::{ArchiveRangeRequest, GrantedLease};
+use api::kv::{KeyValue, RangeRequest};
+use api::lease::LeaseTimeToLiveRequest;
+use api::session::Response;
+use api::{Error, Message as _, Result};
+use client::Patience;
+use leptos::prelude::*;
+
+use super::pages::Pages;
+use super::{PATIENCE, Page};
+use crate::rules::branch::{self, BYTES_MAX};
+use crate::rules::progress::Progress;
+use crate::rules::scope::Scope;
+use crate::rules::text;
+
+/// The server may have to load the whole archive before it answers.
+const ARCHIVE_PATIENCE: Patience = Patience { within: 10 * 60 * 1000, ..PATIENCE };
+/// The most leases whose time to live is read. It is only shown, because no lease of a branch ends.
+const LEASES_READ: usize = 100;
+/// The time to live of the other leases, and of those that have ended since the copied revision.
+const UNKNOWN_TTL: i64 = 60;
+
+/// The keys that were read so far.
+pub(super) struct KeyCopy {
+    origin: Page,
+    progress: RwSignal<Progress>,
+    pairs: Vec<KeyValue>,
+    bytes: usize,
+    pub(super) cluster: u64,
+    pub(super) revision: i64,
+}
+
+impl KeyCopy {
+    /// Reads a folder. `at` is a revision, a time, or empty for the newest revision.
+    pub(super) async fn read(
+        origin: Page,
+        folder: &str,
+        at: &str,
+        progress: RwSignal<Progress>,
+    ) -> Result<Self> {
+        let new =
+            || Self { origin, progress, pairs: Vec::new(), bytes: 0, cluster: 0, revision: 0 };
+        let Ok(scope) = Scope::parse(folder, at, false) else {
+            return new().read_archive(folder, at).await;
+        };
+        match new().read_store(&scope).await {
+            Err(Error::Compacted) if !at.is_empty() => {
+                new().read_archive(folder, at).await.map_err(|error| {
+                    Error::Invalid(format!("revision {at} has been compacted ({error})"))
+                })
+            }
+            result => result,
+        }
+    }
+
+    async fn read_store(mut self, scope: &Scope) -> Result<Self> {
+        let mut pages =
+            Pages::new(self.origin, RangeRequest { keys_only: false, ..scope.range(0) });
+        while let Some(page) = pages.next().await? {
+            if self.revision == 0 {
+                self.cluster = page.header.cluster_id;
+                self.revision = scope.revision.unwrap_or(page.header.revision);
+            }
+            self.add(page.kvs)?;
+        }
+        Ok(self)
+    }
+
+    async fn read_archive(mut self, folder: &str, at: &str) -> Result<Self> {
+        self.progress.set(Progress::Busy("The server reads its archive…".into()));
+        let mut at = at.to_owned();
+        loop {
+            let after = self.pairs.last().map(|pair| pair.key.clone()).unwrap_or_default();
+            let request =
+                ArchiveRangeRequest { at, prefix: folder.to_owned().into(), after }.into();
+            let answer = self.origin.ask_within(&request, ARCHIVE_PATIENCE).await.result?;
+            let Response::ArchiveRange(page) = answer else {
+                return Err(Error::Unavailable("the answer is of another kind".into()));
+            };
+            (self.cluster, self.revision) = (page.header.cluster_id, page.header.revision);
+            self.add(page.kvs)?;
+            if !page.more {
+                return Ok(self);
+            }
+            at = self.revision.to_string();
+        }
+    }
+
+    fn add(&mut self, pairs: Vec<KeyValue>) -> Result<()> {
+        self.bytes += pairs.iter().map(KeyValue::encoded_len).sum::<usize>();
+        if self.bytes > BYTES_MAX {
+            let max = text::size(BYTES_MAX as u64);
+            return Err(Error::Invalid(format!("a branch holds at most {max}: choose a folder")));
+        }
+        self.pairs.extend(pairs);
+        let read = text::keys(self.pairs.len() as u64);
+        self.progress.set(Progress::Busy(format!("{read} copied…")));
+        Ok(())
+    }
+
+    /// The backup from which the branch's member starts.
+    pub(super) async fn into_backup(self) -> Vec<u8> {
+        let mut ids: Vec<i64> = self.pairs.iter().map(|pair| pair.lease).collect();
+        ids.sort_unstable();
+        ids.dedup();
+        let lease = |id| (id != 0).then_some(GrantedLease { id, ttl: UNKNOWN_TTL });
+        let mut leases: Vec<GrantedLease> = ids.into_iter().filter_map(lease).collect();
+        for lease in leases.iter_mut().take(LEASES_READ) {
+            let request = LeaseTimeToLiveRequest { id: lease.id, keys: false }.into();
+            match self.origin.ask(&request).await.result {
+                Ok(Response::LeaseTimeToLive(left)) if left.ttl > 0 => lease.ttl = left.ttl,
+                Ok(_) => {}
+                Err(_) => break,
+            }
+        }
+        branch::backup(self.pairs, self.revision, leases)
+    }
+}

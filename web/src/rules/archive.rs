@@ -1,0 +1,55 @@
+//! What the page says about an archive, and when it offers a backup instead.
+
+/// The least time between two offers of a backup.
+const OFFER_PAUSE_MS: f64 = 60.0 * 60.0 * 1000.0;
+
+/// Splits the status line of an archive: the time until which it is complete, and why it fails.
+pub fn read_status(line: &str) -> (Option<&str>, Option<&str>) {
+    let (state, failure) = line.split_once("; ").map_or((line, None), |it| (it.0, Some(it.1)));
+    (state.strip_prefix("archived until "), failure)
+}
+
+/// A sentence on how recent the archive is.
+pub fn age(seconds: Option<u64>) -> String {
+    let age = match seconds {
+        None => return "Nothing is archived yet.".into(),
+        Some(seconds @ ..120) => format!("{} seconds", seconds.max(2)),
+        Some(seconds @ ..7200) => format!("{} minutes", seconds.div_ceil(60)),
+        Some(seconds) => format!("{} hours", seconds.div_ceil(3600)),
+    };
+    format!("Every change older than {age} is archived.")
+}
+
+/// The text by which the browser remembers an offer.
+pub fn offered(now_ms: f64, revision: i64) -> String {
+    format!("{} {revision}", now_ms as i64)
+}
+
+/// Whether to offer a backup. `last` is from [`offered`], or empty if the user wants no offers.
+pub fn is_offer_due(last: &str, now_ms: f64, revision: i64) -> bool {
+    last.split_once(' ').is_some_and(|(then_ms, saved)| {
+        let then_ms: i64 = then_ms.parse().unwrap_or(0);
+        saved.parse() != Ok(revision) && now_ms - then_ms as f64 >= OFFER_PAUSE_MS
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_backup_is_offered_after_an_hour_with_changes() {
+        let last = offered(5.0, 7);
+        assert!(is_offer_due(&last, 5.0 + OFFER_PAUSE_MS, 8));
+        assert!(!is_offer_due(&last, 4.0 + OFFER_PAUSE_MS, 8));
+        assert!(!is_offer_due(&last, 5.0 + OFFER_PAUSE_MS, 7));
+        assert!(!is_offer_due("", 5.0 + OFFER_PAUSE_MS, 8));
+    }
+
+    #[test]
+    fn a_status_line_has_a_time_and_a_failure() {
+        assert_eq!(read_status("archived until T; a; b"), (Some("T"), Some("a; b")));
+        assert_eq!(read_status("archived nothing yet"), (None, None));
+        assert_eq!(age(Some(121)), "Every change older than 3 minutes is archived.");
+    }
+}

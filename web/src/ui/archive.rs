@@ -1,0 +1,98 @@
+//! The rows of the panel *Data* about the archive, and about the followed cluster.
+
+use js_sys::Date;
+use leptos::prelude::*;
+use wasm_bindgen_futures::spawn_local;
+
+use super::context::page;
+use super::dialog::Question;
+use super::field::Field;
+use super::progress::{CourseButton, CourseLines};
+use crate::rules::progress::Progress;
+use crate::rules::rebind::Rebind;
+use crate::rules::{archive, text};
+
+/// How recent the archive is, and how far a replica is behind. Other clusters show nothing.
+#[component]
+pub(super) fn SidecarStatus() -> impl IntoView {
+    let page = page();
+    let follows = move || {
+        let line =
+            format!("This server {}.", page.status_line("follows")?.replacen(": ", " and ", 1));
+        Some(view! { <p data-field="follows">{line}</p> })
+    };
+    let archived = move || {
+        let line = page.status_line("archived")?;
+        let (until, failure) = archive::read_status(&line);
+        let seconds =
+            until.map(|until| ((Date::now() - Date::parse(until)) / 1000.0).ceil() as u64);
+        // The later sentences of a failure are about the flags of servers.
+        let failure = failure.and_then(|it| it.split(". ").next());
+        let failure = failure.map(|it| format!(" The archive fails: {it}."));
+        Some(view! {
+            <p data-field="archived">{archive::age(seconds)} <span class="error">{failure}</span></p>
+        })
+    };
+    (follows, archived)
+}
+
+/// Chooses the folder into which the members of this browser archive.
+#[component]
+pub(super) fn FolderRow() -> impl IntoView {
+    let (page, progress) = (page(), RwSignal::new(Progress::Idle));
+    let change = move |function: &'static str| {
+        spawn_local(async move {
+            let result = page.change_folder(function).await;
+            progress.set(result.map_or_else(Progress::Failed, |()| Progress::Idle));
+        });
+    };
+    let place = move || match &*page.folder.get() {
+        "" => "an empty folder of your choice".into(),
+        name => format!("the folder “{name}”"),
+    };
+    let fails = move || page.status_line("archived").is_some_and(|it| it.contains("permission"));
+    view! {
+        <div class="deed" data-deed="archive">
+            <p><strong>"Archive"</strong> " every change within seconds, into " {place} "."</p>
+            <Show when=fails>
+                <CourseButton progress name="Allow again" start=move || change("allow")/>
+            </Show>
+            <CourseButton progress name="Choose a folder" start=move || change("choose")/>
+            <Show when=move || !page.folder.with(String::is_empty)>
+                <CourseButton progress name="End archiving" start=move || change("forget")/>
+            </Show>
+            <CourseLines progress/>
+        </div>
+    }
+}
+
+/// Creates a new cluster from a moment in such a folder.
+#[component]
+pub(super) fn RewindRow() -> impl IntoView {
+    let (page, question) = (page(), expect_context::<Question>());
+    let (at, progress) = (RwSignal::new(String::new()), RwSignal::new(Progress::Idle));
+    let start = move || {
+        spawn_local(async move {
+            progress.set(Progress::Busy("Reading the archive…".into()));
+            progress.set(match page.read_moment(at.get_untracked().trim()).await {
+                Ok(None) => Progress::Idle,
+                Ok(Some(revision)) => {
+                    question.ask(Rebind::Restore);
+                    Progress::Done(format!("That moment is revision {revision}."))
+                }
+                Err(why) => Progress::Failed(text::sentence(&why)),
+            });
+        });
+    };
+    view! {
+        <div class="deed" data-deed="rewind">
+            <p>
+                <strong>"Rewind"</strong>
+                " to a moment in such a folder: a revision, a time in UTC, or an age such as 10m."
+            </p>
+            <Field label="Moment " placeholder="newest" value=at/>
+            <CourseButton progress name="Rewind" start/>
+            <CourseLines progress/>
+        </div>
+    }
+}

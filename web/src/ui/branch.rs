@@ -1,0 +1,135 @@
+//! The page of a branch: its changes above its keys.
+
+use api::kv::KeyValue;
+use leptos::context::Provider;
+use leptos::prelude::*;
+
+use super::data::ExportRow;
+use super::difference::Difference;
+use super::focus;
+use super::header::Header;
+use super::keys::KeysPanel;
+use super::login::LoginForm;
+use super::notices::Notices;
+use super::progress::{CourseButton, CourseLines};
+use super::terminal::Terminal;
+use crate::page::Branch;
+use crate::rules::address::Address;
+use crate::rules::branch::Record;
+use crate::rules::bytes::readable_key;
+use crate::rules::changes::{Change, Changes};
+use crate::rules::progress::Progress;
+use crate::rules::text;
+
+/// The most changes that are listed. This is more than a transaction holds by default.
+const LISTED_MAX: usize = 200;
+
+#[component]
+pub(super) fn BranchPage(address: Address) -> impl IntoView {
+    let branch = Branch::open(address);
+    document().set_title("Branch · Kvorum");
+    provide_context(branch.page);
+    // The browser asks before it leaves changes that exist only in this tab.
+    let unload = window_event_listener_untyped("beforeunload", move |event| {
+        let has_changes = branch.changes.with_untracked(|it| it.iter().next().is_some());
+        if has_changes && !branch.is_kept.get_untracked() {
+            event.prevent_default();
+        }
+    });
+    on_cleanup(move || unload.remove());
+    view! {
+        <Provider value=branch.origin><Header/></Provider>
+        <main>
+            <Provider value=branch.origin><LoginForm/><Notices/></Provider>
+            <ChangesPanel branch/>
+            <Show when=move || branch.is_open.get()>
+                // A write during the move to files would be lost.
+                <div inert=move || branch.progress.with(Progress::is_busy)><KeysPanel/></div>
+                <section class="panel data"><h2>"Data"</h2><ExportRow/></section>
+            </Show>
+        </main>
+        <Terminal alone=false/>
+    }
+}
+
+#[component]
+fn ChangesPanel(branch: Branch) -> impl IntoView {
+    let Branch { progress, changes, is_kept, is_open, .. } = branch;
+    let about = move || {
+        let copied = branch.record.with(Record::describe);
+        let place =
+            if is_kept.get() { "kept in this browser" } else { "in the memory of this tab" };
+        format!("A copy of {copied}, {place}. The cluster changes only when you send back.")
+    };
+    let count = move || match changes.with(|changes| changes.iter().count()) {
+        0 => "No changes. Edit the keys below, or use the terminal.".into(),
+        count @ ..=LISTED_MAX => format!("Changes of {}:", text::keys(count as u64)),
+        count => format!("Changes of {}. The first {LISTED_MAX}:", text::keys(count as u64)),
+    };
+    let rows = move || {
+        let row = |change: &Change| change_row(branch, change.clone());
+        changes.with(|changes| changes.iter().take(LISTED_MAX).map(row).collect_view())
+    };
+    let discard = move || {
+        let is_clean = changes.with_untracked(|changes| changes.iter().next().is_none());
+        let question = "Discard this branch, with the changes that were not sent back?";
+        if is_clean || window().confirm_with_message(question) == Ok(true) {
+            branch.discard();
+        }
+    };
+    view! {
+        <section class="panel branch" id="branch" tabindex="-1">
+            <h2>"Branch"</h2>
+            <Show when=move || is_open.get()>
+                <p data-field="branch">{about}</p>
+                <p class="soft" data-field="changes">{count}</p>
+                <ul class="changes">{rows}</ul>
+                {move || changes.with(Changes::excess).map(|it| view! { <p class="error">{it}</p> })}
+            </Show>
+            <div class="deed">
+                <div class="actions">
+                    <Show when=move || is_open.get()>
+                        <button type="button" class="primary" on:click=move |_| branch.send_back()>
+                            "Send back"
+                        </button>
+                    </Show>
+                    <Show when=move || is_open.get() && !is_kept.get()>
+                        <CourseButton progress name="Keep" start=move || {
+                            focus::on("#branch");
+                            branch.keep();
+                        }/>
+                    </Show>
+                    <CourseButton progress name="Discard" start=discard/>
+                    <a href="?">"Back to the cluster"</a>
+                </div>
+                <CourseLines progress/>
+            </div>
+        </section>
+    }
+}
+
+fn change_row(branch: Branch, change: Change) -> impl IntoView {
+    let (name, key, kind) = (readable_key(&change.key).text, change.key.clone(), change.kind());
+    let value = |pair: &Option<KeyValue>| pair.clone().unwrap_or_default().value;
+    let values = Some((value(&change.base), value(&change.now)));
+    let conflict = move || {
+        branch.conflicts.with(|keys| keys.contains(&key)).then_some("also changed in the cluster")
+    };
+    let revert = move |_| {
+        focus::on("#branch");
+        branch.revert(&change);
+    };
+    view! {
+        <li data-change=kind>
+            <div class="actions">
+                <strong class="mono">{name.clone()}</strong>
+                <span class="soft">{kind}</span>
+                <span class="error">{conflict}</span>
+                <button type="button" class="quiet" on:click=revert>
+                    "Revert" <span class="unseen">" " {name}</span>
+                </button>
+            </div>
+            <Difference lines=Signal::stored(values) old="in the cluster" new="in the branch"/>
+        </li>
+    }
+}

@@ -1,0 +1,38 @@
+//! The form that opens a branch, and the links to the branches that this browser keeps.
+
+use leptos::prelude::*;
+
+use super::context::page;
+use super::field::Field;
+use crate::page::Branch;
+use crate::rules::branch;
+
+#[component]
+pub(super) fn BranchRow() -> impl IntoView {
+    let (page, folder, at) = (page(), RwSignal::default(), RwSignal::default());
+    let open = move |event: web_sys::SubmitEvent| {
+        event.prevent_default();
+        let (folder, at): (String, String) = (folder.get_untracked(), at.get_untracked());
+        page.go_to(&branch::address(&folder, &at));
+    };
+    let times = move || {
+        let text = " From the archive it can also copy a time in UTC, or an age such as 10m.";
+        page.status_line("archived").map(|_| text)
+    };
+    let kept = Branch::kept().into_iter().map(|record| {
+        let address = format!("?branch={}", record.name);
+        view! { <p class="whole">"Kept: " <a href=address>{record.describe()}</a></p> }
+    });
+    view! {
+        <form class="deed" data-deed="branch" on:submit=open>
+            <p>
+                <strong>"Branch"</strong>
+                " copies keys into this tab, to try changes and send them back." {times}
+            </p>
+            <Field label="Folder " placeholder="all keys" value=folder/>
+            <Field label="As of " placeholder="newest revision" value=at/>
+            <button type="submit">"Try it here"</button>
+            {kept.collect_view()}
+        </form>
+    }
+}

@@ -1,0 +1,158 @@
+// The archive of a page, in a folder that its user picks. The page chooses the folder, IndexedDB keeps
+// its handle for later visits and other tabs, and the Workers of the members write to it.
+
+/// <reference lib="dom" />
+/// <reference lib="dom.asynciterable" />
+
+/** The most bytes of history that a tab restores. */
+const MEMORY_BYTES = 512 * 1024 * 1024;
+const WRITE = { mode: 'readwrite' };
+
+// These three return the name of the folder from now on, or nothing if the user has cancelled.
+
+/** @param {string} cluster */
+export async function choose(cluster) {
+  const handle = await pick(WRITE);
+  if (handle) await stored((folders) => folders.put(handle, cluster));
+  return handle?.name;
+}
+
+/** Asks for the permission, which a browser may forget between visits. @param {string} cluster */
+export async function allow(cluster) {
+  const handle = await stored((folders) => folders.get(cluster));
+  return await handle?.requestPermission(WRITE) === 'granted' ? handle.name : undefined;
+}
+
+/** @param {string} cluster */
+export async function forget(cluster) {
+  await stored((folders) => folders.delete(cluster));
+  return '';
+}
+
+/** Reads a moment from a folder that the user picks: see `Sidecar.restore`. @param {string} at */
+export async function read(at) {
+  const handle = await pick({});
+  if (!handle) return undefined;
+  const sidecar = await sidecarOn(handle, at || 'true');
+  const found = await sidecar.restore(false).finally(() => sidecar.free());
+  if (found.length === 0) throw new Error(`the folder “${handle.name}” has no archive`);
+  return found;
+}
+
+/** The sidecar for a member. It does nothing if no folder is chosen. @param {string} cluster */
+export async function openSidecar(cluster) {
+  return sidecarOn(await stored((folders) => folders.get(cluster)));
+}
+
+/** @type {Promise<any> | undefined} */
+let loading;
+
+/** @param {FileSystemDirectoryHandle | undefined} handle @param {string} [restore] */
+async function sidecarOn(handle, restore) {
+  const path = new URL('sidecar/kvorum_sidecar', import.meta.url);
+  const wasm = await import(`${path}.js?{{build}}`);
+  await (loading ??= wasm.default({ module_or_path: `${path}_bg.wasm?{{build}}` }));
+  const archive = handle && { storage: new Folder(handle), url: `the folder “${handle.name}”`, restore };
+  return new wasm.Sidecar(undefined, archive, MEMORY_BYTES);
+}
+
+/** @param {object} options @returns {Promise<FileSystemDirectoryHandle | undefined>} */
+function pick(options) {
+  const picked = /** @type {any} */ (globalThis).showDirectoryPicker({ id: 'kvorum', ...options });
+  return picked.catch(unless('AbortError'));
+}
+
+/** Makes a handler that throws all errors but those of one name. @param {string} name */
+const unless = (name) => (/** @type {Error} */ error) => {
+  if (error.name !== name) throw error;
+  return undefined;
+};
+
+/** Makes a request to the stored folders. @param {(folders: IDBObjectStore) => IDBRequest} make */
+function stored(make) {
+  return new Promise((resolve, reject) => {
+    const opening = indexedDB.open('kvorum-archive');
+    opening.onupgradeneeded = () => opening.result.createObjectStore('folders');
+    opening.onerror = () => reject(opening.error);
+    opening.onsuccess = () => {
+      const transaction = opening.result.transaction('folders', 'readwrite');
+      const request = make(transaction.objectStore('folders'));
+      transaction.oncomplete = () => resolve(request.result);
+      transaction.onabort = () => reject(transaction.error);
+      opening.result.close();
+    };
+  });
+}
+
+/**
+ * `Storage` in crates/sidecar/src/archive/objects.rs describes the methods. A new file is empty until
+ * all of it is written, so an empty file counts as absent.
+ */
+class Folder {
+  #root;
+
+  /** @param {FileSystemDirectoryHandle} root */
+  constructor(root) {
+    this.#root = root;
+  }
+
+  /** @param {string} name @param {Uint8Array<ArrayBuffer>} bytes */
+  async create(name, bytes) {
+    // An old leader and a new one may write at the same time.
+    return navigator.locks.request(`kvorum-archive/${name}`, async () => {
+      const [directory, last] = await this.#parent(name, true);
+      const file = await directory.getFileHandle(last, { create: true });
+      if ((await file.getFile()).size > 0) return false;
+      const writable = await file.createWritable();
+      await writable.write(bytes);
+      await writable.close();
+      return true;
+    });
+  }
+
+  /** @param {string} name */
+  async read(name) {
+    const [directory, last] = await this.#parent(name);
+    return (await (await directory.getFileHandle(last)).getFile()).arrayBuffer();
+  }
+
+  /** @param {string} name */
+  async remove(name) {
+    const [directory, last] = await this.#parent(name);
+    await directory.removeEntry(last).catch(unless('NotFoundError'));
+  }
+
+  /** @param {string} path @param {string} after @returns {Promise<string[]>} */
+  async list(path, after) {
+    const [directory] = await this.#parent(`${path}/`).catch(unless('NotFoundError')) ?? [];
+    const names = [];
+    for await (const entry of directory?.values() ?? []) {
+      const name = `${path}/${entry.name}`;
+      if (!(entry instanceof FileSystemFileHandle)) names.push(...await this.list(name, after));
+      else if (name > after && (await entry.getFile().catch(unless('NotFoundError')))?.size) names.push(name);
+    }
+    return names;
+  }
+
+  async directories() {
+    const names = [];
+    for await (const { kind, name } of this.#root.values()) if (kind === 'directory') names.push(name);
+    return names;
+  }
+
+  /**
+   * The directory of an object, and the object's name in it.
+   *
+   * @param {string} name
+   * @returns {Promise<[FileSystemDirectoryHandle, string]>}
+   */
+  async #parent(name, create = false) {
+    let directory = this.#root;
+    if (await /** @type {any} */ (directory).queryPermission(create ? WRITE : {}) !== 'granted') {
+      throw new Error('the browser needs your permission for it again');
+    }
+    const parts = name.split('/');
+    for (const part of parts.slice(0, -1)) directory = await directory.getDirectoryHandle(part, { create });
+    return [directory, parts[parts.length - 1]];
+  }
+}
