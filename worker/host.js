@@ -9,6 +9,7 @@
 
 const RECONNECT_MIN_MS = 50;
 const RECONNECT_MAX_MS = 2500;
+const ASK_MS = 5000;
 // A relay that was asked by `?keepalive` sends a text every 2 s. Safari may lose a socket without an
 // event, so one that is silent for this many checks counts as closed. web/src/browser/socket.rs has the
 // same rule.
@@ -131,12 +132,25 @@ class Relay {
 
   #openLater() {
     const wait = this.#pause * (0.5 + Math.random());
-    this.#reconnect = setTimeout(() => this.open(), wait);
+    this.#reconnect = setTimeout(() => this.#reopen(), wait);
     this.#pause = Math.min(2 * this.#pause, RECONNECT_MAX_MS);
+  }
+
+  // After each socket that has failed, Firefox delays the next ones more, by up to a minute. So it gets
+  // a new one only once the server answers. A page's policy may forbid asking other hosts.
+  async #reopen() {
+    const attempt = this.#reconnect;
+    const asks = /Firefox/.test(globalThis.navigator?.userAgent) && new URL(this.#url).host === location.host;
+    const isBack = !asks || await fetch('/version', { cache: 'no-store', signal: AbortSignal.timeout(ASK_MS) })
+      .then(({ status }) => status < 500, () => false);
+    if (attempt !== this.#reconnect) return;
+    if (isBack) this.open();
+    else this.#openLater();
   }
 
   close() {
     clearTimeout(this.#reconnect);
+    this.#reconnect = 0;
     clearInterval(this.#checking);
     this.#checking = 0;
     this.#room.close();

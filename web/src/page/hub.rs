@@ -10,7 +10,7 @@ use wasm_bindgen_futures::spawn_local;
 use super::{Link, Page};
 use crate::browser::shared::Shared;
 use crate::browser::socket::{Happened, Socket};
-use crate::browser::time;
+use crate::browser::{build, time, visit};
 use crate::rules::backoff;
 use crate::rules::plan::Binding;
 use crate::rules::source::Source;
@@ -223,8 +223,12 @@ impl Page {
         self.reroute();
         spawn_local(async move {
             time::sleep(backoff::HUB.jittered_ms(failures, time::random())).await;
+            // After each socket that has failed, Firefox delays the next ones more, by up to a
+            // minute. So it gets a new one only once the server answers.
+            let asks = visit::browser().contains("Firefox") && self.address().hub.is_none();
+            let is_back = !asks || build::server_answers().await;
             if self.hub.with_value(|hub| hub.run == run) {
-                self.connect();
+                if is_back { self.connect() } else { self.link_lost(0, "") }
             }
         });
     }
