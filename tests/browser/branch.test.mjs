@@ -110,7 +110,7 @@ scene('a branch opens a past moment, and its leases stand still', async (stage) 
   const tab = await browser.open('/');
   await tab.says('[data-field=archived]', /Every change older than \d+ seconds is archived/);
   for (const [at, value] of [[time, 'old'], ['2', 'old'], ['3', 'newer']]) {
-    await tab.page.goto(`${server.url}/?branch&at=${at}`);
+    await tab.page.goto(`${server.url}/?branch&folder=a&at=${at}`);
     await tab.row('a', value);
   }
 

@@ -5,7 +5,7 @@ import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
 import { need } from './lib/env.mjs';
-import { scene } from './lib/scene.mjs';
+import { IN_FIREFOX, scene } from './lib/scene.mjs';
 import { until } from './lib/until.mjs';
 
 /** Far more than the page has. */
@@ -44,7 +44,7 @@ scene('the keyboard is enough', async (stage) => {
   await until('the focus to be on the table', async () => (await focused(page)).id === 'rows');
 
   // A member's Stop and Restart are the same button.
-  await tabTo(page, { text: 'Stop', member: '3' });
+  await tabTo(page, { text: 'Stop', member: '3' }, 'Shift+Tab');
   assert.ok(await focusIsSeen(page), 'the focus on Stop is seen');
   await keyboard.press('Space');
   await tab.tab.member('3', { role: 'stopped', reason: null });
@@ -102,7 +102,7 @@ scene('a command for the shell is copied by a button', async (stage) => {
   await until('the button to say so', () => page.getByRole('button', { name: /^Copied/ }).count());
   const copied = await page.evaluate(() => navigator.clipboard.readText());
   assert.equal(copied, `etcdctl --endpoints=127.0.0.1:${hub.port} put key1 value1`);
-});
+}, { chromium: 'it needs DevTools to read the clipboard' });
 
 scene('wide, narrow, light and dark', async (stage) => {
   const hub = await stage.hub();
@@ -136,7 +136,8 @@ scene('wide, narrow, light and dark', async (stage) => {
     await page.screenshot({ path: await shot(name), fullPage: true });
   }
   assert.ok(shades.light.ground > shades.light.ink, 'dark on light');
-  assert.ok(shades.dark.ground < shades.dark.ink, 'light on dark');
+  // Firefox's driver cannot switch the colours.
+  if (!IN_FIREFOX) assert.ok(shades.dark.ground < shades.dark.ink, 'light on dark');
 });
 
 /** By how many pixels the page is wider than the screen. */
@@ -155,10 +156,10 @@ async function formed(stage, hub) {
 }
 
 /** Presses Tab until the focus is on what is wanted. */
-async function tabTo(page, wanted) {
+async function tabTo(page, wanted, key = 'Tab') {
   const passed = [];
   for (let presses = 0; presses < TABS_MAX; presses += 1) {
-    await page.keyboard.press('Tab');
+    await page.keyboard.press(key);
     const on = await focused(page);
     if (Object.entries(wanted).every(([what, value]) => on[what] === value)) return;
     passed.push(on);

@@ -27,7 +27,7 @@ scene('the leader’s page, frozen by its browser, reads nothing stale', (stage)
       return (await stands()) === before;
     });
     return () => state('active');
-  }), { long: true });
+  }), { long: true, chromium: 'it needs DevTools to stop a page' });
 
 scene('the leader’s page, stopped with its process, reads nothing stale', (stage) =>
   play(stage, async (browser, tab) => {
@@ -36,7 +36,7 @@ scene('the leader’s page, stopped with its process, reads nothing stale', (sta
     await until('it to be stopped', async () =>
       (await readFile(`/proc/${id}/stat`, 'utf8')).split(') ')[1].startsWith('T'));
     return async () => process.kill(id, 'SIGCONT');
-  }));
+  }), { chromium: 'it needs DevTools to stop a page' });
 
 async function play(stage, freeze) {
   // A frozen page's sockets are closed.
@@ -140,7 +140,7 @@ scene('a page whose process dies has its member again when it is loaded anew', a
     await held(await controlWorker(tabs[witness]), name, { locks });
   }
   await register.wasNeverStale();
-});
+}, { chromium: 'it needs DevTools to stop a page' });
 
 /** Ends the process of a page. What it answers loads it anew, and answers what it reads first. */
 async function crash(browser, tab) {

@@ -208,7 +208,7 @@ scene('the Lab plays a cluster, and a link to a moment shows it again', async (s
   const moment = () => page.evaluate(() => document.querySelector('[data-field=clock]').textContent);
   await page.getByLabel('Title of the link').fill('One leader less: 2 + 1');
   await page.keyboard.press('Enter');
-  const address = await until('a link', () => page.url().includes('title') && page.url());
+  const address = await until('a link', () => page.evaluate(() => location.href.includes('title') && location.href));
   const again = await browser.open(address);
   await again.says('.shared h2', /^One leader less: 2 \+ 1$/);
   const [clock, story] = [await moment(), await page.locator('.story ol').first().innerText()];

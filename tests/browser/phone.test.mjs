@@ -30,7 +30,7 @@ scene('the page fits a phone and a thumb', async (stage) => {
     assert.deepEqual(small, [], 'too small for a thumb');
     assert.deepEqual(zooms, [], 'a phone zooms in on these fields');
   }
-});
+}, { chromium: 'it needs DevTools to play a phone' });
 
 // Runs in the page.
 function measure(thumb) {
@@ -67,4 +67,4 @@ scene('a guest behind other apps holds up nobody, and comes back', async (stage)
   await phone.row('while', 'it was away');
   await home.member(name, { role: 'follower' });
   console.log(`# back after ${Math.round(performance.now() - back)} ms`);
-});
+}, { chromium: 'it needs DevTools to stop a page' });

@@ -83,7 +83,7 @@ scene('a full quota refuses writes, and is left by deleting and compacting', asy
   }
   await tab.leader();
   console.log(`# ${Math.round(await used())} MiB are used after these were deleted`);
-});
+}, { chromium: 'tests/firefox sets the quota in its own way' });
 
 async function put(etcdctl, key, { refused = false } = {}) {
   const { code, err } = await etcdctl.try(['put', key, 'x']);

@@ -35,7 +35,7 @@ scene('the page says whether its data stays, and how much room is left', async (
   const agreed = await browser.open('/');
   await agreed.says(ROOM, /has agreed to keep it until you remove it\.$/);
   assert.equal(await agreed.page.evaluate(() => navigator.storage.persisted()), true);
-});
+}, { chromium: 'it needs DevTools to set permissions' });
 
 scene('a page without members says nothing of storage', async (stage) => {
   const hub = await stage.hub();

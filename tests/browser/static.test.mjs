@@ -68,7 +68,9 @@ scene('a browser loads the files of a page once, and anew when the site has chan
   server.asked.length = 0;
   await tab.page.reload();
   await tab.leader();
-  assert.deepEqual([...new Set(server.asked)].sort(), ['/', '/build.json']);
+  // A browser looks for a new service worker whenever it likes.
+  const asked = server.asked.filter((path) => path !== '/offline.js');
+  assert.deepEqual([...new Set(asked)].sort(), ['/', '/build.json']);
 
   const style = `${await readFile(join(host, 'style.css'))}:root { --of: the-next-build; }`;
   await writeFile(join(host, 'style.css'), style);

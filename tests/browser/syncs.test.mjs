@@ -44,7 +44,7 @@ scene('every acknowledged put was synced on a majority before', async (stage) =>
     seen ?? 'no one knows how many'} syncs of their files`);
   assert.ok(asked >= MAJORITY * PUTS, `${asked} flushes`);
   if (seen !== null) assert.ok(seen >= asked, `${seen} syncs`);
-});
+}, { chromium: 'it needs DevTools to find the processes' });
 
 function inWorkers(page, work) {
   return Promise.all(MEMBERS.map(async (name) => (await page.worker(name)).evaluate(work)));

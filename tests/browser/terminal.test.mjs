@@ -59,7 +59,7 @@ scene('the terminal is etcdctl', async (stage) => {
   await line.evaluate((input) => {
     const clipboardData = new DataTransfer();
     clipboardData.setData('text', 'txn\nversion("greeting") = "3"\n\nget greeting\n\n\n');
-    input.dispatchEvent(new ClipboardEvent('paste', { clipboardData, cancelable: true }));
+    input.dispatchEvent(Object.assign(new Event('paste', { cancelable: true }), { clipboardData }));
   });
   await says(/SUCCESS\n\ngreeting\nonce more\n/);
   await type('get');

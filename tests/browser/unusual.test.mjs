@@ -15,17 +15,17 @@ const STEPS = '.first-steps [role=status]';
 /** What browsers refuse, as some do in a private window, and what the page says of it. */
 const REFUSALS = {
   'where files are refused': {
-    script: `navigator.storage.getDirectory =
+    script: `if (isSecureContext) navigator.storage.getDirectory =
       () => Promise.reject(new DOMException('not in a private window', 'SecurityError'));`,
     why: /in memory.*not in a private window/is,
   },
   'where only opening files is refused': {
-    script: `FileSystemFileHandle.prototype.createSyncAccessHandle =
+    script: `if (isSecureContext) FileSystemFileHandle.prototype.createSyncAccessHandle =
       () => Promise.reject(new DOMException('not in a private window', 'NotAllowedError'));`,
     why: /in memory.*not in a private window/is,
   },
   'where there is no way to open files': {
-    script: 'delete FileSystemFileHandle.prototype.createSyncAccessHandle;',
+    script: 'if (isSecureContext) delete FileSystemFileHandle.prototype.createSyncAccessHandle;',
     why: /in memory.*offers pages no way/is,
   },
 };

@@ -52,7 +52,7 @@ scene('a page in the cache holds nothing, and has its member again later', async
     });
   }
   await register.wasNeverStale();
-});
+}, { chromium: 'it needs DevTools to see the back-forward cache' });
 
 scene('a page in the cache does not keep its member from another tab', async (stage) => {
   const hub = await stage.hub();
@@ -81,7 +81,7 @@ scene('a page in the cache does not keep its member from another tab', async (st
     if (back !== KEPT) await page.page.reload();
     return back;
   });
-});
+}, { chromium: 'it needs DevTools to see the back-forward cache' });
 
 /** Goes to another page. */
 async function leave(tab) {

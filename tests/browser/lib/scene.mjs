@@ -9,6 +9,7 @@ import { test } from 'node:test';
 import { Browser } from './browser.mjs';
 import { need } from './env.mjs';
 import { Etcdctl } from './etcdctl.mjs';
+import { Firefox, siteForFirefox } from './firefox.mjs';
 import { Hub } from './hub.mjs';
 import { NodeMember } from './node.mjs';
 import { servers } from './server.mjs';
@@ -18,8 +19,12 @@ const TEST_ENDS_AFTER_MS = 180_000;
 /** Scenes that take a minute, and those that go on for longer: `cargo xtask test --long browser`. */
 export const LONG = process.env.KVORUM_LONG === '1';
 
+/** Whether the scenes play in Firefox instead of Chromium: `cargo xtask test --long firefox`. */
+export const IN_FIREFOX = process.env.KVORUM_BROWSER === 'firefox';
+
 /** What a browser says of a socket or a page whose hub is gone. */
-export const HUB_GONE = [/WebSocket connection to .* failed/, /ERR_CONNECTION_REFUSED/];
+export const HUB_GONE = [/WebSocket connection to .* failed/, /ERR_CONNECTION_REFUSED/,
+  /can’t establish a connection to the server at ws/];
 
 class Scene {
   constructor(dir) {
@@ -33,7 +38,8 @@ class Scene {
 
   /** Starts a hub: `{ host, site }`. */
   async hub(options = {}) {
-    const hub = new Hub(join(this.dir, String(this.hubs.length)), options);
+    const site = IN_FIREFOX ? await siteForFirefox(this.dir, options.site) : options.site;
+    const hub = new Hub(join(this.dir, String(this.hubs.length)), { ...options, site });
     this.hubs.push(hub);
     await hub.start();
     hub.etcdctl = new Etcdctl(`127.0.0.1:${hub.port}`);
@@ -75,7 +81,7 @@ class Scene {
   /** Starts a browser with a new, empty profile, and with more `switches`. */
   async browser(hub, switches) {
     const profile = join(this.dir, `profile-${this.browsers.length}`);
-    const browser = new Browser(profile, hub.url, switches);
+    const browser = new (IN_FIREFOX ? Firefox : Browser)(profile, hub.url, switches);
     this.browsers.push(browser);
     return browser.start();
   }
@@ -126,10 +132,10 @@ const TIMED_OUT = /^waited \d+ ms|Timeout \d+ms exceeded/;
 /**
  * A test that plays on a scene of its own. Browsers on two busy cores may miss any time limit: then
  * the scene is played once more, and the run names it. A wrong result fails at once. `long`: only the
- * long form plays it.
+ * long form plays it. `chromium`: the reason why Firefox cannot play it.
  */
-export function scene(name, play, { timeout = TEST_ENDS_AFTER_MS, long = false } = {}) {
-  test(name, { skip: long && !LONG && 'in the long form' }, async () => {
+export function scene(name, play, { timeout = TEST_ENDS_AFTER_MS, long = false, chromium } = {}) {
+  test(name, { skip: (IN_FIREFOX && chromium) || (long && !LONG && 'in the long form') }, async () => {
     try {
       await playOnce(play, timeout);
     } catch (error) {

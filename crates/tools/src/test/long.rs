@@ -143,9 +143,9 @@ pub(crate) const LONGS: &[Long] = &[
     },
     Long {
         name: "firefox",
-        about: "every scene in Firefox: also three tabs, a backup, an invitation, a full quota",
+        about: "the scenes of the steps firefox and browser, all in Firefox",
         unit: "tests",
-        proves: &["crates", "tests/firefox", "web", "worker"],
+        proves: &["crates", "tests/browser", "tests/firefox", "web", "worker"],
         how: How::Scenes("firefox"),
     },
     Long {
@@ -392,15 +392,25 @@ fn round(long: &Long, prepared: &Prepared, done: u64, lives: &mut Lives) -> (u64
             node.env("KVORUM_ROUNDS", rounds.to_string());
             logged(&log, &mut node, rounds_of_log)
         }
-        How::Scenes(step) => match test_files(&root::path(&format!("tests/{step}"))) {
+        How::Scenes(step) => match scene_files(step) {
             Ok(files) => {
                 let mut node = node_tests(prepared, &files);
-                let (counts, result) = logged(&log, node.env("KVORUM_LONG", "1"), Counts::of_node);
+                node.env("KVORUM_LONG", "1").env("KVORUM_BROWSER", step);
+                let (counts, result) = logged(&log, &mut node, Counts::of_node);
                 (counts.passed, result)
             }
             Err(error) => (0, Err(error)),
         },
     }
+}
+
+/// The test files of a step. Firefox also runs those that are written for Chromium.
+fn scene_files(step: &str) -> Result<Vec<PathBuf>> {
+    let mut files = test_files(&root::path(&format!("tests/{step}")))?;
+    if step == "firefox" {
+        files.extend(test_files(&root::path("tests/browser"))?);
+    }
+    Ok(files)
 }
 
 /// Counts lines such as `# round 3: …`, which a test prints after each round.

@@ -1,0 +1,82 @@
+// Firefox in the place of Chromium, for `cargo xtask test --long firefox`. Playwright drives it by
+// WebDriver BiDi. Playwright 1.65 needs a command that Firefox 153 lacks, so package.json pins 1.64.
+
+import { appendFile, cp, readlink, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { firefox } from 'playwright-core';
+
+import { Browser } from './browser.mjs';
+import { need } from './env.mjs';
+
+const SITE = 'firefox-site';
+
+// Firefox's driver cannot run code in a Worker, and the page's policy forbids `eval`. So the code becomes
+// a script of the site, which a Worker imports when it is asked to.
+const LISTENER = `
+self.testChannel = new BroadcastChannel('test ' + self.name.split(' ').at(-1));
+self.testChannel.onmessage = async ({ data: { script, arg } }) => {
+  const result = script && await import(script).then((module) => module.default(arg))
+    .then((value) => ({ value }), (error) => ({ error: String(error) }));
+  self.testChannel.postMessage({ script, ...result });
+};`;
+
+/** Copies a site into the directory of a scene, with Workers that run code for tests. */
+export async function siteForFirefox(dir, from = need('KVORUM_SITE')) {
+  const site = join(dir, SITE);
+  await cp(from, site, { recursive: true });
+  await appendFile(join(site, 'browser.js'), LISTENER);
+  await rm(join(site, 'browser.js.br'), { force: true });
+  return site;
+}
+
+async function evaluate({ page }, site, name, work, arg) {
+  const script = `/test-${crypto.randomUUID()}.js`;
+  await writeFile(join(site, script), `export default ${work};`);
+  return page.evaluate(([worker, request]) => new Promise((resolve, reject) => {
+    const channel = new BroadcastChannel(`test ${worker}`);
+    // A Worker that has only just been created does not listen yet.
+    let pinging = setInterval(() => channel.postMessage({}), 50);
+    channel.onmessage = ({ data }) => {
+      if (pinging) channel.postMessage(request);
+      pinging = clearInterval(pinging);
+      if (data.script !== request.script) return;
+      channel.close();
+      if (data.error) reject(new Error(data.error));
+      else resolve(data.value);
+    };
+  }), [name, { script, arg }]);
+}
+
+export class Firefox extends Browser {
+  async start() {
+    this.context = await firefox.launchPersistentContext(this.profile, {
+      channel: 'moz-firefox',
+      executablePath: need('FIREFOX'),
+      args: ['--width=1280', '--height=1000'],
+      downloadsPath: dirname(this.profile),
+      viewport: null,
+      ignoreHTTPSErrors: this.switches.includes('--ignore-certificate-errors'),
+    });
+    return this;
+  }
+
+  /** Downloads always go to the directory of the scene. */
+  async saves() {}
+
+  async open(path) {
+    const tab = await super.open(path);
+    const site = join(dirname(this.profile), SITE);
+    tab.worker = async (name) => ({ evaluate: (work, arg) => evaluate(tab, site, name, work, arg) });
+    return tab;
+  }
+
+  async kill() {
+    const { context } = this;
+    this.context = null;
+    if (!context) return;
+    // The lock of a profile names its process, which leads a group of its own.
+    const [, pid] = (await readlink(join(this.profile, 'lock'))).split('+');
+    process.kill(-pid, 'SIGKILL');
+    await context.close().catch(() => {});
+  }
+}
