@@ -21,7 +21,7 @@ let directory = null; // of this member in OPFS, if there is one
 let files = null; // in it
 let disk; // for the module
 let host;
-let clusterName;
+let startOptions = {};
 let pausing = false; // it leaves to go on later
 
 const post = (message, transfer = []) => self.postMessage(message, transfer);
@@ -119,7 +119,7 @@ class DataRefused extends Error {
 
 async function start(options) {
   host = new Host(wasm, options, tell);
-  clusterName = options.cluster;
+  startOptions = options;
   try {
     await loaded;
     await open(options);
@@ -178,7 +178,7 @@ async function isConverted(options) {
 // Archives into the folder that the user has chosen, or stops archiving if there is none.
 async function archive() {
   try {
-    const sidecar = await (await import('./folder.js')).openSidecar(clusterName);
+    const sidecar = await (await import('./folder.js')).openSidecar(startOptions.cluster);
     if (host.runs) host.attach(sidecar);
   } catch (error) {
     console.warn('kvorum: the archive could not be opened:', error);
@@ -206,6 +206,7 @@ self.onmessage = ({ data }) => {
       host.client(data.session, data.body);
       break;
     case 'archive':
+      startOptions.archives = data.on;
       if (host?.runs) archive();
       break;
     case 'stop':

@@ -34,7 +34,7 @@ export async function read(at) {
   const handle = await pick({});
   if (!handle) return undefined;
   const sidecar = await sidecarOn(handle, at || 'true');
-  const found = await sidecar.restore(false).finally(() => sidecar.free());
+  const found = await sidecar.restore(true).finally(() => sidecar.free());
   if (found.length === 0) throw new Error(`the folder “${handle.name}” has no archive`);
   return found;
 }

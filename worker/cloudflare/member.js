@@ -28,6 +28,8 @@ const FORM_MS = 10_000;
 
 export class Member extends DurableObject {
   #host = null;
+  // A start may restore an archive, which can take longer than `blockConcurrencyWhile` allows.
+  #started = null;
   #links;
   #services;
   #consoles;
@@ -42,8 +44,8 @@ export class Member extends DurableObject {
     ctx.storage.sql.exec('CREATE TABLE IF NOT EXISTS self (name TEXT)');
     const [self] = ctx.storage.sql.exec('SELECT name FROM self');
     if (!self) return;
+    this.#started = this.#start(self.name);
     ctx.blockConcurrencyWhile(async () => {
-      await this.#start(self.name);
       // The platform gives up an alarm that has failed six times.
       if (await ctx.storage.getAlarm() === null) await this.alarm();
     });
@@ -51,13 +53,11 @@ export class Member extends DurableObject {
 
   // Starts it, if that has not been done yet: an object learns its name when it is first asked.
   async #wake(name) {
-    if (this.#host) return;
-    await this.ctx.blockConcurrencyWhile(async () => {
-      if (this.#host) return;
+    if (!this.#started) {
       this.ctx.storage.sql.exec('INSERT INTO self VALUES (?)', name);
-      await this.#start(name);
-      await this.alarm();
-    });
+      this.#started = Promise.all([this.#start(name), this.alarm()]);
+    }
+    await this.#started;
   }
 
   async alarm() {

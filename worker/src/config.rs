@@ -53,6 +53,10 @@ extern "C" {
     #[wasm_bindgen(method, getter, js_name = isBranch)]
     pub(crate) fn is_branch(this: &Options) -> Option<bool>;
 
+    /// Whether a sidecar that archives is attached later; by default false.
+    #[wasm_bindgen(method, getter)]
+    pub(crate) fn archives(this: &Options) -> Option<bool>;
+
     /// The build of the page; optional.
     #[wasm_bindgen(method, getter)]
     fn build(this: &Options) -> Option<String>;

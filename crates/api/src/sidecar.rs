@@ -79,6 +79,9 @@ pub struct MemberState {
     /// The cluster that the token names after [`RESTORED_FROM`]; 0 if it names none.
     #[prost(uint64, tag = "6")]
     pub restored_from: u64,
+    /// Whether the replicated state says that clients have to log in.
+    #[prost(bool, tag = "7")]
+    pub has_auth: bool,
 }
 
 /// A message of a client.

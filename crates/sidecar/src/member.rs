@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use api::cluster::MemberListRequest;
 use api::session::{Answer, Call, Credentials, Request, Response};
 use api::sidecar::{MemberState, SessionAnswer, StatusLines};
 use api::{Code, Error, Result};
@@ -38,6 +39,11 @@ impl Member {
         let call = Call { id, request: request.into(), credentials: Some(Credentials::own()) };
         self.host.send(call.into());
         typed(answer.await.map_err(|_| Error::Stopped)??)
+    }
+
+    /// Waits until the member has applied all committed entries. A new leader may not have yet.
+    pub(crate) async fn catch_up(&self) -> Result<()> {
+        self.call::<Response>(MemberListRequest { linearizable: true }).await.map(drop)
     }
 
     /// Passes an answer of the member to its caller.

@@ -30,6 +30,8 @@ pub(crate) struct Start {
     pub(crate) build: String,
     /// The backup with which an empty directory begins.
     pub(crate) backup: Option<Backup>,
+    /// Whether the user has chosen a folder for the archive.
+    pub(crate) archives: bool,
     /// Whether the member runs a branch.
     pub(crate) is_branch: bool,
     /// Whether the data stays in memory, even if the browser has files.
@@ -52,8 +54,8 @@ pub(crate) enum ToWorker {
         session: u64,
         body: Vec<u8>,
     },
-    /// To archive into the folder that the user has chosen, or to stop if there is none.
-    Archive,
+    /// Whether to archive into the folder that the user has chosen.
+    Archive(bool),
     Stop,
     Pause,
     /// To end a member in memory without a word to its peers. It can resume.
@@ -178,6 +180,7 @@ fn write(message: &ToWorker) -> JsValue {
                 ("build", (&start.build).into()),
                 ("backup", start.backup.clone().map(|backup| backup.bytes).into()),
                 ("token", start.backup.clone().and_then(|backup| backup.token).into()),
+                ("archives", start.archives.into()),
                 ("isBranch", start.is_branch.into()),
                 ("inMemory", start.in_memory.into()),
             ])
@@ -188,7 +191,7 @@ fn write(message: &ToWorker) -> JsValue {
             ("session", (*session as f64).into()),
             ("body", Uint8Array::from(body.as_slice()).into()),
         ]),
-        ToWorker::Archive => js::object(&[("type", "archive".into())]),
+        ToWorker::Archive(on) => js::object(&[("type", "archive".into()), ("on", (*on).into())]),
         ToWorker::Stop => js::object(&[("type", "stop".into())]),
         ToWorker::Pause => js::object(&[("type", "pause".into())]),
         ToWorker::Crash => js::object(&[("type", "crash".into())]),

@@ -26,12 +26,16 @@ impl Page {
         Ok(())
     }
 
+    pub(super) fn archives(self) -> bool {
+        !self.folder.with_untracked(String::is_empty)
+    }
+
     /// Reads which folder is chosen, and has the members of this page use it.
     pub(super) fn folder_changed(self) {
         self.folder.set(storage::kept(&self.folder_entry()).unwrap_or_default());
         self.status_lines.set(Vec::new());
         for name in self.lives.get_untracked().keys() {
-            self.say(name, &ToWorker::Archive);
+            self.say(name, &ToWorker::Archive(self.archives()));
         }
     }
 

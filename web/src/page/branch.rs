@@ -226,7 +226,10 @@ impl Branch {
             let part = HistoryPartResponse::try_from(answer).map_err(|_| Error::Stopped)?;
             // Protobuf reads consecutive messages as one, with the rows of all of them.
             backup.extend(part.encode_to_vec());
-            next = part.next;
+            // The terminal may have written since the reading began. A request without a revision
+            // reads up to the newest one.
+            let later = HistoryPartRequest { main: part.header.revision + 1, ..<_>::default() };
+            next = part.next.or((request.revision != 0).then_some(later));
         }
         Ok(backup)
     }

@@ -246,6 +246,7 @@ impl Page {
             relay: if within { String::new() } else { self.relay_url() },
             build: self.build(),
             backup: self.backup.get_value().filter(|_| !joins),
+            archives: self.archives(),
             is_branch: self.source == Source::Branch,
             in_memory: self.wants_memory.get_value(),
         });
@@ -300,8 +301,8 @@ impl Page {
                 self.backup.set_value(None);
                 self.learn_cluster(Some(cluster));
                 spawn_local(self.list_directories());
-                if !self.folder.with_untracked(String::is_empty) {
-                    self.say(name, &ToWorker::Archive);
+                if self.archives() {
+                    self.say(name, &ToWorker::Archive(true));
                 }
             }
             FromWorker::Storage(storage) => {

@@ -18,7 +18,6 @@ use crate::rules::address::Address;
 use crate::rules::branch::Record;
 use crate::rules::bytes::readable_key;
 use crate::rules::changes::{Change, Changes};
-use crate::rules::progress::Progress;
 use crate::rules::text;
 
 /// The most changes that are listed. This is more than a transaction holds by default.
@@ -43,8 +42,7 @@ pub(super) fn BranchPage(address: Address) -> impl IntoView {
             <Provider value=branch.origin><LoginForm/><Notices/></Provider>
             <ChangesPanel branch/>
             <Show when=move || branch.is_open.get()>
-                // A write during the move to files would be lost.
-                <div inert=move || branch.progress.with(Progress::is_busy)><KeysPanel/></div>
+                <KeysPanel/>
                 <section class="panel data"><h2>"Data"</h2><ExportRow/></section>
             </Show>
         </main>

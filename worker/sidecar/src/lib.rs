@@ -58,6 +58,7 @@ pub struct Sidecar {
     archive: Option<archive::Settings>,
     /// The moment with which a member without data begins.
     restore: Option<At>,
+    restores_age: bool,
     running: Option<Rc<sidecar::Sidecar>>,
 }
 
@@ -71,16 +72,21 @@ impl Sidecar {
         memory_bytes: u32,
     ) -> Result<Self, JsError> {
         log::start();
+        let restores_age = archive.as_ref().is_some_and(ArchiveOptions::restores_age);
         let wrong = |why: String| JsError::new(&why);
         let follow = follow.map(|it| it.read(memory_bytes.into())).transpose().map_err(wrong)?;
         let archive = archive.map(|it| it.read(memory_bytes.into())).transpose().map_err(wrong)?;
         let (archive, restore) = archive.unzip();
-        Ok(Self { follow, archive, restore: restore.flatten(), running: None })
+        Ok(Self { follow, archive, restore: restore.flatten(), restores_age, running: None })
     }
 
     /// Finds the data with which a member of a new cluster begins. The promise gives `[backup,
     /// token, revision]` for the node's `restore`, or an empty array to begin with nothing.
     pub fn restore(&self, is_alone: bool) -> Promise {
+        if self.restores_age && !is_alone {
+            let text = "members must restore the same moment: name a revision or a time, no age";
+            return Promise::reject(&JsError::new(text).into());
+        }
         let (settings, at) = (self.archive.clone(), self.restore);
         future_to_promise(async move {
             let Some(settings) = settings else { return Ok(Array::new().into()) };

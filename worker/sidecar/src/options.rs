@@ -77,6 +77,11 @@ impl FollowOptions {
 }
 
 impl ArchiveOptions {
+    /// Whether the moment to restore is given by its age, such as `10m`.
+    pub(crate) fn restores_age(&self) -> bool {
+        self.restore().is_some_and(|moment| parse_duration(&moment).is_ok())
+    }
+
     /// Returns the settings, and the moment to restore.
     pub(crate) fn read(
         &self,

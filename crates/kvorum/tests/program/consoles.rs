@@ -10,7 +10,7 @@ use api::identity::{Boot, Incarnation};
 use api::kv::{PutRequest, RangeRequest};
 use api::limits::FRAME_BYTES;
 use api::maintenance::StatusRequest;
-use api::session::{Call, ClientMessage, Request, ServerMessage};
+use api::session::{Answer, Call, ClientMessage, Credentials, Request, ServerMessage};
 use futures_util::SinkExt;
 use tokio::time::timeout;
 use tokio_tungstenite::connect_async;
@@ -163,4 +163,22 @@ async fn the_name_of_a_servers_cluster_cannot_be_rebound() {
     };
     assert_eq!(refusal, "it is the name of a server's own cluster");
     server.kv().put(put("a", "1")).await.expect("the member goes on");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_console_cannot_vouch_for_a_user() {
+    let server = one().await;
+    for line in ["user add root:secret", "auth enable"] {
+        crate::from_etcd::ask(env!("CARGO_BIN_EXE_kvorum").as_ref(), &server.address(), line);
+    }
+    let mut socket = console(&server.address()).await;
+    let call = Call { id: 1, request: everything(), credentials: Some(Credentials::own()) };
+    let body = ClientMessage::Request(call).encode_to_vec();
+    send(&mut socket, Frame::Client { session: 1, body: &body }.encode()).await;
+    let answer = loop {
+        if let Ok(Frame::Server { body, .. }) = Frame::decode(&receive(&mut socket).await) {
+            break ServerMessage::decode(body).expect("it is a message");
+        }
+    };
+    assert_eq!(answer, Answer { id: 1, result: Err(Error::UserEmpty) }.into());
 }

@@ -254,3 +254,20 @@ async fn a_replica_may_follow_only_some_keys() {
         assert!(since.elapsed() < WAIT, "{}", ours.said());
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the real etcd: cargo xtask test"]
+async fn a_replica_that_cannot_load_its_data_still_forwards_writes_and_shows_its_alarm() {
+    let (etcdctl, etcd) = (program("ETCDCTL", "etcdctl"), etcd().await);
+    for n in 0..8 {
+        etcd.kv().put(put(&format!("k{n}"), &"x".repeat(1 << 20))).await.expect("it writes");
+    }
+    let mut ours = replica(&etcd, &["--quota-backend-bytes=2000000"]);
+    ours.start();
+    let since = Instant::now();
+    while !run(&etcdctl, &ours.address(), &["alarm", "list"], b"").out.contains("NOSPACE") {
+        assert!(since.elapsed() < WAIT, "{}", ours.said());
+    }
+    ask(&etcdctl, &ours.address(), "put a 1");
+    assert_eq!(value(&etcd, "a").await, "1");
+}

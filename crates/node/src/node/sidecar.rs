@@ -127,6 +127,7 @@ impl Node {
             reached: if is_readable { store.revision() } else { 0 },
             purged: store.base().map_or(-1, |base| base.summary().purge.target),
             restored_from: self.sidecar.restored_from,
+            has_auth: self.state.users.is_enabled(),
         };
         let before = std::mem::replace(&mut self.sidecar.sent, state);
         (before != state).then(|| Output::Sidecar(state.into()))

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::history::{ArchiveRangeRequest, ArchiveRangeResponse};
@@ -18,12 +18,16 @@ use crate::runtime::sleep;
 
 /// How long a moment stays in memory for the requests that read its next keys.
 const CACHE_TIME: Duration = Duration::from_secs(60);
+/// The most moments that stay in memory.
+const CACHED_MAX: usize = 2;
+/// The most bytes of history for one moment. They are in the memory of a member that serves.
+const HISTORY_BYTES: u64 = 512 * 1024 * 1024;
 
 pub(crate) struct Reader {
     archive: Archive,
     member: Arc<Member>,
-    /// The moment that was read last. The lock lets only one moment be rebuilt at a time.
-    cache: Mutex<Weak<Keys>>,
+    /// The moments that were read last. The lock lets only one moment be rebuilt at a time.
+    cache: Arc<Mutex<Vec<Arc<Keys>>>>,
 }
 
 /// The keys with a prefix at one revision.
@@ -34,8 +38,9 @@ struct Keys {
 }
 
 impl Reader {
-    pub(super) fn new(archive: Archive, member: Arc<Member>) -> Self {
-        Self { archive, member, cache: Mutex::default() }
+    pub(super) fn new(mut archive: Archive, member: Arc<Member>) -> Self {
+        archive.memory_bytes = archive.memory_bytes.min(HISTORY_BYTES);
+        Self { archive, member, cache: Arc::default() }
     }
 
     pub(crate) async fn range(&self, range: ArchiveRangeRequest) -> Result<ArchiveRangeResponse> {
@@ -58,29 +63,30 @@ impl Reader {
 
     async fn keys(&self, at: At, prefix: Bytes) -> anyhow::Result<Arc<Keys>> {
         let mut cache = self.cache.lock().await;
-        if let Some(keys) = cache.upgrade()
-            && (At::Revision(keys.revision), &keys.prefix) == (at, &prefix)
-        {
-            return Ok(keys);
+        let is_wanted =
+            |keys: &&Arc<Keys>| At::Revision(keys.revision) == at && keys.prefix == prefix;
+        if let Some(keys) = cache.iter().find(is_wanted) {
+            return Ok(keys.clone());
         }
+        cache.truncate(CACHED_MAX - 1);
         let cluster = format!("{:016x}", self.member.state().cluster);
-        let rebuilt = self.archive.rebuild(&cluster, at).await?;
+        let rebuilt = self.archive.rebuild_prefix(&cluster, at, &prefix).await?;
         let mut pairs = BTreeMap::new();
         for row in rebuilt.rows {
             // Decoding from a slice copies the pair, so that the rest of the history can be freed.
             let pair = KeyValue::decode(&*row.value)?;
             if pair.version == 0 {
                 pairs.remove(&pair.key);
-            } else if pair.key.starts_with(&prefix) {
+            } else {
                 pairs.insert(pair.key.clone(), pair);
             }
         }
         let keys = Arc::new(Keys { revision: rebuilt.moment.revision, prefix, pairs });
-        *cache = Arc::downgrade(&keys);
-        let cached = keys.clone();
+        cache.insert(0, keys.clone());
+        let (cache, cached) = (self.cache.clone(), Arc::downgrade(&keys));
         self.member.spawn(async move {
             sleep(CACHE_TIME).await;
-            drop(cached);
+            cache.lock().await.retain(|keys| Arc::as_ptr(keys) != cached.as_ptr());
         });
         Ok(keys)
     }

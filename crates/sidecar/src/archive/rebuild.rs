@@ -2,6 +2,8 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use api::Message as _;
+use api::history::HistoryRow;
+use api::kv::KeyValue;
 use archive::{At, Catalog, Ended, Name, Rebuild, Rebuilt, StateName};
 use futures_util::{StreamExt as _, stream};
 
@@ -49,6 +51,16 @@ impl Archive {
 
     /// Puts a moment together.
     pub async fn rebuild(&self, cluster: &str, at: At) -> Result<Rebuilt> {
+        self.rebuild_prefix(cluster, at, &[]).await
+    }
+
+    /// Puts a moment together, with only the keys that have a prefix.
+    pub(super) async fn rebuild_prefix(
+        &self,
+        cluster: &str,
+        at: At,
+        prefix: &[u8],
+    ) -> Result<Rebuilt> {
         let catalog = self.catalog(cluster, at).await?;
         let Some((state, ended)) = at.state(&catalog) else {
             bail!("{} has nothing that old: `kvorum ctl archive list` shows what it has", self.url)
@@ -56,14 +68,18 @@ impl Archive {
         let (mut rebuild, mut bytes) = (Rebuild::new(at), 0);
         // An object has up to 16 MiB, and a small host cannot hold many of them.
         let at_once =
-            usize::try_from(self.memory_bytes >> 24).unwrap_or(REQUESTS).clamp(1, REQUESTS);
+            usize::try_from(self.memory_bytes >> 24).unwrap_or(REQUESTS).clamp(2, REQUESTS);
         let mut parts = stream::iter(needed(&catalog, state, ended))
             .map(|name| self.read(cluster, name))
             .buffered(at_once);
         while !rebuild.is_complete()
             && let Some(part) = parts.next().await
         {
-            let part = part?;
+            let mut part = part?;
+            if !prefix.is_empty() {
+                part.rows =
+                    part.rows.iter().filter_map(|row| copy_if_within(row, prefix)).collect();
+            }
             bytes += part.encoded_len() as u64;
             ensure!(
                 bytes <= self.memory_bytes,
@@ -89,4 +105,10 @@ fn needed(catalog: &Catalog, state: StateName, ended: Ended) -> Vec<Name> {
     let changes =
         catalog.changes_after(state.revision).iter().map(|&changes| Name::Changes(changes));
     catalog.pieces_of(state).chain([Name::End(state, ended)]).chain(changes).collect()
+}
+
+/// A copy of a row whose key has the prefix. The row itself would keep its whole object in memory.
+fn copy_if_within(HistoryRow { key, value }: &HistoryRow, prefix: &[u8]) -> Option<HistoryRow> {
+    let is_within = KeyValue::decode(value.clone()).ok()?.key.starts_with(prefix);
+    is_within.then(|| HistoryRow { key: key.to_vec().into(), value: value.to_vec().into() })
 }

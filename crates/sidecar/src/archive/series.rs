@@ -136,9 +136,8 @@ impl Series {
     /// Whether this member has the last change that is archived. It has not if the cluster was
     /// formed anew from a member that lacked the last changes.
     async fn continues(&self, last: Option<HistoryRow>) -> Result<bool> {
-        // This read is linearizable: a new leader may not have applied its whole log yet.
-        let newest = HistoryPartRequest { main: i64::MAX, ..<_>::default() };
-        if ask(&self.member, newest).await?.header.revision < self.next.after {
+        self.member.catch_up().await?;
+        if status(&self.member).await?.header.revision < self.next.after {
             return Ok(false);
         }
         let Some(last) = last else { return Ok(true) };

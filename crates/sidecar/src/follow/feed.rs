@@ -62,6 +62,7 @@ impl Replica {
     }
 
     async fn follow(&self) -> Result<Infallible, Error> {
+        self.member.catch_up().await?;
         let local = self.local().await?;
         let cluster = self.source.status().await?.header.cluster_id;
         let mut newest = self.source.newest().await?;

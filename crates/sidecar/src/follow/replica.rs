@@ -17,12 +17,10 @@ use crate::runtime::{sleep, timeout};
 
 /// How long a request waits for this member, for example until it has a revision.
 const WAIT_MAX: Duration = Duration::from_secs(7);
-/// The most requests of clients that are routed at once.
-const ROUTED_MAX: usize = 20_000;
+/// The most bytes of the requests that are routed at once.
+const ROUTED_BYTES: u64 = 64 * 1024 * 1024;
 /// How often the lag is measured.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
-/// The pause between two calls to a member that is still starting.
-const START_PAUSE: Duration = Duration::from_millis(20);
 
 /// A member whose cluster follows another one.
 pub(crate) struct Replica {
@@ -34,10 +32,10 @@ pub(crate) struct Replica {
     newest: tokio::sync::Mutex<(u64, Result<i64>)>,
     /// The time at which each token was last allowed to read a range.
     pub(super) admitted: Mutex<BTreeMap<(String, Bytes, Bytes), u64>>,
-    /// A permit for each request that is routed.
+    /// A permit for each byte of the requests that are routed.
     pub(super) permits: Arc<Semaphore>,
-    /// A channel that closes once the latest watch request is routed.
-    pub(super) last_watch: Mutex<Option<oneshot::Receiver<()>>>,
+    /// For each session, a channel that closes once its latest watch request is routed.
+    pub(super) last_watch: Mutex<BTreeMap<u64, oneshot::Receiver<()>>>,
     /// Tells the feed that a request waits for a revision.
     pub(super) progress_wanted: Notify,
     /// How far behind this member is, in words.
@@ -46,13 +44,14 @@ pub(crate) struct Replica {
 
 impl Replica {
     pub(super) fn new(source: Source, member: Arc<Member>) -> Self {
+        let routed_bytes = ROUTED_BYTES.min(source.settings.memory_bytes) as usize;
         Self {
             source,
             member,
             revision_requests: AtomicU64::new(0),
             newest: tokio::sync::Mutex::new((0, Ok(0))),
             admitted: <_>::default(),
-            permits: Arc::new(Semaphore::new(ROUTED_MAX)),
+            permits: Arc::new(Semaphore::new(routed_bytes)),
             last_watch: <_>::default(),
             progress_wanted: Notify::new(),
             lag: Mutex::new("is not connected yet".into()),
@@ -67,6 +66,13 @@ impl Replica {
     /// The revision that this member has reached; 0 while it lacks a part of the history.
     pub(super) fn reached(&self) -> i64 {
         self.member.state().reached
+    }
+
+    /// Whether clients have to log in. The replicated state counts, too, because this member may be
+    /// cut off from the followed cluster while the leader is not.
+    pub(super) fn has_auth(&self) -> bool {
+        let state = self.member.state();
+        state.has_auth || self.source.auth_enabled().unwrap_or(state.reached == 0)
     }
 
     /// Waits until this member has a revision of the followed cluster.
@@ -97,15 +103,6 @@ impl Replica {
 
     /// Measures how far behind this member is, for the metrics and the status.
     pub(super) async fn measure_lag(&self) -> Infallible {
-        let local = loop {
-            match self.local().await {
-                Ok(local) => break local,
-                Err(_) => sleep(START_PAUSE).await,
-            }
-        };
-        if self.reached() > 0 {
-            self.source.set_auth_enabled(local.auth.enabled);
-        }
         loop {
             let behind = async {
                 self.source.ask_auth_enabled().await?;

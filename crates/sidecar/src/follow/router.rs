@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use api::kv::RangeRequest;
 use api::maintenance::AlarmAction;
-use api::session::{Call, ClientMessage, Credentials, Request, Response, WatchCall};
+use api::session::{ClientMessage, Credentials, Request, Response, WatchCall};
 use api::sidecar::{SessionAnswer, SessionMessage};
 use api::watch::{WatchCreateRequest, WatchRequest};
-use api::{Bytes, Error, Result};
+use api::{Bytes, Error, Message as _, Result};
 use mvcc::check;
-use tokio::sync::oneshot;
+use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use super::replica::Replica;
 use crate::member::lock;
@@ -21,6 +21,8 @@ use crate::runtime::{now_ms, since};
 const ADMITTED_TIME: Duration = Duration::from_secs(2);
 /// The most permissions that are cached.
 const ADMITTED_MAX: usize = 10_000;
+/// The memory of a task that routes a request, besides the request itself.
+const TASK_BYTES: usize = 3000;
 
 /// The decision about a request.
 enum Route {
@@ -39,13 +41,14 @@ impl Replica {
             ClientMessage::Request(call) => call.id,
             _ => SessionAnswer::WATCH,
         };
-        let Ok(permit) = self.permits.clone().try_acquire_owned() else {
+        let bytes = u32::try_from(message.encoded_len() + TASK_BYTES).unwrap_or(u32::MAX);
+        let Ok(permit) = self.permits.clone().try_acquire_many_owned(bytes) else {
             return self.member.reply(session, id, Err(Error::TooManyRequests));
         };
         // Watch requests keep their order, by which clients match them with their answers.
         let (done, is_done) = oneshot::channel();
         let is_watch = id == SessionAnswer::WATCH;
-        let previous = if is_watch { lock(&self.last_watch).replace(is_done) } else { None };
+        let previous = if is_watch { self.enqueue_watch(session, is_done) } else { None };
         let this = self.clone();
         self.member.spawn(async move {
             let _held = (permit, done);
@@ -65,11 +68,22 @@ impl Replica {
         });
     }
 
-    async fn decide(&self, message: &ClientMessage) -> Result<Route> {
-        // Requests wait while the data is loaded, except for the status, which shows how that goes.
-        if !matches!(message, ClientMessage::Request(Call { request: Request::Status(_), .. })) {
-            self.reach(1).await?;
+    /// Makes a watch request the latest of its session. Returns the channel of the previous one.
+    fn enqueue_watch(
+        &self,
+        session: u64,
+        is_done: oneshot::Receiver<()>,
+    ) -> Option<oneshot::Receiver<()>> {
+        let mut latest = lock(&self.last_watch);
+        if latest.len().is_power_of_two() {
+            latest.retain(|_, is_done| is_done.try_recv() == Err(TryRecvError::Empty));
         }
+        latest.insert(session, is_done)
+    }
+
+    async fn decide(&self, message: &ClientMessage) -> Result<Route> {
+        // Before this cluster knows the followed one, it would seem to be empty.
+        self.wait_for(|state| state.follows.is_some()).await?;
         if self.member.state().follows == Some(false) {
             return Ok(Route::Independent);
         }
@@ -87,7 +101,7 @@ impl Replica {
 
     async fn route_call(&self, request: &Request, token: &str) -> Result<Route> {
         let source = &self.source;
-        let has_auth = source.is_auth_enabled();
+        let has_auth = self.has_auth();
         let covers = |range: &RangeRequest| source.covers(&range.key, &range.range_end);
         let is_linearizable = match request {
             // A linearizable read with a login would need two round trips, so it is forwarded.
@@ -126,9 +140,11 @@ impl Replica {
         Ok(Route::Local)
     }
 
-    /// Refuses a read that the followed cluster does not allow the caller.
+    /// Refuses a read that the followed cluster does not allow the caller. First it waits until
+    /// this member has loaded the data.
     async fn admit(&self, token: &str, key: &Bytes, range_end: &Bytes) -> Result<()> {
-        if !self.source.is_auth_enabled() {
+        self.reach(1).await?;
+        if !self.has_auth() {
             return Ok(());
         }
         let entry = (token.to_owned(), key.clone(), range_end.clone());
@@ -157,8 +173,11 @@ impl Replica {
     async fn forward(&self, request: &Request, token: &str) -> Result<Route> {
         match self.source.send(request.clone(), token).await {
             Ok(answer) => {
-                // The write has taken effect, even if it does not arrive here in time.
-                let _ = self.reach(answer.header().revision).await;
+                // Loading a backup can take longer than a lease lives.
+                if self.reached() > 0 && !matches!(request, Request::LeaseKeepAlive(_)) {
+                    // The write has taken effect, even if it does not arrive here in time.
+                    let _ = self.reach(answer.header().revision).await;
+                }
                 Ok(Route::Answered(Box::new(answer)))
             }
             Err(Error::Corrupt) => {

@@ -1,7 +1,6 @@
 //! The connection to the followed cluster.
 
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::auth::{AuthStatusRequest, AuthStatusResponse, AuthenticateRequest, AuthenticateResponse};
@@ -67,8 +66,8 @@ pub struct Settings {
 pub struct Source {
     upstream: Box<dyn Upstream>,
     pub(super) settings: Settings,
-    /// Whether the cluster asks its clients to log in. This is assumed until it is known.
-    auth_enabled: AtomicBool,
+    /// Whether the cluster asks its clients to log in; `None` until it has answered.
+    auth_enabled: Mutex<Option<bool>>,
     /// The login of the replica's own user.
     login: Option<AuthenticateRequest>,
     /// The token of that user's last login.
@@ -87,7 +86,7 @@ impl Source {
             upstream: Box::new(upstream),
             login: login.transpose()?,
             settings,
-            auth_enabled: AtomicBool::new(true),
+            auth_enabled: Mutex::default(),
             token: Mutex::default(),
         })
     }
@@ -137,7 +136,10 @@ impl Source {
     /// Sends a client's request, with the client's own token.
     pub(super) async fn send(&self, request: Request, token: &str) -> Result<Response> {
         let is_login = matches!(request, Request::Authenticate(_));
-        if token.is_empty() && !is_login && self.settings.has_certificate && self.is_auth_enabled()
+        if token.is_empty()
+            && !is_login
+            && self.settings.has_certificate
+            && self.auth_enabled() != Some(false)
         {
             // Otherwise the client would have the rights of this server's certificate.
             return Err(Error::UserEmpty);
@@ -151,13 +153,8 @@ impl Source {
     }
 
     /// Whether the followed cluster asked its clients to log in when that was last checked.
-    pub(super) fn is_auth_enabled(&self) -> bool {
-        self.auth_enabled.load(Ordering::Relaxed)
-    }
-
-    /// Assumes this setting until the followed cluster answers.
-    pub(super) fn set_auth_enabled(&self, enabled: bool) {
-        self.auth_enabled.store(enabled, Ordering::Relaxed);
+    pub(super) fn auth_enabled(&self) -> Option<bool> {
+        *lock(&self.auth_enabled)
     }
 
     /// Checks whether the followed cluster asks its clients to log in.
@@ -173,7 +170,7 @@ impl Source {
                 }
             }
         };
-        self.auth_enabled.store(enabled, Ordering::Relaxed);
+        *lock(&self.auth_enabled) = Some(enabled);
         Ok(enabled)
     }
 
