@@ -3,7 +3,7 @@
 use api::identity::Incarnation;
 use api::report::MemberReport;
 use node::{Changes, Input, Logins, Node, Output, Timing, Urls};
-use storage::{Crash, Fault, Journal, Opened, Progress, Room, StoreWorker};
+use storage::{Crash, Fault, FreeSpace, Journal, Opened, Progress, StoreWorker};
 
 use crate::clock::{Event, HostClock};
 use crate::cluster::Cluster;
@@ -466,7 +466,7 @@ impl Cluster {
                 if running.journal.append(batch).is_err() {
                     return self.disk_failed(name);
                 }
-                if let Some(Room { bytes, low }) = running.journal.room() {
+                if let Some(FreeSpace { bytes, low }) = running.journal.room() {
                     let now = machine.clock.local(self.agenda.now);
                     running.node.handle(now, Input::Room { bytes, low });
                 }

@@ -13,12 +13,12 @@ use crate::log::{Log, LogError};
 pub struct Journal<D: Directory> {
     log: Log<D>,
     waiting: VecDeque<Batch>,
-    reported: Room,
+    reported: FreeSpace,
 }
 
 /// The free space of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Room {
+pub struct FreeSpace {
     /// The number of bytes that certainly fit.
     pub bytes: u64,
     /// Whether only the reserve is left: the space that the log keeps for when the disk is full.
@@ -26,7 +26,7 @@ pub struct Room {
 }
 
 /// The free space while the whole reserve is available.
-const PLENTY: Room = Room { bytes: u64::MAX, low: false };
+const PLENTY: FreeSpace = FreeSpace { bytes: u64::MAX, low: false };
 
 impl<D: Directory> Journal<D> {
     /// A journal for an open log.
@@ -81,10 +81,10 @@ impl<D: Directory> Journal<D> {
     }
 
     /// The free space of the log, if it has changed since the last call.
-    pub fn room(&mut self) -> Option<Room> {
+    pub fn room(&mut self) -> Option<FreeSpace> {
         let room = match (self.waiting.is_empty(), self.log.is_low()) {
-            (false, _) => Room { bytes: 0, low: true },
-            (true, true) => Room { bytes: self.log.room(), low: true },
+            (false, _) => FreeSpace { bytes: 0, low: true },
+            (true, true) => FreeSpace { bytes: self.log.room(), low: true },
             (true, false) => PLENTY,
         };
         let changed = room != self.reported;

@@ -29,7 +29,7 @@ pub use convert::convert_summary;
 pub use directory::Directory;
 pub use faulty::{Fault, Faults, Faulty, FaultyDirectory};
 pub use file::{File, FileError, FileErrorKind};
-pub use journal::{Journal, Room};
+pub use journal::{FreeSpace, Journal};
 pub use log::{FIRST_FILE, Log, LogError, LogOptions, LogUsage};
 pub use memory::{Crash, MemDirectory, MemFile};
 pub use mvcc::base::SharedBase;

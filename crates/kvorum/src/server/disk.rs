@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow};
 use node::StorageLimits;
 use storage::{
-    Batch, Directory, Done, FileError, Job, Journal, LogOptions, Opened, Progress, Room,
+    Batch, Directory, Done, FileError, FreeSpace, Job, Journal, LogOptions, Opened, Progress,
     StoreWorker, StoreWorkerOptions,
 };
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -119,7 +119,7 @@ pub(crate) enum DiskEvent {
     /// Batches up to this one are durable.
     Durable(u64),
     /// The free space of the log.
-    Room(Room),
+    Room(FreeSpace),
     /// A job is done.
     Done(Done),
 }

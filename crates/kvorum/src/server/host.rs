@@ -29,7 +29,7 @@ use api::report::{MemberReport, Role};
 use api::session::{Answer, ClientMessage, End as SessionEnd, ServerMessage};
 use api::sidecar::{FromSidecar, ToSidecar};
 use node::{Hashing, Input, LinkId, LinkKind, Node, Output};
-use storage::{Done, Room};
+use storage::{Done, FreeSpace};
 use tokio::sync::{Mutex, Semaphore, mpsc, oneshot, watch};
 use tokio::task::{JoinSet, spawn_blocking, yield_now};
 use tokio::time::sleep;
@@ -263,7 +263,7 @@ impl Host {
                 self.durable = number;
                 self.handle(Input::Persisted { number });
             }
-            DiskEvent::Room(Room { bytes, low }) => {
+            DiskEvent::Room(FreeSpace { bytes, low }) => {
                 if low {
                     tracing::warn!(
                         "the disk is full, or nearly so: the log has {bytes} bytes left. {ROOM}"
