@@ -291,7 +291,7 @@ impl Member {
     /// Reports the free space of the log to the node, if it has changed.
     fn report_space(&mut self, now: f64) {
         if let Some(room) = self.journal.room() {
-            self.node.handle(millis(now), Input::Room { bytes: room.bytes, low: room.low });
+            self.node.handle(millis(now), Input::FreeSpace { bytes: room.bytes, low: room.low });
         }
     }
 

@@ -62,7 +62,7 @@ pub enum Input<'a> {
     /// The password is hashed.
     Hashed(Hashing),
     /// The free space of the log has changed.
-    Room {
+    FreeSpace {
         /// The number of bytes that fit for certain.
         bytes: u64,
         /// Whether the disk is full or nearly so, and only the reserve is left.

@@ -370,7 +370,7 @@ impl Cluster {
         let running = self.machines.get_mut(name).and_then(|machine| machine.running.as_mut());
         if let Some(room) = running.and_then(|running| running.journal.room()) {
             let (bytes, low) = (room.bytes, room.low);
-            self.input(name, Input::Room { bytes, low });
+            self.input(name, Input::FreeSpace { bytes, low });
         }
     }
 
@@ -468,7 +468,7 @@ impl Cluster {
                 }
                 if let Some(FreeSpace { bytes, low }) = running.journal.room() {
                     let now = machine.clock.local(self.agenda.now);
-                    running.node.handle(now, Input::Room { bytes, low });
+                    running.node.handle(now, Input::FreeSpace { bytes, low });
                 }
                 let event = Event::Synced { machine: name.into(), life: running.life };
                 self.agenda.after(machine.sync_ms.unwrap_or(self.settings.sync_ms), event);

@@ -119,7 +119,7 @@ pub(crate) enum DiskEvent {
     /// Batches up to this one are durable.
     Durable(u64),
     /// The free space of the log.
-    Room(FreeSpace),
+    FreeSpace(FreeSpace),
     /// A job is done.
     Done(Done),
 }
@@ -226,7 +226,7 @@ fn run_log<D: Directory>(
         }
         // Report the free space before the sync, because batches that arrive meanwhile need space,
         // too.
-        let appended = journal.room().map(DiskEvent::Room);
+        let appended = journal.room().map(DiskEvent::FreeSpace);
         if appended.is_some_and(|event| sender.send(Ok(event)).is_err()) {
             return Ok(());
         }
@@ -236,7 +236,7 @@ fn run_log<D: Directory>(
         if number > before {
             metrics.synced(since.elapsed());
         }
-        let room = journal.room().map(DiskEvent::Room);
+        let room = journal.room().map(DiskEvent::FreeSpace);
         for event in room.into_iter().chain([DiskEvent::Durable(number)]) {
             if sender.send(Ok(event)).is_err() {
                 return Ok(());

@@ -263,13 +263,13 @@ impl Host {
                 self.durable = number;
                 self.handle(Input::Persisted { number });
             }
-            DiskEvent::Room(FreeSpace { bytes, low }) => {
+            DiskEvent::FreeSpace(FreeSpace { bytes, low }) => {
                 if low {
                     tracing::warn!(
                         "the disk is full, or nearly so: the log has {bytes} bytes left. {ROOM}"
                     );
                 }
-                self.handle(Input::Room { bytes, low });
+                self.handle(Input::FreeSpace { bytes, low });
             }
             DiskEvent::Done(done) => {
                 if let Done::NoSpace { why, .. } = &done {

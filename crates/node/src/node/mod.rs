@@ -207,7 +207,7 @@ impl Node {
         self.pass_time(now);
         // A host may send these inputs while it carries out the outputs of a turn. They do not
         // begin a new turn.
-        self.clock.rests &= matches!(input, Input::LinkFull { .. } | Input::Room { .. });
+        self.clock.rests &= matches!(input, Input::LinkFull { .. } | Input::FreeSpace { .. });
         match input {
             Input::Tick => {}
             Input::LinkUp { link, kind } => self.link_up(link, kind),
@@ -221,7 +221,7 @@ impl Node {
             Input::Persisted { number } => self.persisted(number),
             Input::Done(done) => self.done(done),
             Input::Hashed(hashing) => self.hashed(&hashing),
-            Input::Room { bytes, low } => self.room(bytes, low),
+            Input::FreeSpace { bytes, low } => self.room(bytes, low),
             Input::Sidecar(message) => self.handle_sidecar(message),
             Input::Leave => self.leave(),
         }
