@@ -126,7 +126,7 @@ impl Member {
     /// Reports that a link with a full queue has space again.
     #[wasm_bindgen(js_name = linkRoom)]
     pub fn link_room(&mut self, now: f64, link: LinkId) {
-        self.handle(now, Input::LinkRoom { link });
+        self.handle(now, Input::LinkWritable { link });
     }
 
     /// Reports that a frame has arrived on a link.

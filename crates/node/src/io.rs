@@ -34,7 +34,7 @@ pub enum Input<'a> {
         link: LinkId,
     },
     /// The send queue of a link has space again.
-    LinkRoom {
+    LinkWritable {
         /// The link.
         link: LinkId,
     },

@@ -90,7 +90,7 @@ impl Cluster {
     /// Sets whether the send queues of the machine's links are full.
     pub fn link_full(&mut self, name: &str, full: bool) {
         for link in self.links(name) {
-            let input = if full { Input::LinkFull { link } } else { Input::LinkRoom { link } };
+            let input = if full { Input::LinkFull { link } } else { Input::LinkWritable { link } };
             self.input(name, input);
         }
     }

@@ -357,7 +357,7 @@ impl Host {
             Event::Link(LinkEvent::Room { link }) => {
                 let link = id(link);
                 if self.queues.get(&link).is_some_and(Queue::has_room) {
-                    self.handle(Input::LinkRoom { link });
+                    self.handle(Input::LinkWritable { link });
                 }
             }
             Event::Link(LinkEvent::Down { link }) => self.down(id(link)),

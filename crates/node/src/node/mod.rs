@@ -213,7 +213,7 @@ impl Node {
             Input::LinkUp { link, kind } => self.link_up(link, kind),
             Input::LinkDown { link } => self.link_down(link),
             Input::LinkFull { link } => self.hold_link(link, true),
-            Input::LinkRoom { link } => self.hold_link(link, false),
+            Input::LinkWritable { link } => self.hold_link(link, false),
             Input::Frame { link, bytes } => self.frame(link, bytes),
             Input::Client { session, message } => {
                 self.handle_client_message(Origin::Host, session, message);
