@@ -64,7 +64,7 @@ use crate::rules::native;
 use crate::rules::notice::{self, Notice, Situation};
 use crate::rules::plan::{self, Binding, Directories};
 use crate::rules::quorum::Quorum;
-use crate::rules::room::Room;
+use crate::rules::room::StorageEstimate;
 use crate::rules::source::Source;
 use crate::rules::title::Here;
 
@@ -127,7 +127,7 @@ pub(crate) struct Page {
     /// Whether the browser refuses files to the page.
     no_files: RwSignal<bool>,
     /// The space in this browser, once a member of this page stores something.
-    room: RwSignal<Option<Room>>,
+    room: RwSignal<Option<StorageEstimate>>,
     /// Why this page may not run members.
     cannot_host: RwSignal<Option<String>>,
     /// The alarms that a member reported last.
@@ -363,7 +363,9 @@ impl Page {
 
     /// How this browser stores the data of this page's members, in words.
     pub(crate) fn room(self) -> Option<String> {
-        self.room.with(|room| room.as_ref().map(Room::text)).filter(|text| !text.is_empty())
+        self.room
+            .with(|room| room.as_ref().map(StorageEstimate::text))
+            .filter(|text| !text.is_empty())
     }
 
     /// The cluster, once it has formed.

@@ -5,7 +5,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use super::Page;
 use crate::browser::{storage, time, visit};
-use crate::rules::room::{self, Room};
+use crate::rules::room::{self, StorageEstimate};
 
 /// How often the page asks for the space. The browser does not report changes.
 const LOOK_MS: u32 = 5000;
@@ -17,7 +17,7 @@ impl Page {
         if self.room.with_untracked(Option::is_some) {
             return;
         }
-        self.room.set(Some(Room::default()));
+        self.room.set(Some(StorageEstimate::default()));
         spawn_local(async move {
             // A browser that asks the user does not answer before the user does.
             storage::ask_to_keep().await;
@@ -33,7 +33,11 @@ impl Page {
 
     async fn look_at_room(self) {
         let forgets = room::forgets(&visit::browser());
-        let room = Room { bytes: storage::bytes().await, stays: storage::stays().await, forgets };
+        let room = StorageEstimate {
+            bytes: storage::bytes().await,
+            stays: storage::stays().await,
+            forgets,
+        };
         if self.room.get_untracked() != Some(room) {
             self.room.set(Some(room));
         }

@@ -4,7 +4,7 @@ use super::text;
 
 /// What the browser reports about the data of this site.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Room {
+pub struct StorageEstimate {
     /// The bytes in use, and the limit.
     pub bytes: Option<(u64, u64)>,
     /// Whether the browser deletes the data only at the user's request.
@@ -20,7 +20,7 @@ pub fn forgets(user_agent: &str) -> bool {
         && !["Chrome/", "Chromium/"].iter().any(|other| user_agent.contains(other))
 }
 
-impl Room {
+impl StorageEstimate {
     /// The text that the page shows.
     pub fn text(&self) -> String {
         let bytes = self.bytes.map(|(used, most)| {
@@ -49,21 +49,23 @@ mod tests {
     #[test]
     fn known_sizes_are_shown() {
         let bytes = Some((3 << 20, 10 << 30));
-        let both = Room { bytes, stays: Some(true), forgets: false }.text();
+        let both = StorageEstimate { bytes, stays: Some(true), forgets: false }.text();
         assert_eq!(
             both,
             "Data in this browser: 3.0 MiB used, 10.0 GiB left by its own estimate. The browser \
              has agreed to keep it until you remove it."
         );
         assert!(
-            Room { stays: Some(false), ..Room::default() }.text().starts_with("The browser was")
+            StorageEstimate { stays: Some(false), ..StorageEstimate::default() }
+                .text()
+                .starts_with("The browser was")
         );
         assert!(
-            Room { bytes: Some((7, 5)), ..Room::default() }
+            StorageEstimate { bytes: Some((7, 5)), ..StorageEstimate::default() }
                 .text()
                 .ends_with("0 bytes left by its own estimate.")
         );
-        assert_eq!(Room::default().text(), "");
+        assert_eq!(StorageEstimate::default().text(), "");
     }
 
     #[test]
@@ -72,6 +74,10 @@ mod tests {
         assert!(forgets(&format!("{like}(KHTML, like Gecko) Version/26.1 Safari/605.1.15")));
         assert!(!forgets(&format!("{like}(KHTML, like Gecko) Chrome/156.0 Safari/537.36")));
         assert!(!forgets("Mozilla/5.0 (X11; Linux x86_64; rv:153.0) Gecko/20100101 Firefox/153.0"));
-        assert!(Room { forgets: true, ..Room::default() }.text().contains("save a backup"));
+        assert!(
+            StorageEstimate { forgets: true, ..StorageEstimate::default() }
+                .text()
+                .contains("save a backup")
+        );
     }
 }
