@@ -22,4 +22,4 @@ mod world;
 pub use lab::{LONGEST_MS, Lab};
 pub use page::start;
 pub use recording::{Detail, Entry, Event, Kind, Seen, View};
-pub use script::{Act, Ask, Input, Number, Rule, Script, Way};
+pub use script::{Act, Ask, Input, LinkCondition, Number, Rule, Script};

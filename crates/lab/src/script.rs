@@ -69,7 +69,7 @@ pub enum Act {
     /// The member continues.
     Thaw(Number),
     /// Changes the link between two members, in both directions.
-    Link(Number, Number, Way),
+    Link(Number, Number, LinkCondition),
     /// These members can reach each other, but no others.
     Part(Vec<Number>),
     /// All links work again.
@@ -97,7 +97,7 @@ pub enum Ask {
 
 /// The state of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum LinkCondition {
     /// Every frame arrives in time.
     Good,
     /// Every frame is late.
@@ -124,8 +124,12 @@ pub enum Rule {
 const RULES: [(Rule, &str); 4] =
     [(Rule::Sync, "sync"), (Rule::Vote, "vote"), (Rule::Entry, "entry"), (Rule::Disk, "disk")];
 
-const WAYS: [(Way, &str); 4] =
-    [(Way::Good, "mend"), (Way::Slow, "slow"), (Way::Lossy, "lossy"), (Way::Cut, "cut")];
+const WAYS: [(LinkCondition, &str); 4] = [
+    (LinkCondition::Good, "mend"),
+    (LinkCondition::Slow, "slow"),
+    (LinkCondition::Lossy, "lossy"),
+    (LinkCondition::Cut, "cut"),
+];
 
 impl Default for Script {
     fn default() -> Self {

@@ -4,7 +4,7 @@ use api::Error;
 use api::session::Response;
 use kvorum_web::rules::scene::Log;
 
-use crate::script::{Act, Ask, Number, Rule, Way};
+use crate::script::{Act, Ask, LinkCondition, Number, Rule};
 
 /// Describes an action of the user. `logs` are the logs of the affected members.
 pub(crate) fn act(act: &Act, logs: &[&Log]) -> String {
@@ -83,12 +83,12 @@ pub(crate) fn answer(member: &str, result: &Result<Response, Error>) -> String {
     format!("Member {member} answers: {answer}.")
 }
 
-fn link(a: Number, b: Number, way: Way) -> String {
+fn link(a: Number, b: Number, way: LinkCondition) -> String {
     match way {
-        Way::Good => format!("The link between {a} and {b} is well again."),
-        Way::Slow => format!("The link between {a} and {b} becomes slow."),
-        Way::Lossy => format!("The link between {a} and {b} loses every third message."),
-        Way::Cut => format!("You cut the link between {a} and {b}."),
+        LinkCondition::Good => format!("The link between {a} and {b} is well again."),
+        LinkCondition::Slow => format!("The link between {a} and {b} becomes slow."),
+        LinkCondition::Lossy => format!("The link between {a} and {b} loses every third message."),
+        LinkCondition::Cut => format!("You cut the link between {a} and {b}."),
     }
 }
 

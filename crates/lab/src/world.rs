@@ -17,7 +17,7 @@ use sim::{Cluster, Links, Settings};
 use storage::Crash;
 
 use crate::recording::{Detail, Entry, Flight, Seen};
-use crate::script::{Act, Ask, Number, Rule, Script, Way};
+use crate::script::{Act, Ask, LinkCondition, Number, Rule, Script};
 use crate::sentences::plain;
 use crate::story::Story;
 
@@ -41,7 +41,7 @@ pub(crate) struct World {
     cluster: Cluster,
     names: Vec<String>,
     /// The links with faults.
-    ways: BTreeMap<(Number, Number), Way>,
+    ways: BTreeMap<(Number, Number), LinkCondition>,
     clocks: BTreeMap<String, u64>,
     invariants: Invariants,
     history: History,
@@ -132,7 +132,8 @@ impl World {
                 let pairs = (1..=count).flat_map(|a| (a + 1..=count).map(move |b| (a, b)));
                 for pair in pairs {
                     let apart = side.contains(&pair.0) != side.contains(&pair.1);
-                    self.ways.insert(pair, if apart { Way::Cut } else { Way::Good });
+                    self.ways
+                        .insert(pair, if apart { LinkCondition::Cut } else { LinkCondition::Good });
                 }
                 self.relink();
             }
@@ -167,7 +168,7 @@ impl World {
     }
 
     fn relink(&mut self) {
-        self.ways.retain(|_, way| *way != Way::Good);
+        self.ways.retain(|_, way| *way != LinkCondition::Good);
         self.cluster.net.clear();
         for ((a, b), way) in &self.ways {
             for (from, to) in [(a, b), (b, a)] {
@@ -179,19 +180,19 @@ impl World {
                 self.cluster.net.rule(
                     filter,
                     match way {
-                        Way::Cut => Deed::Drop,
-                        Way::Lossy => Deed::Lose(LOSSY),
-                        Way::Slow | Way::Good => Deed::Delay(SLOW_MS),
+                        LinkCondition::Cut => Deed::Drop,
+                        LinkCondition::Lossy => Deed::Lose(LOSSY),
+                        LinkCondition::Slow | LinkCondition::Good => Deed::Delay(SLOW_MS),
                     },
                 );
             }
         }
-        let fault = |((a, b), way): (&(Number, Number), &Way)| {
+        let fault = |((a, b), way): (&(Number, Number), &LinkCondition)| {
             let kind = match way {
-                Way::Good => return None,
-                Way::Slow => FaultKind::Slow,
-                Way::Lossy => FaultKind::Lossy,
-                Way::Cut => FaultKind::Cut,
+                LinkCondition::Good => return None,
+                LinkCondition::Slow => FaultKind::Slow,
+                LinkCondition::Lossy => FaultKind::Lossy,
+                LinkCondition::Cut => FaultKind::Cut,
             };
             Some(Fault { between: (a.to_string(), b.to_string()), kind })
         };
