@@ -12,7 +12,7 @@ use litemap::LiteMap;
 use crate::call::Calls;
 use crate::io::{CallId, Input, Output, Patience, StreamId, WatchId};
 use crate::stream::{Streams, unreadable};
-use crate::watch::{Heard, Watches, canceled};
+use crate::watch::{WatchAction, Watches, canceled};
 use crate::{MESSAGE_BYTES, PAUSE_MAX, PAUSE_MIN, STREAMS, WATCHES};
 
 /// A client at one end of a link: the calls, watches and raw streams of all its callers.
@@ -322,9 +322,11 @@ impl Client {
     fn watch_response(&mut self, response: WatchResponse) {
         self.mark_alive();
         match self.watches.handle(response) {
-            Heard::Nothing => {}
-            Heard::Tell(watch, response) => self.out.push_back(Output::Watch { watch, response }),
-            Heard::GiveUp(watch, response) => {
+            WatchAction::Nothing => {}
+            WatchAction::Tell(watch, response) => {
+                self.out.push_back(Output::Watch { watch, response })
+            }
+            WatchAction::GiveUp(watch, response) => {
                 self.cancel(watch);
                 self.out.push_back(Output::Watch { watch, response });
             }

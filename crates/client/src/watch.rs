@@ -32,7 +32,7 @@ struct Watch {
 
 /// What to do with a member's answer.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Heard {
+pub(crate) enum WatchAction {
     /// Ignore it: it repeats known events, or its watch has ended.
     Nothing,
     /// Pass this response to the caller.
@@ -88,24 +88,24 @@ impl Watches {
     }
 
     /// Handles an answer of the member in the session.
-    pub(crate) fn handle(&mut self, mut response: WatchResponse) -> Heard {
-        let Some(id) = self.watch_of(&response) else { return Heard::Nothing };
+    pub(crate) fn handle(&mut self, mut response: WatchResponse) -> WatchAction {
+        let Some(id) = self.watch_of(&response) else { return WatchAction::Nothing };
         response.watch_id = id.0;
-        let Some(watch) = self.watches.get_mut(&id) else { return Heard::Nothing };
+        let Some(watch) = self.watches.get_mut(&id) else { return WatchAction::Nothing };
         if response.canceled {
             self.watches.remove(&id);
             self.pending.remove(&id);
-            return Heard::Tell(id, response);
+            return WatchAction::Tell(id, response);
         }
         if watch.take(&mut response) {
-            return Heard::Tell(id, response);
+            return WatchAction::Tell(id, response);
         }
         if watch.held_bytes() > HELD_BYTES {
             self.watches.remove(&id);
             let reason = format!("one revision has more than {HELD_BYTES} bytes of events");
-            return Heard::GiveUp(id, canceled(id, reason));
+            return WatchAction::GiveUp(id, canceled(id, reason));
         }
-        Heard::Nothing
+        WatchAction::Nothing
     }
 
     fn watch_of(&mut self, response: &WatchResponse) -> Option<WatchId> {
