@@ -1,6 +1,6 @@
 //! `completion`: prints scripts for completing commands and flags in shells.
 
-use crate::grammar::{Command, Does, Input};
+use crate::grammar::{Command, CommandKind, Input};
 use crate::host::Host;
 use crate::shell::{Failure, text};
 
@@ -37,8 +37,8 @@ type Line = (String, Vec<String>, Vec<String>);
 fn lines(root: &Command) -> Vec<Line> {
     fn add(path: &str, command: &Command, out: &mut Vec<Line>) {
         let commands = match command.does {
-            Does::Group(commands) => commands,
-            Does::This(_) => &[],
+            CommandKind::Group(commands) => commands,
+            CommandKind::This(_) => &[],
         };
         let flags = command.flags.iter().map(|flag| format!("--{}", flag.name)).collect();
         let names = commands.iter().map(|command| command.name.to_owned()).collect();

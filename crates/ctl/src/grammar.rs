@@ -18,12 +18,12 @@ pub(crate) struct Command {
     pub(crate) about: &'static str,
     /// The command's flags, which all commands of a group accept.
     pub(crate) flags: &'static [Flag],
-    pub(crate) does: Does,
+    pub(crate) does: CommandKind,
 }
 
 /// The kinds of commands.
 #[derive(Debug)]
-pub(crate) enum Does {
+pub(crate) enum CommandKind {
     /// A group of these commands.
     Group(&'static [Command]),
     /// A command that runs this action.
@@ -57,8 +57,8 @@ impl Command {
     /// The commands of a group; none if this is a single command.
     pub(crate) fn commands(&self) -> &'static [Self] {
         match self.does {
-            Does::Group(commands) => commands,
-            Does::This(_) => &[],
+            CommandKind::Group(commands) => commands,
+            CommandKind::This(_) => &[],
         }
     }
 }

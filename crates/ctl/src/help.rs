@@ -1,7 +1,7 @@
 //! The help texts of commands.
 
 use crate::called;
-use crate::grammar::{Command, Does, Flag, Input, Kind};
+use crate::grammar::{Command, CommandKind, Flag, Input, Kind};
 use crate::host::Host;
 use crate::shell::{Failure, text};
 
@@ -30,11 +30,11 @@ pub(crate) fn usage(name: &str, path: &[&'static Command]) -> String {
     let command = path.last().expect("a path begins with the root");
     let called = called(name, path);
     let takes = match command.does {
-        Does::Group(_) => "COMMAND",
-        Does::This(_) => command.takes,
+        CommandKind::Group(_) => "COMMAND",
+        CommandKind::This(_) => command.takes,
     };
     let mut out = format!("Usage: {}\n", format!("{called} [FLAGS] {takes}").trim_end());
-    if let Does::Group(commands) = command.does {
+    if let CommandKind::Group(commands) = command.does {
         out += "\nCommands:\n";
         out += &columns(commands.iter().map(|one| (one.name.to_owned(), one.about.to_owned())));
     }

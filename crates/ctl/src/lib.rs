@@ -39,7 +39,7 @@ pub use suggest::{Suggestion, runs_on, suggest};
 
 use api::Bytes;
 
-use crate::grammar::{Command, Does, Input, Misused};
+use crate::grammar::{Command, CommandKind, Input, Misused};
 use crate::shell::{Failure, Shell};
 
 /// All commands that are not groups.
@@ -125,10 +125,11 @@ pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
         }
     };
     let action = match input.command().does {
-        Does::This(action) if !input.is_on("help") => action,
+        CommandKind::This(action) if !input.is_on("help") => action,
         _ => {
             // As in etcdctl, this succeeds. The message helps if a command is misspelled.
-            if let (Does::Group(_), Some(word)) = (&input.command().does, input.args.first()) {
+            if let (CommandKind::Group(_), Some(word)) = (&input.command().does, input.args.first())
+            {
                 let (word, group) = (go::quoted(word), called(root.name, &input.path));
                 host.complain(format!("Error: unknown command {word} for {group:?}\n").as_bytes());
             }

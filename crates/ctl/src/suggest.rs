@@ -3,7 +3,7 @@
 use api::Bytes;
 
 use crate::Action;
-use crate::grammar::{Does, Flag, Input, Kind, find, flags, takes_next};
+use crate::grammar::{CommandKind, Flag, Input, Kind, find, flags, takes_next};
 use crate::table::ROOT;
 
 /// The possible next words of a command line.
@@ -45,12 +45,14 @@ pub fn suggest(words: &[Bytes], begun: &str) -> Suggestion {
         return words_of(&mut flags(&path).map(name));
     }
     match command.does {
-        Does::Group(commands) => words_of(&mut commands.iter().map(|one| one.name.to_owned())),
-        Does::This(Action::Help) if rest.is_empty() => {
+        CommandKind::Group(commands) => {
+            words_of(&mut commands.iter().map(|one| one.name.to_owned()))
+        }
+        CommandKind::This(Action::Help) if rest.is_empty() => {
             words_of(&mut ROOT.commands().iter().map(|one| one.name.to_owned()))
         }
-        Does::This(action) if takes_key(action, words) => Suggestion::Key,
-        Does::This(_) => Suggestion::Words(Vec::new()),
+        CommandKind::This(action) if takes_key(action, words) => Suggestion::Key,
+        CommandKind::This(_) => Suggestion::Words(Vec::new()),
     }
 }
 
@@ -68,7 +70,7 @@ fn takes_key(action: Action, words: &[Bytes]) -> bool {
 /// next command at the same time.
 pub fn runs_on(words: &[Bytes]) -> bool {
     let Ok(input) = Input::read(&ROOT, words) else { return false };
-    let Does::This(action) = input.command().does else { return false };
+    let CommandKind::This(action) = input.command().does else { return false };
     !input.is_on("help")
         && match action {
             Action::Watch => !input.is_on("interactive"),

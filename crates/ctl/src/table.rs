@@ -2,7 +2,7 @@
 
 use crate::Action::*;
 use crate::grammar::Kind::{Bool, Duration, Int, List, Text};
-use crate::grammar::{Command, Does, Flag, Kind};
+use crate::grammar::{Command, CommandKind, Flag, Kind};
 
 const fn flag(name: &'static str, kind: Kind, default: &'static str, about: &'static str) -> Flag {
     Flag { name, short: None, kind, default, about }
@@ -23,7 +23,7 @@ const fn command(
     flags: &'static [Flag],
     action: crate::Action,
 ) -> Command {
-    Command { name, takes, about, flags, does: Does::This(action) }
+    Command { name, takes, about, flags, does: CommandKind::This(action) }
 }
 
 const fn group(
@@ -32,7 +32,7 @@ const fn group(
     flags: &'static [Flag],
     commands: &'static [Command],
 ) -> Command {
-    Command { name, takes: "", about, flags, does: Does::Group(commands) }
+    Command { name, takes: "", about, flags, does: CommandKind::Group(commands) }
 }
 
 const PREV_KV: Flag = switch("prev-kv", "show what was there before, too");
@@ -112,7 +112,7 @@ pub(crate) static UTL: Command = Command {
         flag("timeout", Duration, "10s", "has no effect: files are not locked"),
         SHOW_HELP,
     ],
-    does: Does::Group(&[
+    does: CommandKind::Group(&[
         group(
             "snapshot",
             "Look at backups, and restore them",
@@ -146,7 +146,7 @@ pub(crate) static ROOT: Command = Command {
     takes: "",
     about: "Reads, writes and looks after a cluster that speaks etcd's API.",
     flags: GLOBAL,
-    does: Does::Group(COMMANDS),
+    does: CommandKind::Group(COMMANDS),
 };
 
 const GLOBAL: &[Flag] = &[
