@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use crate::go;
 use crate::host::Host;
 use crate::methods;
-use crate::shell::{Client, Failure, Shell, words};
+use crate::shell::{Client, Failure, Shell, error_text};
 
 const TIME: Duration = Duration::from_secs(60);
 const KEY_BYTES: usize = 256;
@@ -96,7 +96,7 @@ async fn puts<H: Host>(client: &Client<'_, H>, prefix: &Bytes, limit: f64, seen:
                 let took = (client.host.now() - began).as_secs_f64();
                 seen.seconds.borrow_mut().push(took);
             }
-            Err(error) => *seen.errors.borrow_mut().entry(words(&error)).or_default() += 1,
+            Err(error) => *seen.errors.borrow_mut().entry(error_text(&error)).or_default() += 1,
         }
     }
 }

@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use crate::check::{free_prefix, tidy};
 use crate::host::Host;
 use crate::methods;
-use crate::shell::{Client, Failure, Shell, words};
+use crate::shell::{Client, Failure, Shell, error_text};
 
 const KEY_BYTES: usize = 512;
 const VALUE_BYTES: usize = 512;
@@ -74,7 +74,7 @@ async fn puts<H: Host>(client: &Client<'_, H>, prefix: &Bytes, count: u32, progr
             ..PutRequest::default()
         };
         if let Err(error) = client.ask::<methods::Put>(put).await {
-            *progress.errors.borrow_mut().entry(words(&error)).or_default() += 1;
+            *progress.errors.borrow_mut().entry(error_text(&error)).or_default() += 1;
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::go;
 use crate::host::Host;
 use crate::methods;
 use crate::print::{Fields, Format, Json, Object, table};
-use crate::shell::{Client, Failure, Shell, words};
+use crate::shell::{Client, Failure, Shell, error_text};
 
 /// The endpoints: those of `--endpoints`, or with `--cluster` those of all members.
 async fn endpoints<H: Host>(client: &Client<'_, H>) -> Result<Vec<String>, Failure> {
@@ -20,7 +20,7 @@ async fn endpoints<H: Host>(client: &Client<'_, H>) -> Result<Vec<String>, Failu
     }
     let request = MemberListRequest { linearizable: true };
     let members = client.call::<methods::MemberList>(request).await.map_err(|error| {
-        let why = words(&error);
+        let why = error_text(&error);
         Failure::error(format!("failed to fetch endpoints from etcd cluster member list: {why}"))
     })?;
     Ok(members.members.into_iter().flat_map(|member| member.client_urls).collect())
@@ -98,7 +98,7 @@ async fn health_of<H: Host>(client: &Client<'_, H>, endpoint: String) -> Result<
     let read = client.call_at::<methods::Range>(&member, read).await;
     let took = go::shown(client.host.now() - since);
     let error = match read {
-        Err(error) if error.code() != api::Code::PermissionDenied => words(&error),
+        Err(error) if error.code() != api::Code::PermissionDenied => error_text(&error),
         _ => match client.call_at::<methods::Alarm>(&member, AlarmRequest::default()).await {
             Err(_) => "Unable to fetch the alarm list".into(),
             Ok(answer) if answer.alarms.is_empty() => String::new(),
@@ -154,7 +154,7 @@ where
         match client.call_at::<M>(&member, request.clone()).await {
             Ok(answer) => all.push(Of { endpoint, name, answer }),
             Err(error) => {
-                let why = words(&error);
+                let why = error_text(&error);
                 let line = format!("Failed to get the {called} of endpoint {endpoint} ({why})\n");
                 client.host.complain(line.as_bytes());
                 failed = Some(error);
@@ -292,7 +292,7 @@ pub(crate) async fn defrag<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
                 client.host.print(format!("{done}[{endpoint}]. took {took}\n").as_bytes());
             }
             Err(error) => {
-                let (done, why) = ("Failed to defragment etcd member", words(&error));
+                let (done, why) = ("Failed to defragment etcd member", error_text(&error));
                 let line = format!("{done}[{endpoint}]. took {took}. ({why})\n");
                 client.host.complain(line.as_bytes());
                 failed = true;

@@ -8,7 +8,7 @@ use api::lease::*;
 use crate::go;
 use crate::host::Host;
 use crate::methods;
-use crate::shell::{Client, Failure, Shell, text, words};
+use crate::shell::{Client, Failure, Shell, error_text, text};
 
 pub(crate) async fn grant<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let [ttl] = &*shell.input.args else {
@@ -18,8 +18,9 @@ pub(crate) async fn grant<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         go::integer(&text(ttl), 10).map_err(|why| Failure::args(format!("bad TTL ({why})")))?;
     let client = shell.connect().await?;
     let answer = client.call::<methods::LeaseGrant>(LeaseGrantRequest { ttl, id: 0 }).await;
-    let answer = answer
-        .map_err(|error| Failure::error(format!("failed to grant lease ({})", words(&error))))?;
+    let answer = answer.map_err(|error| {
+        Failure::error(format!("failed to grant lease ({})", error_text(&error)))
+    })?;
     client.show(&answer, || {
         format!("lease {:016x} granted with TTL({}s)\n", answer.id, answer.ttl).into()
     })
@@ -29,8 +30,9 @@ pub(crate) async fn revoke<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
     let id = lease(&shell.input.args, "lease revoke command needs 1 argument")?;
     let client = shell.connect().await?;
     let answer = client.call::<methods::LeaseRevoke>(LeaseRevokeRequest { id }).await;
-    let answer = answer
-        .map_err(|error| Failure::error(format!("failed to revoke lease ({})", words(&error))))?;
+    let answer = answer.map_err(|error| {
+        Failure::error(format!("failed to revoke lease ({})", error_text(&error)))
+    })?;
     client.show(&answer, || format!("lease {id:016x} revoked\n").into())
 }
 
@@ -40,7 +42,7 @@ pub(crate) async fn time_to_live<H: Host>(shell: Shell<'_, H>) -> Result<(), Fai
     let client = shell.connect().await?;
     let keys = client.input.is_on("keys");
     let answer = client.ask::<methods::LeaseTimeToLive>(LeaseTimeToLiveRequest { id, keys }).await;
-    let answer = answer.map_err(|error| Failure::connection(words(&error)))?;
+    let answer = answer.map_err(|error| Failure::connection(error_text(&error)))?;
     client.show(&answer, || {
         let LeaseTimeToLiveResponse { id, ttl, granted_ttl, .. } = answer;
         if granted_ttl == 0 && ttl == -1 {
@@ -61,7 +63,7 @@ pub(crate) async fn time_to_live<H: Host>(shell: Shell<'_, H>) -> Result<(), Fai
 pub(crate) async fn list<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let client = shell.connect().await?;
     let answer = client.ask::<methods::LeaseLeases>(LeaseLeasesRequest {}).await;
-    let answer = answer.map_err(|error| Failure::connection(words(&error)))?;
+    let answer = answer.map_err(|error| Failure::connection(error_text(&error)))?;
     client.show(&answer, || {
         let ids = answer.leases.iter().map(|lease| format!("{:016x}\n", lease.id));
         let found = format!("found {} leases\n", answer.leases.len());
@@ -75,10 +77,10 @@ pub(crate) async fn keep_alive<H: Host>(shell: Shell<'_, H>) -> Result<(), Failu
     let once = client.input.is_on("once");
     loop {
         let answer = client.ask::<methods::LeaseKeepAlive>(LeaseKeepAliveRequest { id }).await;
-        let answer = answer.map_err(|error| Failure::connection(words(&error)))?;
+        let answer = answer.map_err(|error| Failure::connection(error_text(&error)))?;
         if answer.ttl <= 0 {
             if once {
-                return Err(Failure::connection(words(&api::Error::LeaseNotFound)));
+                return Err(Failure::connection(error_text(&api::Error::LeaseNotFound)));
             }
             if client.format.is_simple() {
                 client.host.print(format!("lease {id:016x} expired or revoked.\n").as_bytes());

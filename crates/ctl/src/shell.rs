@@ -70,12 +70,12 @@ impl Failure {
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
-        Self::error(words(&error))
+        Self::error(error_text(&error))
     }
 }
 
 /// The text of an error as in etcdctl. For etcd's own errors this is only their text.
-pub(crate) fn words(error: &Error) -> String {
+pub(crate) fn error_text(error: &Error) -> String {
     let text = error.text();
     match text.starts_with("etcdserver: ") || *error == timed_out() {
         true => text.to_owned(),
@@ -126,7 +126,7 @@ impl<'h, H: Host> Shell<'h, H> {
             Login::User(request) => match client.call::<methods::Authenticate>(request).await {
                 Ok(answer) => client.set_token(answer.token)?,
                 Err(error) if error.text() == "etcdserver: authentication is not enabled" => {}
-                Err(error) => return Err(Failure::connection(words(&error))),
+                Err(error) => return Err(Failure::connection(error_text(&error))),
             },
         }
         Ok(client)

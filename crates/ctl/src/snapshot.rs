@@ -4,7 +4,7 @@ use api::maintenance::SnapshotRequest;
 
 use crate::host::{Cluster, File, Host, Stream};
 use crate::methods;
-use crate::shell::{Client, Failure, Shell, text, words};
+use crate::shell::{Client, Failure, Shell, error_text, text};
 
 pub(crate) async fn save<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let [path] = &*shell.input.args else {
@@ -33,7 +33,7 @@ async fn receive<H: Host>(client: &Client<'_, H>, path: &str) -> Result<String, 
     let mut stream = client.cluster.open::<methods::Snapshot>(SnapshotRequest {});
     let (mut file, mut version, mut remaining) = (None, String::new(), u64::MAX);
     while let Some(part) = stream.next().await {
-        let part = part.map_err(|error| Failure::interrupted(words(&error)))?;
+        let part = part.map_err(|error| Failure::interrupted(error_text(&error)))?;
         // The file is created only with the first bytes.
         let file = match &mut file {
             Some(file) => file,

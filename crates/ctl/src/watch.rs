@@ -15,7 +15,7 @@ use crate::host::{Cluster, Host, Stream};
 use crate::keys::ZERO;
 use crate::methods;
 use crate::print::kind;
-use crate::shell::{Client, Failure, Shell, words};
+use crate::shell::{Client, Failure, Shell, error_text};
 use crate::table::ROOT;
 use crate::txn::split;
 
@@ -147,7 +147,7 @@ async fn show<H: Host>(
     if response.canceled {
         let why = match response.compact_revision {
             0 => response.cancel_reason.clone(),
-            _ => words(&Error::Compacted),
+            _ => error_text(&Error::Compacted),
         };
         client.host.complain(format!("watch was canceled ({why})\n").as_bytes());
     } else if response.events.is_empty() {
@@ -232,7 +232,7 @@ impl<'c, H: Host> Watches<'c, H> {
                 Some(Err(error)) if !may_resume(&error) => {
                     self.stream = None;
                     self.open.clear();
-                    return canceled(words(&error));
+                    return canceled(error_text(&error));
                 }
                 Some(Err(_)) | None => {
                     self.client.host.sleep(PAUSE).await;
