@@ -88,7 +88,7 @@ async fn interactive<H: Host>(client: Client<'_, H>, named: &[Bytes]) -> Result<
                 let input = Input::read(&ROOT, &words);
                 let input = input.map_err(|Misused { words, .. }| Failure::args(words))?;
                 match wanted(&input, named) {
-                    Ok(Wanted { create, command }) => {
+                    Ok(WatchSpec { create, command }) => {
                         commands.insert(watches.start(create), command);
                     }
                     Err(why) if why.starts_with(FEW) => return Err(Failure::args(why)),
@@ -101,13 +101,13 @@ async fn interactive<H: Host>(client: Client<'_, H>, named: &[Bytes]) -> Result<
 }
 
 /// A watch, and the command to run for each change.
-struct Wanted {
+struct WatchSpec {
     create: WatchCreateRequest,
     command: Vec<Bytes>,
 }
 
 /// The watch in a command line. `named` are the key and the end of the range from the environment.
-fn wanted(input: &Input, named: &[Bytes]) -> Result<Wanted, String> {
+fn wanted(input: &Input, named: &[Bytes]) -> Result<WatchSpec, String> {
     let (args, command) = input.args.split_at(input.before_dashes.unwrap_or(input.args.len()));
     if input.before_dashes.is_some() && command.is_empty() {
         return Err(format!("{FEW} (found separator --, but no commands)"));
@@ -134,7 +134,7 @@ fn wanted(input: &Input, named: &[Bytes]) -> Result<Wanted, String> {
         prev_kv: input.is_on("prev-kv"),
         ..WatchCreateRequest::default()
     };
-    Ok(Wanted { create, command: command.to_vec() })
+    Ok(WatchSpec { create, command: command.to_vec() })
 }
 
 /// Prints a response of a watch, and runs the command for each change.
