@@ -16,7 +16,7 @@ use clap::ArgAction;
 use sidecar::archive::{Archive, Settings, parse_keep};
 use sidecar::parse_duration;
 
-use self::place::Place;
+use self::place::Location;
 
 /// A file in a data directory that was made from an archive. It names the cluster there.
 const ORIGIN: &str = "member/archive";
@@ -61,7 +61,7 @@ impl KeyArgs {
             Key::new(&fs::read(path).with_context(cannot)?).with_context(cannot)
         };
         let key = self.archive_key_file.as_ref().map(read).transpose()?;
-        let storage = Arc::new(Place::open(url)?);
+        let storage = Arc::new(Location::open(url)?);
         Ok(Archive { url: url.to_owned(), storage, key, memory_bytes: u64::MAX })
     }
 }

@@ -28,7 +28,7 @@ const TEMPORARY: &str = ".new-";
 
 /// A place for objects.
 #[derive(Clone, Debug)]
-pub(super) enum Place {
+pub(super) enum Location {
     Directory(PathBuf),
     Bucket {
         store: AmazonS3,
@@ -37,7 +37,7 @@ pub(super) enum Place {
     },
 }
 
-impl Place {
+impl Location {
     /// Opens `s3://BUCKET/PREFIX`, `file:///DIR` or a directory. For a bucket, the variables
     /// `AWS_…` tell the rest.
     pub(super) fn open(url: &str) -> Result<Self> {
@@ -81,7 +81,7 @@ impl Place {
 }
 
 #[async_trait::async_trait]
-impl Storage for Place {
+impl Storage for Location {
     async fn create(&self, name: &str, bytes: Vec<u8>) -> Result<bool> {
         match self {
             Self::Directory(dir) => {
