@@ -132,10 +132,10 @@ impl Keys {
 /// A client that sends a request and waits for the answer before the next one.
 pub(crate) struct Caller {
     kv: KvClient<Connection>,
-    does: Does,
+    does: Workload,
 }
 
-enum Does {
+enum Workload {
     Put(Keys),
     Range(pb::RangeRequest),
     Pages(pb::RangeRequest),
@@ -165,14 +165,14 @@ impl Caller {
     pub(crate) async fn new(work: &Work, connection: Connection, number: usize) -> Result<Self> {
         let kv = KvClient::new(connection.clone()).max_decoding_message_size(usize::MAX);
         let does = match work {
-            Work::Put(keys) => Does::Put(keys.clone()),
-            Work::TxnPut { keys, txn_ops } => Does::Txn(keys.clone(), *txn_ops),
+            Work::Put(keys) => Workload::Put(keys.clone()),
+            Work::TxnPut { keys, txn_ops } => Workload::Txn(keys.clone(), *txn_ops),
             Work::Range(args) => {
                 let request = args.request();
                 match (args.pages, args.stream) {
-                    (true, _) => Does::Pages(request),
-                    (_, true) => Does::RangeStream(request),
-                    _ => Does::Range(request),
+                    (true, _) => Workload::Pages(request),
+                    (_, true) => Workload::RangeStream(request),
+                    _ => Workload::Range(request),
                 }
             }
             Work::WatchLatency { keys, streams, watch_per_stream } => {
@@ -182,12 +182,12 @@ impl Caller {
                 for _ in 0..*streams {
                     open.push(watch(&put.key, *watch_per_stream, connection.clone()).await?);
                 }
-                Does::Watch { put, watches: *watch_per_stream, streams: open }
+                Workload::Watch { put, watches: *watch_per_stream, streams: open }
             }
             Work::LeaseKeepalive => keep_alive(connection).await?,
             Work::Kubernetes(args) => {
                 let client = kubernetes::Client::new(args, kv.clone(), connection, number);
-                Does::Kubernetes(Box::new(client.await?))
+                Workload::Kubernetes(Box::new(client.await?))
             }
             Work::Ceiling(_) | Work::Recovery(_) | Work::Memory(_) | Work::Growth(_) => {
                 bail!("this benchmark has no callers")
@@ -199,7 +199,7 @@ impl Caller {
     /// The kind of request `number`, if the benchmark has several kinds.
     pub(crate) fn kind(&self, number: u64) -> Option<&'static str> {
         match &self.does {
-            Does::Kubernetes(client) => Some(client.kind(number)),
+            Workload::Kubernetes(client) => Some(client.kind(number)),
             _ => None,
         }
     }
@@ -207,9 +207,9 @@ impl Caller {
     /// Sends request `number`, and waits for its answer.
     pub(crate) async fn ask(&mut self, number: u64) -> Result<(), Status> {
         match &mut self.does {
-            Does::Put(keys) => drop(self.kv.put(keys.put(number)).await?),
-            Does::Range(request) => drop(self.kv.range(request.clone()).await?),
-            Does::Pages(request) => {
+            Workload::Put(keys) => drop(self.kv.put(keys.put(number)).await?),
+            Workload::Range(request) => drop(self.kv.range(request.clone()).await?),
+            Workload::Pages(request) => {
                 let mut request = request.clone();
                 loop {
                     let answer = self.kv.range(request.clone()).await?.into_inner();
@@ -219,16 +219,16 @@ impl Caller {
                     request.key = [&*last.key, b"\0"].concat().into();
                 }
             }
-            Does::RangeStream(request) => {
+            Workload::RangeStream(request) => {
                 let mut parts = self.kv.range_stream(request.clone()).await?.into_inner();
                 while parts.message().await?.is_some() {}
             }
-            Does::Txn(keys, ops) => {
+            Workload::Txn(keys, ops) => {
                 let put = |op| pb::RequestOp::Put(keys.put(number * *ops + op));
                 let success = (0..*ops).map(put).collect();
                 self.kv.txn(pb::TxnRequest { success, ..Default::default() }).await?;
             }
-            Does::Watch { put, watches, streams } => {
+            Workload::Watch { put, watches, streams } => {
                 let revision = self.kv.put(put.clone()).await?.into_inner().header.revision;
                 for (_, seen) in streams {
                     let mut left = *watches;
@@ -240,8 +240,8 @@ impl Caller {
                     }
                 }
             }
-            Does::Kubernetes(client) => client.ask(number).await?,
-            Does::KeepAlive { id, requests, answers } => {
+            Workload::Kubernetes(client) => client.ask(number).await?,
+            Workload::KeepAlive { id, requests, answers } => {
                 // If this fails, the stream has ended, and the next line returns the error.
                 let _ = requests.send(pb::LeaseKeepAliveRequest { id: *id });
                 let answer = answers.message().await?;
@@ -271,7 +271,7 @@ async fn watch(key: &api::Bytes, watches: usize, connection: Connection) -> Resu
 }
 
 /// Grants a lease, and opens a stream that keeps it alive.
-async fn keep_alive(connection: Connection) -> Result<Does> {
+async fn keep_alive(connection: Connection) -> Result<Workload> {
     let mut client = LeaseClient::new(connection);
     let id = client.lease_grant(pb::LeaseGrantRequest { ttl: 60, id: 0 }).await?.into_inner().id;
     let (requests, sent) = mpsc::unbounded_channel();
@@ -279,5 +279,5 @@ async fn keep_alive(connection: Connection) -> Result<Does> {
     let mut answers =
         client.lease_keep_alive(UnboundedReceiverStream::new(sent)).await?.into_inner();
     answers.message().await?;
-    Ok(Does::KeepAlive { id, requests, answers })
+    Ok(Workload::KeepAlive { id, requests, answers })
 }
