@@ -150,7 +150,7 @@ enum Workload {
     KeepAlive {
         id: i64,
         requests: mpsc::UnboundedSender<pb::LeaseKeepAliveRequest>,
-        answers: Heard,
+        answers: KeepAliveAnswers,
     },
 }
 
@@ -158,7 +158,7 @@ type Say = mpsc::UnboundedSender<pb::WatchRequest>;
 
 /// Both directions of a watch stream.
 type WatchStream = (Say, Streaming<pb::WatchResponse>);
-type Heard = Streaming<pb::LeaseKeepAliveResponse>;
+type KeepAliveAnswers = Streaming<pb::LeaseKeepAliveResponse>;
 
 impl Caller {
     /// Creates caller `number`.
