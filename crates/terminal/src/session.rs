@@ -117,14 +117,14 @@ impl Session {
 }
 
 impl Cluster for Session {
-    type Stream<M: Method> = Talk<M>;
+    type Stream<M: Method> = CallStream<M>;
 
     async fn call<M: Method>(&self, request: M::Request) -> Result<M::Response, Error> {
         let request = M::to_session(request).ok_or_else(missing::<M>)?;
         M::from_session(self.ask(request).await?).ok_or_else(missing::<M>)
     }
 
-    fn open<M: Method>(&self, first: M::Request) -> Talk<M> {
+    fn open<M: Method>(&self, first: M::Request) -> CallStream<M> {
         let session = self.clone();
         let kind = match M::PATH {
             methods::Watch::PATH => {
@@ -138,7 +138,7 @@ impl Cluster for Session {
             methods::Snapshot::PATH => Kind::Backup(Box::new(Export::new()), 0),
             _ => Kind::Missing,
         };
-        let mut talk = Talk { session, kind, method: std::marker::PhantomData };
+        let mut talk = CallStream { session, kind, method: std::marker::PhantomData };
         talk.say(first);
         talk
     }
@@ -159,7 +159,7 @@ fn same<A: 'static, B: 'static>(value: A) -> Option<B> {
 }
 
 /// A call with several answers.
-pub(crate) struct Talk<M: Method> {
+pub(crate) struct CallStream<M: Method> {
     session: Session,
     kind: Kind,
     method: std::marker::PhantomData<M>,
@@ -174,7 +174,7 @@ enum Kind {
     Missing,
 }
 
-impl<M: Method> Stream<M> for Talk<M> {
+impl<M: Method> Stream<M> for CallStream<M> {
     fn say(&mut self, request: M::Request) {
         if let (Kind::Watch(line, _), Some(request)) =
             (&self.kind, same::<_, WatchRequest>(request))

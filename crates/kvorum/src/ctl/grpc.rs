@@ -213,7 +213,7 @@ fn unsent(error: &tonic::transport::Error) -> Status {
 }
 
 impl Cluster for Members {
-    type Stream<M: Method> = Talk<M>;
+    type Stream<M: Method> = CallStream<M>;
 
     async fn call<M: Method>(&self, request: M::Request) -> Result<M::Response, Error> {
         // Only a read may be sent again. A write may have taken effect before its member was lost.
@@ -245,7 +245,7 @@ impl Cluster for Members {
         }
     }
 
-    fn open<M: Method>(&self, first: M::Request) -> Talk<M> {
+    fn open<M: Method>(&self, first: M::Request) -> CallStream<M> {
         let (sender, requests) = mpsc::unbounded_channel();
         let (answered, answers) = mpsc::channel(ANSWERS);
         sender.send(first).expect("the other end is here");
@@ -263,7 +263,7 @@ impl Cluster for Members {
             }
         });
         // Only a watch sends more than its first request.
-        Talk { sender: is_watch::<M>().then_some(sender), answers }
+        CallStream { sender: is_watch::<M>().then_some(sender), answers }
     }
 
     fn trouble(&self) -> Option<String> {
@@ -350,12 +350,12 @@ impl Members {
 }
 
 /// Both ends of a stream.
-pub(crate) struct Talk<M: Method> {
+pub(crate) struct CallStream<M: Method> {
     sender: Option<mpsc::UnboundedSender<M::Request>>,
     answers: mpsc::Receiver<Result<M::Response, Error>>,
 }
 
-impl<M: Method> Stream<M> for Talk<M> {
+impl<M: Method> Stream<M> for CallStream<M> {
     fn say(&mut self, request: M::Request) {
         // If the stream is over, `next` reports it.
         let _ = self.sender.as_ref().map(|sender| sender.send(request));

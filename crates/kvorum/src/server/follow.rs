@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use ctl::{Cluster, Stream, Target, methods};
 use sidecar::follow::{Answers, Settings, Source, Upstream};
 
-use crate::ctl::grpc::{Members, Talk};
+use crate::ctl::grpc::{CallStream, Members};
 
 const DIAL_MAX: Duration = Duration::from_secs(2);
 /// The connection is checked after this time without an answer, …
@@ -121,7 +121,7 @@ fn as_user(members: &Members, token: &str) -> Members {
 }
 
 #[async_trait]
-impl Answers<WatchResponse> for Talk<methods::Watch> {
+impl Answers<WatchResponse> for CallStream<methods::Watch> {
     async fn next(&mut self) -> Option<api::Result<WatchResponse>> {
         Stream::next(self).await
     }
@@ -132,7 +132,7 @@ impl Answers<WatchResponse> for Talk<methods::Watch> {
 }
 
 #[async_trait]
-impl Answers<SnapshotResponse> for Talk<methods::Snapshot> {
+impl Answers<SnapshotResponse> for CallStream<methods::Snapshot> {
     async fn next(&mut self) -> Option<api::Result<SnapshotResponse>> {
         Stream::next(self).await
     }
