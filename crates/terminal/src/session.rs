@@ -26,13 +26,13 @@ use crate::io::Io;
 /// A session. It ends when the last of its copies is dropped.
 #[derive(Clone)]
 pub(crate) struct Session {
-    line: Rc<Line>,
+    line: Rc<Connection>,
     io: Io,
     credentials: Option<Credentials>,
 }
 
 /// A port, and the callers that wait for its messages.
-struct Line {
+struct Connection {
     port: MessagePort,
     waiting: Rc<RefCell<Waiting>>,
     _on_message: Closure<dyn FnMut(MessageEvent)>,
@@ -48,7 +48,7 @@ struct Waiting {
     watcher: Option<mpsc::UnboundedSender<Watched>>,
 }
 
-impl Line {
+impl Connection {
     fn open(io: &Io) -> Self {
         let port = io.connect();
         let waiting = Rc::new(RefCell::new(Waiting::default()));
@@ -85,7 +85,7 @@ impl Waiting {
     }
 }
 
-impl Drop for Line {
+impl Drop for Connection {
     fn drop(&mut self) {
         self.say(&ClientMessage::End(End {}));
         self.port.set_onmessage(None);
@@ -97,7 +97,7 @@ impl Session {
     /// Begins a session for the user who has this token.
     pub(crate) fn open(io: &Io, token: Option<String>) -> Self {
         let credentials = token.map(Credentials::token);
-        Self { line: Rc::new(Line::open(io)), io: io.clone(), credentials }
+        Self { line: Rc::new(Connection::open(io)), io: io.clone(), credentials }
     }
 
     /// Sends a request, and waits for the answer.
@@ -129,7 +129,7 @@ impl Cluster for Session {
         let kind = match M::PATH {
             methods::Watch::PATH => {
                 // The watches of a stream have their own session.
-                let line = Line::open(&self.io);
+                let line = Connection::open(&self.io);
                 let (watcher, watched) = mpsc::unbounded();
                 line.waiting.borrow_mut().watcher = Some(watcher);
                 Kind::Watch(line, watched)
@@ -166,7 +166,7 @@ pub(crate) struct CallStream<M: Method> {
 }
 
 enum Kind {
-    Watch(Line, mpsc::UnboundedReceiver<Watched>),
+    Watch(Connection, mpsc::UnboundedReceiver<Watched>),
     /// The range, until it is requested.
     Range(Option<RangeRequest>),
     /// The export, and the number of bytes that were returned so far.
