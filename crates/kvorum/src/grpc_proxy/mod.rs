@@ -24,7 +24,7 @@ use tokio::task::AbortHandle;
 use tonic_health::server::health_reporter;
 
 use self::reads::Reads;
-use self::watches::{Heard, Watches};
+use self::watches::{WatchAnswer, Watches};
 use crate::ctl::grpc::Members;
 use crate::log::NEWS;
 use crate::net::callers::{Callers, Wanted};
@@ -187,7 +187,7 @@ impl Proxy {
                     }
                     self.callers.answer(id, result);
                 }
-                Heard { watch, answer } = self.watches.heard() => {
+                WatchAnswer { watch, answer } = self.watches.heard() => {
                     self.watches.pass_on(watch, answer, &mut self.callers);
                 }
             }

@@ -32,8 +32,8 @@ pub(super) struct Watches {
     /// revision of the others.
     progress: BTreeMap<u64, (BTreeSet<u64>, i64)>,
     next: u64,
-    hear: mpsc::Sender<Heard>,
-    heard: mpsc::Receiver<Heard>,
+    hear: mpsc::Sender<WatchAnswer>,
+    heard: mpsc::Receiver<WatchAnswer>,
 }
 
 /// A watch of a member.
@@ -48,7 +48,7 @@ struct Watch {
 }
 
 /// An answer to a watch.
-pub(super) struct Heard {
+pub(super) struct WatchAnswer {
     pub(super) watch: u64,
     pub(super) answer: Result<WatchResponse>,
 }
@@ -61,7 +61,7 @@ impl Watches {
     }
 
     /// The next answer of a member.
-    pub(super) async fn heard(&mut self) -> Heard {
+    pub(super) async fn heard(&mut self) -> WatchAnswer {
         self.heard.recv().await.expect("this holds a sender")
     }
 
@@ -168,7 +168,7 @@ impl Watches {
                 let lost = || Err(Error::Unavailable("the member has ended the watch".into()));
                 let answer = answer.unwrap_or_else(lost);
                 let is_last = answer.is_err();
-                if hear.send(Heard { watch: number, answer }).await.is_err() || is_last {
+                if hear.send(WatchAnswer { watch: number, answer }).await.is_err() || is_last {
                     return;
                 }
             }
