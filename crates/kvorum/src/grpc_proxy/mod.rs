@@ -27,7 +27,7 @@ use self::reads::Reads;
 use self::watches::{WatchAnswer, Watches};
 use crate::ctl::grpc::Members;
 use crate::log::NEWS;
-use crate::net::callers::{Callers, Wanted};
+use crate::net::callers::{Callers, ToMember};
 use crate::net::listen::{self, Port, STREAMS_MAX};
 use crate::net::origin::{self, Addresses};
 use crate::net::stop;
@@ -161,12 +161,12 @@ impl Proxy {
         loop {
             tokio::select! {
                 ask = asks.recv() => match ask.map(|ask| self.callers.take(0, ask)) {
-                    Some(Some(Wanted::Call(call))) => self.call(call),
-                    Some(Some(Wanted::Watch(stream, call))) => {
+                    Some(Some(ToMember::Call(call))) => self.call(call),
+                    Some(Some(ToMember::Watch(stream, call))) => {
                         let token = call.credentials.unwrap_or_default().token;
                         self.watches.request(stream, call.request, &token, &mut self.callers);
                     }
-                    Some(Some(Wanted::End(id))) => {
+                    Some(Some(ToMember::End(id))) => {
                         self.watches.end(id);
                         // A write that was not sent yet must not take effect later.
                         if let Some(call) = self.calls.remove(&id) {

@@ -25,7 +25,7 @@ struct Waiting {
 }
 
 /// What to send to the member, with the id of the call or stream.
-pub(crate) enum Wanted {
+pub(crate) enum ToMember {
     Call(Call),
     Watch(u64, WatchCall),
     /// The caller has disconnected.
@@ -40,7 +40,7 @@ impl Callers {
     }
 
     /// Handles a request of a caller. Returns what to send to the member, if anything.
-    pub(crate) fn take(&mut self, now: u64, ask: TaskRequest) -> Option<Wanted> {
+    pub(crate) fn take(&mut self, now: u64, ask: TaskRequest) -> Option<ToMember> {
         match ask {
             TaskRequest::Call { leader: true, reply, .. } if self.leaders.is_none() => {
                 // This fails if the caller has disconnected, as do the calls below.
@@ -49,7 +49,7 @@ impl Callers {
             TaskRequest::Call { call, reply, .. } => {
                 let changes = call.request.is_change();
                 self.calls.insert(call.id, Waiting { reply, changes });
-                return Some(Wanted::Call(call));
+                return Some(ToMember::Call(call));
             }
             TaskRequest::Open { answers, .. }
                 if answers.leader && self.leaders.is_none_for_long(now) =>
@@ -60,13 +60,13 @@ impl Callers {
                 self.streams.insert(id, answers);
             }
             TaskRequest::Say { id, call } if self.streams.contains_key(&id) => {
-                return Some(Wanted::Watch(id, call));
+                return Some(ToMember::Watch(id, call));
             }
             // The stream has ended, and its caller gets the reason.
             TaskRequest::Say { .. } => {}
             TaskRequest::End { id } => {
                 let known = self.calls.remove(&id).is_some() | self.streams.remove(&id).is_some();
-                return known.then_some(Wanted::End(id));
+                return known.then_some(ToMember::End(id));
             }
         }
         None
@@ -132,7 +132,7 @@ mod tests {
     use super::*;
     use crate::net::task::{CallOptions, TaskHandle};
 
-    fn take(callers: &mut Callers, asks: &mut UnboundedReceiver<TaskRequest>) -> Option<Wanted> {
+    fn take(callers: &mut Callers, asks: &mut UnboundedReceiver<TaskRequest>) -> Option<ToMember> {
         callers.take(0, asks.try_recv().expect("something is asked"))
     }
 
@@ -163,10 +163,10 @@ mod tests {
         let status = Request::Status(StatusRequest {});
         let call = tokio::spawn(async move { task.call(status, CallOptions::default()).await });
         yield_now().await;
-        assert!(matches!(take(&mut callers, &mut asks), Some(Wanted::Call(Call { id: 1, .. }))));
+        assert!(matches!(take(&mut callers, &mut asks), Some(ToMember::Call(Call { id: 1, .. }))));
         call.abort();
         call.await.expect_err("it is abandoned");
-        assert!(matches!(take(&mut callers, &mut asks), Some(Wanted::End(1))));
+        assert!(matches!(take(&mut callers, &mut asks), Some(ToMember::End(1))));
         assert!(callers.calls.is_empty());
     }
 }

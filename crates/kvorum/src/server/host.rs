@@ -37,7 +37,7 @@ use tokio::time::sleep;
 use super::disk::{Disk, DiskEvent};
 use super::peer_links::PeerLinks;
 use crate::metrics::Metrics;
-use crate::net::callers::{Callers, Wanted};
+use crate::net::callers::{Callers, ToMember};
 use crate::net::link::{Ended, Link, LinkEvent, Links};
 use crate::net::queue::{Fill, Queue};
 use crate::net::task::{TaskHandle, TaskRequest};
@@ -303,9 +303,9 @@ impl Host {
     /// Passes a request of a gRPC call or a watch stream to the node.
     fn handle_request(&mut self, ask: TaskRequest) {
         let (session, message) = match self.callers.take(self.now(), ask) {
-            Some(Wanted::Call(call)) => (CALLS, ClientMessage::Request(call)),
-            Some(Wanted::Watch(id, call)) => (id, ClientMessage::Watch(call)),
-            Some(Wanted::End(id)) => return self.end_session(id),
+            Some(ToMember::Call(call)) => (CALLS, ClientMessage::Request(call)),
+            Some(ToMember::Watch(id, call)) => (id, ClientMessage::Watch(call)),
+            Some(ToMember::End(id)) => return self.end_session(id),
             None => return,
         };
         self.handle(Input::Client { session, message });

@@ -10,7 +10,7 @@ use client::{CallId, Client, Input, Output, Patience, StreamId};
 use node::Timing;
 use tokio::time::{Instant, sleep};
 
-use crate::net::callers::{Callers, Wanted};
+use crate::net::callers::{Callers, ToMember};
 use crate::net::link::Ended;
 use crate::net::relay::RelayLink;
 use crate::net::task::TaskRequest;
@@ -83,19 +83,19 @@ impl ConsoleClient {
     pub(super) fn take(&mut self, ask: TaskRequest) {
         let now = self.now();
         match self.callers.take(now, ask) {
-            Some(Wanted::Call(Call { id, request, credentials })) => {
+            Some(ToMember::Call(Call { id, request, credentials })) => {
                 let is_long = matches!(request, Request::Defragment(_));
                 let patience = if is_long { ENDLESS } else { PATIENCE };
                 let call = self.client.call_as(now, credentials, &request, patience);
                 self.calls.insert(call, id);
             }
-            Some(Wanted::Watch(id, call)) => {
+            Some(ToMember::Watch(id, call)) => {
                 let known = self.streams.iter().find(|(_, of)| **of == id);
                 let stream = known.map_or_else(|| self.client.open(), |(stream, _)| *stream);
                 self.streams.insert(stream, id);
                 self.client.send_on(stream, call);
             }
-            Some(Wanted::End(id)) => self.end(id),
+            Some(ToMember::End(id)) => self.end(id),
             None => {}
         }
     }
