@@ -26,7 +26,7 @@ pub(crate) use self::open::open;
 use crate::args::HubArgs;
 use crate::net::listen::{Port, STREAMS_MAX};
 use crate::net::origin::{self, Addresses};
-use crate::net::relay::{Entrance, RelayHandle, Sockets, enter};
+use crate::net::relay::{RelayHandle, RelayRoute, Sockets, enter};
 use crate::net::site::Site;
 use crate::net::{listen, site, stop};
 use crate::server::security;
@@ -53,7 +53,7 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
     let (stopper, stop) = stop::stop("the hub stops");
     let sockets = if public { Sockets::of_public_hub() } else { Sockets::default() };
     let policy = Arc::new(|| AccessPolicy::All);
-    let entrance = Entrance { relay: relay.clone(), policy, stop: stop.clone(), sockets };
+    let entrance = RelayRoute { relay: relay.clone(), policy, stop: stop.clone(), sockets };
     let services = Services::new(Backend::Relay(Consoles::new(relay, stop.clone())), &page);
     let kv = (!public).then(|| services.kv(addresses.clone()));
     let pages = site::router(&site, &args.frame_ancestors);

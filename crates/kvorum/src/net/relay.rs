@@ -94,7 +94,7 @@ impl RelayHandle {
 
 /// The state of the HTTP route that accepts sockets for the relay.
 #[derive(Clone)]
-pub(crate) struct Entrance {
+pub(crate) struct RelayRoute {
     pub(crate) relay: RelayHandle,
     /// Returns the access policy for a new socket.
     pub(crate) policy: Arc<dyn Fn() -> AccessPolicy + Send + Sync>,
@@ -168,11 +168,11 @@ fn caller(from: IpAddr, headers: &HeaderMap) -> IpAddr {
 
 /// Accepts a socket and connects it to the relay.
 pub(crate) async fn enter(
-    State(entrance): State<Entrance>,
+    State(entrance): State<RelayRoute>,
     Extension(Caller(from)): Extension<Caller>,
     request: Request,
 ) -> Response {
-    let Entrance { relay, policy, stop, sockets } = entrance;
+    let RelayRoute { relay, policy, stop, sockets } = entrance;
     let from = caller(from.ip(), request.headers());
     let Some(taken) = sockets.take(from) else {
         let text = format!("{from} has {SOCKETS_PER_ADDRESS} sockets here already\n");

@@ -62,7 +62,7 @@ use crate::log::NEWS;
 use crate::metrics::Metrics;
 use crate::net::listen::{Listener, Port, STREAMS_MAX};
 use crate::net::origin;
-use crate::net::relay::{Entrance, RelayHandle, Sockets, enter};
+use crate::net::relay::{RelayHandle, RelayRoute, Sockets, enter};
 use crate::net::site::Site;
 use crate::net::stop::{self, Stop};
 use crate::net::task::CallOptions;
@@ -128,7 +128,7 @@ where
     let (mut client_stopper, client_stop) = stop::stop("the member stops");
     let entrance = |policy| {
         let sockets = Sockets::default();
-        Entrance { relay: relay.clone(), policy, stop: stop.clone(), sockets }
+        RelayRoute { relay: relay.clone(), policy, stop: stop.clone(), sockets }
     };
     let (peers, is_mixed) = (node.peers(), settings.is_mixed());
     // Anybody who reaches the peer port is taken for a member.
@@ -312,7 +312,7 @@ fn config(settings: &Settings) -> Result<Config> {
 /// Listens for peers, and dials them and the relays.
 fn connect_peers(
     settings: &Settings,
-    (listeners, relay): (Vec<Listener>, Entrance),
+    (listeners, relay): (Vec<Listener>, RelayRoute),
     tls: Option<Arc<Tls>>,
     node: &NodeHandle,
     stop: &Stop,

@@ -71,7 +71,7 @@ struct Entrance {
 }
 
 /// The routes of the peer port. They refuse requests of web sites.
-pub(crate) fn router(node: NodeHandle, relay: relay::Entrance, stop: Stop) -> Router {
+pub(crate) fn router(node: NodeHandle, relay: relay::RelayRoute, stop: Stop) -> Router {
     let http = peer_http::router(node.task.clone());
     let entrance = Entrance { node, permits: Arc::new(Semaphore::new(CONNECTIONS)), stop };
     let not_found = async || {
