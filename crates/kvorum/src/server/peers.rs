@@ -64,7 +64,7 @@ const GOOD_LINK: Duration = Duration::from_secs(5);
 
 /// What the route for peers needs.
 #[derive(Clone)]
-struct Entrance {
+struct PeerRoute {
     node: NodeHandle,
     permits: Arc<Semaphore>,
     stop: Stop,
@@ -73,7 +73,7 @@ struct Entrance {
 /// The routes of the peer port. They refuse requests of web sites.
 pub(crate) fn router(node: NodeHandle, relay: relay::RelayRoute, stop: Stop) -> Router {
     let http = peer_http::router(node.task.clone());
-    let entrance = Entrance { node, permits: Arc::new(Semaphore::new(CONNECTIONS)), stop };
+    let entrance = PeerRoute { node, permits: Arc::new(Semaphore::new(CONNECTIONS)), stop };
     let not_found = async || {
         let text = "members meet at /peer; clients have their own port\n";
         (StatusCode::NOT_FOUND, text)
@@ -97,7 +97,7 @@ async fn no_site(request: Request, next: Next) -> Response {
 
 /// Accepts a peer that dials this member.
 async fn accept(
-    State(Entrance { node, permits, stop }): State<Entrance>,
+    State(PeerRoute { node, permits, stop }): State<PeerRoute>,
     Extension(Caller(from)): Extension<Caller>,
     request: Request,
 ) -> Response {
