@@ -24,7 +24,7 @@ use crate::caller::{Caller, Origin};
 use crate::request_id::RequestId;
 
 /// A request that waits until this member has applied all that the leader has.
-pub(crate) enum Asked {
+pub(crate) enum ReadRequest {
     /// A read, or a request that was refused because this member may not know its user yet.
     Call(Request),
     /// A watch that was refused because this member may not know its user yet.
@@ -34,7 +34,7 @@ pub(crate) enum Asked {
 /// A waiting request, and its caller.
 pub(crate) struct Read {
     pub(crate) caller: Caller,
-    pub(crate) asked: Asked,
+    pub(crate) asked: ReadRequest,
     pub(crate) credentials: Option<Credentials>,
     /// The request's size.
     pub(crate) bytes: usize,
@@ -216,7 +216,7 @@ mod tests {
         let caller = Caller { session: 1, id };
         Read {
             caller,
-            asked: Asked::Call(Request::Status(api::maintenance::StatusRequest {})),
+            asked: ReadRequest::Call(Request::Status(api::maintenance::StatusRequest {})),
             credentials: None,
             bytes,
             deadline,

@@ -11,7 +11,7 @@ use super::{Node, State, by_size};
 use crate::caller::{Caller, Origin};
 use crate::leader_requests::is_question;
 use crate::raft_node::RaftNode;
-use crate::read::{Asked, Read};
+use crate::read::{Read, ReadRequest};
 
 /// The pause after a transfer of leadership, successful or not. Writes wait during a transfer.
 const TRANSFER_EVERY_MS: u64 = 10_000;
@@ -96,7 +96,7 @@ impl Node {
         }
         let Some(session) = self.state.sessions.number(Origin::Member(from), 0) else { return };
         let deadline = self.clock.now + self.config.timing.request_ms();
-        let (bytes, asked) = (request.encoded_len(), Asked::Call(request));
+        let (bytes, asked) = (request.encoded_len(), ReadRequest::Call(request));
         let caller = Caller { session, id };
         let read = Read { caller, asked, credentials: None, bytes, deadline };
         let _ = self.state.reads.add(read);

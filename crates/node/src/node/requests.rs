@@ -20,7 +20,7 @@ use crate::io::Output;
 use crate::leader_requests::is_question;
 use crate::paged_read::PagedRead;
 use crate::phase::Phase;
-use crate::read::{Asked, Read};
+use crate::read::{Read, ReadRequest};
 use crate::sessions::lost;
 
 /// How long purges wait for the next request of somebody who reads the history.
@@ -169,7 +169,7 @@ impl Node {
         }
         let deadline = self.clock.now + self.config.timing.request_ms();
         let bytes = check::request_bytes(&request);
-        let read = Read { caller, asked: Asked::Call(request), credentials, bytes, deadline };
+        let read = Read { caller, asked: ReadRequest::Call(request), credentials, bytes, deadline };
         match (local, self.state.sessions.origin(caller.session)) {
             (true, Some(origin)) => self.state.reads.add_ready(origin, read),
             _ => self.state.reads.add(read),
@@ -217,7 +217,7 @@ impl Node {
         }
         let (caller, bytes) = (Caller::watch(session), create.encoded_len());
         let deadline = self.clock.now + self.config.timing.request_ms();
-        let read = Read { caller, asked: Asked::Watch(create), credentials, bytes, deadline };
+        let read = Read { caller, asked: ReadRequest::Watch(create), credentials, bytes, deadline };
         if let Err(error) = self.state.reads.add(read) {
             self.answer(caller, Err(error));
         }
@@ -349,10 +349,10 @@ impl Node {
         let Read { caller, asked, credentials, .. } = read;
         let (session, credentials) = (caller.session, credentials.as_ref());
         let result = match asked {
-            Asked::Watch(create) => self
+            ReadRequest::Watch(create) => self
                 .admit_watch(session, credentials, &create)
                 .map(|()| self.request_watch(session, &create.into())),
-            Asked::Call(request) => self
+            ReadRequest::Call(request) => self
                 .admit(session, credentials, &request)
                 .and_then(|who| self.answer_call(caller, request, who, budget)),
         };
