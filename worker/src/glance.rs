@@ -8,7 +8,7 @@ use wasm_bindgen::prelude::*;
 /// `MessageKind`.
 #[wasm_bindgen]
 pub fn glance(frame: &[u8]) -> Option<String> {
-    let node::Glance { route, kind } = node::glance(frame)?;
+    let node::FrameSummary { route, kind } = node::glance(frame)?;
     Some(match route {
         Route::Names { from, to } => format!("{from} {to} {kind:?}"),
         Route::Members { from, to, .. } => format!("#{} #{} {kind:?}", from.0, to.0),

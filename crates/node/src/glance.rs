@@ -8,7 +8,7 @@ use raft::eraftpb::{Message, MessageType};
 
 /// The summary of a frame between two members.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Glance {
+pub struct FrameSummary {
     /// The sender and the receiver.
     pub route: Route,
     /// The most important kind of message in the frame.
@@ -18,10 +18,12 @@ pub struct Glance {
 /// Summarizes a frame. Returns `None` if it is not between members. Only the route of an encrypted
 /// frame is known.
 #[must_use]
-pub fn glance(frame: &[u8]) -> Option<Glance> {
+pub fn glance(frame: &[u8]) -> Option<FrameSummary> {
     let (route, body) = match Frame::decode(frame) {
         Ok(Frame::Peer { route, body }) => (route, body),
-        Ok(Frame::Sealed { route, .. }) => return Some(Glance { route, kind: MessageKind::Other }),
+        Ok(Frame::Sealed { route, .. }) => {
+            return Some(FrameSummary { route, kind: MessageKind::Other });
+        }
         _ => return None,
     };
     let kind = match PeerBody::decode(body).ok()? {
@@ -29,7 +31,7 @@ pub fn glance(frame: &[u8]) -> Option<Glance> {
         PeerBody::Offer { .. } | PeerBody::Piece { .. } => MessageKind::Snapshot,
         _ => MessageKind::Other,
     };
-    Some(Glance { route, kind })
+    Some(FrameSummary { route, kind })
 }
 
 fn kind(message: &[u8]) -> MessageKind {

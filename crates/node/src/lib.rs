@@ -75,7 +75,7 @@ pub use config::{
     Changes, Config, DEFAULT_TOKEN, LinkId, LinkKind, Logins, StartError, StorageLimits, Timing,
     Urls,
 };
-pub use glance::{Glance, glance};
+pub use glance::{FrameSummary, glance};
 pub use identity::{DirectoryOwner, generation, owner};
 pub use io::{Input, Output};
 pub use level::LEVEL;
