@@ -12,7 +12,7 @@ use node::testing;
 use sim::host_fault::HostFault;
 use sim::invariants::strict_serializability::History;
 use sim::invariants::{Invariants, Violation};
-use sim::net::{self, Deed, Filter};
+use sim::net::{self, Filter, FrameFault};
 use sim::{Cluster, Links, Settings};
 use storage::Crash;
 
@@ -180,9 +180,9 @@ impl World {
                 self.cluster.net.rule(
                     filter,
                     match way {
-                        LinkCondition::Cut => Deed::Drop,
-                        LinkCondition::Lossy => Deed::Lose(LOSSY),
-                        LinkCondition::Slow | LinkCondition::Good => Deed::Delay(SLOW_MS),
+                        LinkCondition::Cut => FrameFault::Drop,
+                        LinkCondition::Lossy => FrameFault::Lose(LOSSY),
+                        LinkCondition::Slow | LinkCondition::Good => FrameFault::Delay(SLOW_MS),
                     },
                 );
             }

@@ -8,7 +8,7 @@ use crate::random::Random;
 
 /// The effect of a rule on a matching frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Deed {
+pub enum FrameFault {
     /// The frame waits until it is released.
     Hold,
     /// The frame is lost.
@@ -93,7 +93,7 @@ pub(crate) struct Held {
 pub struct Net {
     /// The random faults.
     pub faults: Faults,
-    rules: Vec<(Filter, Deed)>,
+    rules: Vec<(Filter, FrameFault)>,
     pub(crate) held: Vec<Held>,
     random: Random,
     /// The most bytes that reach each throttled machine in a millisecond.
@@ -138,7 +138,7 @@ impl Net {
     }
 
     /// Adds a rule. If several rules match a frame, the newest one applies.
-    pub fn rule(&mut self, filter: Filter, deed: Deed) {
+    pub fn rule(&mut self, filter: Filter, deed: FrameFault) {
         self.rules.push((filter, deed));
     }
 
@@ -168,14 +168,14 @@ impl Net {
         let rule = self.rules.iter().rev().find(|(filter, _)| filter.fits(label));
         match rule.map(|(_, deed)| *deed) {
             None => self.by_chance(),
-            Some(Deed::Drop) => Vec::new(),
-            Some(Deed::Double) => vec![ON_TIME, ON_TIME],
-            Some(Deed::Lose(cases)) if self.random.in_1000(cases) => Vec::new(),
-            Some(Deed::Lose(_)) => vec![ON_TIME],
-            Some(Deed::Delay(delay)) => vec![Arrival { delay, across: false }],
-            Some(deed @ (Deed::Hold | Deed::Keep)) => {
+            Some(FrameFault::Drop) => Vec::new(),
+            Some(FrameFault::Double) => vec![ON_TIME, ON_TIME],
+            Some(FrameFault::Lose(cases)) if self.random.in_1000(cases) => Vec::new(),
+            Some(FrameFault::Lose(_)) => vec![ON_TIME],
+            Some(FrameFault::Delay(delay)) => vec![Arrival { delay, across: false }],
+            Some(deed @ (FrameFault::Hold | FrameFault::Keep)) => {
                 self.held.push(Held { label: label.clone(), bytes: bytes.to_vec() });
-                if deed == Deed::Keep { vec![ON_TIME] } else { Vec::new() }
+                if deed == FrameFault::Keep { vec![ON_TIME] } else { Vec::new() }
             }
         }
     }
@@ -237,7 +237,7 @@ impl Cluster {
         for (from, to) in [(a, b), (b, a)] {
             let Some(machine) = self.machines.get(from) else { continue };
             let (from, to) = (Some(machine.member.clone()), Some(to.to_string()));
-            self.net.rule(Filter { from, to, kinds: Vec::new() }, Deed::Drop);
+            self.net.rule(Filter { from, to, kinds: Vec::new() }, FrameFault::Drop);
         }
     }
 
@@ -246,7 +246,7 @@ impl Cluster {
         let kinds = node::testing::kinds().chain(["forward"]).map(str::to_string).collect();
         let filter = Filter { from: Some(from.into()), to: Some(to.into()), kinds };
         let (net, caught) = (std::mem::take(&mut self.net.held), filter.clone());
-        self.net.rule(filter, Deed::Hold);
+        self.net.rule(filter, FrameFault::Hold);
         self.run_to(until, |cluster| !cluster.net.held.is_empty());
         self.net.unrule();
         let mut new = std::mem::replace(&mut self.net.held, net);

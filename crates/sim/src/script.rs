@@ -58,7 +58,7 @@ use storage::Crash;
 
 use crate::cluster::{Cluster, Links, Settings};
 use crate::disk::Image;
-use crate::net::{Deed, Filter};
+use crate::net::{Filter, FrameFault};
 use crate::trace::Kind;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
@@ -224,11 +224,11 @@ impl Runner {
             "hold" | "drop" | "keep" | "double" | "delay" => {
                 let delay = number(&mut args, "ms")?.unwrap_or(0);
                 let deed = match command.name.as_str() {
-                    "hold" => Deed::Hold,
-                    "drop" => Deed::Drop,
-                    "keep" => Deed::Keep,
-                    "double" => Deed::Double,
-                    _ => Deed::Delay(delay),
+                    "hold" => FrameFault::Hold,
+                    "drop" => FrameFault::Drop,
+                    "keep" => FrameFault::Keep,
+                    "double" => FrameFault::Double,
+                    _ => FrameFault::Delay(delay),
                 };
                 let filter = filter(&mut args);
                 self.cluster.net.rule(filter, deed);

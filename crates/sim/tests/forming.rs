@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::env;
 
-use sim::net::{Deed, Filter};
+use sim::net::{Filter, FrameFault};
 use sim::random::Random;
 use sim::{Cluster, Settings};
 use storage::Crash;
@@ -34,7 +34,7 @@ fn two_majorities_never_form_two_clusters() {
                 1 => cluster.net.clear(),
                 2 | 3 => {
                     let (from, to, kinds) = (Some(one), Some(other), Vec::new());
-                    cluster.net.rule(Filter { from, to, kinds }, Deed::Drop);
+                    cluster.net.rule(Filter { from, to, kinds }, FrameFault::Drop);
                 }
                 _ if !cluster.is_running(&one) => cluster.start(&one).expect("it starts"),
                 _ => {}

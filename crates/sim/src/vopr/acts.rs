@@ -4,7 +4,7 @@ use storage::{Crash, Fault};
 
 use super::life::{Ambush, Impostor, Life};
 use crate::invariants::Violation;
-use crate::net::{Deed, Filter};
+use crate::net::{Filter, FrameFault};
 
 /// A fault, or an action that repairs one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -252,7 +252,7 @@ impl Life {
         let other = self.some_machine();
         let rule = |from: Option<&str>, to: Option<&str>| {
             let (from, to) = (from.map(Into::into), to.map(Into::into));
-            (Filter { from, to, kinds: Vec::new() }, Deed::Drop)
+            (Filter { from, to, kinds: Vec::new() }, FrameFault::Drop)
         };
         let (name, rules) = match act {
             Act::Part => (
@@ -297,7 +297,7 @@ impl Life {
                 let delay = self.random.between(20, 700);
                 let to = Some(machine.into());
                 let kinds = vec!["append".into()];
-                self.cluster.net.rule(Filter { from: None, to, kinds }, Deed::Delay(delay));
+                self.cluster.net.rule(Filter { from: None, to, kinds }, FrameFault::Delay(delay));
             }
             Act::Throttle => {
                 self.happened("throttled link", machine);
