@@ -131,7 +131,7 @@ pub trait Cluster {
 /// A call with any number of requests and answers.
 pub trait Stream<M: Method> {
     /// Sends another request.
-    fn say(&mut self, request: M::Request);
+    fn send(&mut self, request: M::Request);
 
     /// The next answer; `None` at the end. If the future is dropped, no answer is lost.
     fn next(&mut self) -> impl Future<Output = Option<Result<M::Response, Error>>>;

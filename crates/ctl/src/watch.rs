@@ -214,7 +214,7 @@ impl<'c, H: Host> Watches<'c, H> {
 
     fn send(&mut self, request: WatchRequest) {
         match &mut self.stream {
-            Some(stream) => stream.say(request),
+            Some(stream) => stream.send(request),
             None => self.stream = Some(self.client.cluster.open::<methods::Watch>(request)),
         }
     }

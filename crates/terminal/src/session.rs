@@ -73,7 +73,7 @@ impl Connection {
         Self { port, waiting, _on_message: on_message }
     }
 
-    fn say(&self, message: &ClientMessage) {
+    fn send(&self, message: &ClientMessage) {
         // Bytes can always be cloned.
         let _ = self.port.post_message(&Uint8Array::from(&*message.encode_to_vec()));
     }
@@ -87,7 +87,7 @@ impl Waiting {
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        self.say(&ClientMessage::End(End {}));
+        self.send(&ClientMessage::End(End {}));
         self.port.set_onmessage(None);
         self.port.close();
     }
@@ -111,7 +111,7 @@ impl Session {
             id
         };
         let credentials = self.credentials.clone();
-        self.line.say(&ClientMessage::Request(Call { id, request, credentials }));
+        self.line.send(&ClientMessage::Request(Call { id, request, credentials }));
         answered.await.unwrap_or_else(|_| Err(Error::Unavailable("the page is gone".into())))
     }
 }
@@ -139,7 +139,7 @@ impl Cluster for Session {
             _ => Kind::Missing,
         };
         let mut talk = CallStream { session, kind, method: std::marker::PhantomData };
-        talk.say(first);
+        talk.send(first);
         talk
     }
 
@@ -175,12 +175,12 @@ enum Kind {
 }
 
 impl<M: Method> Stream<M> for CallStream<M> {
-    fn say(&mut self, request: M::Request) {
+    fn send(&mut self, request: M::Request) {
         if let (Kind::Watch(line, _), Some(request)) =
             (&self.kind, same::<_, WatchRequest>(request))
         {
             let credentials = self.session.credentials.clone();
-            line.say(&ClientMessage::Watch(WatchCall { request, credentials }));
+            line.send(&ClientMessage::Watch(WatchCall { request, credentials }));
         }
     }
 

@@ -66,7 +66,7 @@ impl Channel {
     }
 
     /// Sends a message to the other tabs.
-    pub(crate) fn say(&self, word: &Word) {
+    pub(crate) fn send(&self, word: &Word) {
         // This fails only on a closed channel, and this one is closed by dropping it.
         let _ = self.inner.post_message(&word.to_js());
     }

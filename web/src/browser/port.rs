@@ -21,7 +21,7 @@ impl Port {
     }
 
     /// Sends a message to the other end.
-    pub(crate) fn say(&self, bytes: &[u8]) {
+    pub(crate) fn send(&self, bytes: &[u8]) {
         // Bytes can always be cloned.
         let _ = self.0.post_message(&Uint8Array::from(bytes));
     }

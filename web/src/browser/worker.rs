@@ -128,7 +128,7 @@ impl Worker {
     }
 
     /// Sends a message to the Worker.
-    pub(crate) fn say(&self, message: &ToWorker) {
+    pub(crate) fn send(&self, message: &ToWorker) {
         // Plain objects can always be cloned.
         let _ = self.inner.post_message(&write(message));
     }

@@ -253,7 +253,7 @@ impl Page {
         let started = self.hosts.try_update_value(|hosts| {
             let host = hosts.get_mut(name)?;
             host.is_started = host.worker.is_some();
-            host.worker.as_ref()?.say(&start);
+            host.worker.as_ref()?.send(&start);
             Some(())
         });
         if started.flatten().is_some() {
@@ -467,7 +467,7 @@ impl Page {
     pub(super) fn say(self, name: &str, message: &ToWorker) {
         self.hosts.with_value(|hosts| {
             if let Some(worker) = hosts.get(name).and_then(|host| host.worker.as_ref()) {
-                worker.say(message);
+                worker.send(message);
             }
         });
     }

@@ -18,7 +18,7 @@ impl Page {
             Ok(ClientMessage::Request(call)) => {
                 let (port, id) = (port.clone(), call.id);
                 let reply = move |result| {
-                    port.say(&ServerMessage::Response(Answer { id, result }).encode_to_vec());
+                    port.send(&ServerMessage::Response(Answer { id, result }).encode_to_vec());
                 };
                 match branch::refusal(&call.request).filter(|_| self.source == Source::Branch) {
                     Some(error) => reply(Err(error)),
@@ -36,7 +36,7 @@ impl Page {
                             Ok(response) => ServerMessage::Watch(response),
                             Err(error) => ServerMessage::Lost(error),
                         };
-                        port.say(&message.encode_to_vec());
+                        port.send(&message.encode_to_vec());
                     })
                 });
                 self.say_on_stream(stream, call);

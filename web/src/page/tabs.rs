@@ -22,7 +22,7 @@ impl Page {
     pub(super) fn tell_tabs(self, word: &Word) {
         self.channel.with_value(|channel| {
             if let Some(channel) = channel {
-                channel.say(word);
+                channel.send(word);
             }
         });
     }

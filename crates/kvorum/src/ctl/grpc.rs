@@ -356,7 +356,7 @@ pub(crate) struct CallStream<M: Method> {
 }
 
 impl<M: Method> Stream<M> for CallStream<M> {
-    fn say(&mut self, request: M::Request) {
+    fn send(&mut self, request: M::Request) {
         // If the stream is over, `next` reports it.
         let _ = self.sender.as_ref().map(|sender| sender.send(request));
     }

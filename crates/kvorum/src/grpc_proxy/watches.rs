@@ -160,7 +160,7 @@ impl Watches {
             loop {
                 let answer = tokio::select! {
                     Some(request) = asked.recv() => {
-                        answers.say(request);
+                        answers.send(request);
                         continue;
                     }
                     answer = answers.next() => answer,

@@ -127,7 +127,7 @@ impl Answers<WatchResponse> for CallStream<methods::Watch> {
     }
 
     fn request_progress(&mut self) {
-        self.say(WatchRequest::Progress(<_>::default()));
+        self.send(WatchRequest::Progress(<_>::default()));
     }
 }
 
