@@ -41,7 +41,7 @@ pub(crate) async fn perf<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     };
     let client = shell.connect().await?;
     let (prefix, range_end) = free_prefix(&client).await?;
-    client.host.complain(format!("{limit} puts a second for {} s\n", TIME.as_secs()).as_bytes());
+    client.host.print_error(format!("{limit} puts a second for {} s\n", TIME.as_secs()).as_bytes());
     let (seen, since) = (Seen::default(), client.host.now());
     join_all((0..callers).map(|_| puts(&client, &prefix, f64::from(limit), &seen))).await;
     let took = (client.host.now() - since).as_secs_f64();

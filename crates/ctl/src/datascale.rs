@@ -86,7 +86,7 @@ async fn memory<H: Host>(client: &Client<'_, H>, when: &str) -> Result<f64, Fail
         return Ok(bytes);
     }
     if let Err(why) = metrics {
-        client.host.complain(format!("{why}\n").as_bytes());
+        client.host.print_error(format!("{why}\n").as_bytes());
     }
     let line = format!("FAIL: Could not read {MEMORY} {when} the put operations.\n");
     client.host.print(line.as_bytes());

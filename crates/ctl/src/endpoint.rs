@@ -56,7 +56,7 @@ pub(crate) async fn health<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
                     client.host.print(format!("{endpoint} {how} {took}\n").as_bytes());
                 } else {
                     let how = "is unhealthy: failed to commit proposal:";
-                    client.host.complain(format!("{endpoint} {how} {error}\n").as_bytes());
+                    client.host.print_error(format!("{endpoint} {how} {error}\n").as_bytes());
                 }
             }
         }
@@ -156,7 +156,7 @@ where
             Err(error) => {
                 let why = error_text(&error);
                 let line = format!("Failed to get the {called} of endpoint {endpoint} ({why})\n");
-                client.host.complain(line.as_bytes());
+                client.host.print_error(line.as_bytes());
                 failed = Some(error);
             }
         }
@@ -294,7 +294,7 @@ pub(crate) async fn defrag<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
             Err(error) => {
                 let (done, why) = ("Failed to defragment etcd member", error_text(&error));
                 let line = format!("{done}[{endpoint}]. took {took}. ({why})\n");
-                client.host.complain(line.as_bytes());
+                client.host.print_error(line.as_bytes());
                 failed = true;
             }
         }

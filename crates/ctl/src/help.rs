@@ -13,7 +13,7 @@ pub(crate) fn print<H: Host>(host: &H, name: &str, input: &Input) -> Result<(), 
         Err(_) => {
             let words: Vec<String> = input.args.iter().map(text).collect();
             let unknown = format!("There is no command `{}`.\n\n", words.join(" "));
-            host.complain((unknown + &page(name, &[root])).as_bytes());
+            host.print_error((unknown + &page(name, &[root])).as_bytes());
         }
     }
     Ok(())

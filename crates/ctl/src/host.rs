@@ -37,7 +37,7 @@ pub trait Host {
     fn print(&self, bytes: &[u8]);
 
     /// Prints to standard error.
-    fn complain(&self, bytes: &[u8]);
+    fn print_error(&self, bytes: &[u8]);
 
     /// The environment variables.
     fn variables(&self) -> Vec<(String, String)>;

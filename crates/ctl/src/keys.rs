@@ -104,7 +104,7 @@ pub(crate) async fn del<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
             "Warning: all keys from {from} up to {to} will be deleted in 2 seconds, unless you \
              interrupt this now. With `--range` there is no such pause.\n"
         );
-        shell.host.complain(warning.as_bytes());
+        shell.host.print_error(warning.as_bytes());
         shell.host.sleep(Duration::from_secs(2)).await;
     }
     let client = shell.connect().await?;

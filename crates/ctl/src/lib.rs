@@ -120,7 +120,7 @@ pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
             } else {
                 help::usage(name, &path)
             };
-            host.complain(format!("Error: {words}\n{usage}").as_bytes());
+            host.print_error(format!("Error: {words}\n{usage}").as_bytes());
             return 1;
         }
     };
@@ -131,7 +131,9 @@ pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
             if let (CommandKind::Group(_), Some(word)) = (&input.command().does, input.args.first())
             {
                 let (word, group) = (go::quoted(word), called(root.name, &input.path));
-                host.complain(format!("Error: unknown command {word} for {group:?}\n").as_bytes());
+                host.print_error(
+                    format!("Error: unknown command {word} for {group:?}\n").as_bytes(),
+                );
             }
             host.print(help::page(name, &input.path).as_bytes());
             return 0;
@@ -141,7 +143,7 @@ pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
         Ok(()) => 0,
         Err(Failure { code, words }) => {
             if let Some(words) = words {
-                host.complain(format!("Error: {words}\n").as_bytes());
+                host.print_error(format!("Error: {words}\n").as_bytes());
             }
             code
         }

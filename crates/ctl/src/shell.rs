@@ -110,7 +110,7 @@ impl<'h, H: Host> Shell<'h, H> {
         if input.is_on("debug") {
             for flag in flags(&input.path[..1]) {
                 let line = format!("{}={}\n", variable(flag.name), input.text(flag.name));
-                self.host.complain(line.as_bytes());
+                self.host.print_error(line.as_bytes());
             }
         }
         let format = Format::of(input.text("write-out"), input.is_on("hex"))
@@ -216,7 +216,7 @@ impl<H: Host> Client<'_, H> {
             Some(done) => done,
             None => {
                 if let Some(why) = cluster.trouble() {
-                    self.host.complain(format!("{why}\n").as_bytes());
+                    self.host.print_error(format!("{why}\n").as_bytes());
                 }
                 Err(timed_out())
             }
@@ -330,7 +330,7 @@ fn take_variables<H: Host>(host: &H, input: &mut Input) -> Result<(), Failure> {
             None if name == "ETCDCTL_API" || name.starts_with("ETCDCTL_WATCH_") => {}
             None => {
                 let line = format!("Warning: no flag of all commands is called {name}\n");
-                host.complain(line.as_bytes());
+                host.print_error(line.as_bytes());
             }
         }
     }

@@ -142,7 +142,7 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     database.finish().map_err(Failure::error)?;
     let (keys, revision) = (status.keys, compacted.unwrap_or(status.revision));
     let done = format!("restored {keys} keys of {path} at revision {revision}");
-    host.complain(
+    host.print_error(
         format!("{done}: `kvorum server --data-dir {dir}` begins with them\n").as_bytes(),
     );
     Ok(())

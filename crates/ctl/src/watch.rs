@@ -76,7 +76,7 @@ async fn interactive<H: Host>(client: Client<'_, H>, named: &[Bytes]) -> Result<
             return Err(Failure::input("error reading watch request line: EOF"));
         };
         let read = String::from_utf8_lossy(read);
-        let complain = |why: String| client.host.complain(format!("{why}\n").as_bytes());
+        let complain = |why: String| client.host.print_error(format!("{why}\n").as_bytes());
         let words = split(&read).map_err(Failure::input)?;
         match words.first().map(|word| &**word) {
             None => complain(format!("Invalid command: {read} (watch and progress supported)")),
@@ -149,7 +149,7 @@ async fn show<H: Host>(
             0 => response.cancel_reason.clone(),
             _ => error_text(&Error::Compacted),
         };
-        client.host.complain(format!("watch was canceled ({why})\n").as_bytes());
+        client.host.print_error(format!("watch was canceled ({why})\n").as_bytes());
     } else if response.events.is_empty() {
         client.host.print(format!("progress notify: {revision}\n").as_bytes());
     }
@@ -176,7 +176,7 @@ async fn show<H: Host>(
         };
         let words: Vec<String> = command.iter().map(|word| go::quoted(word)).collect();
         let line = format!("command [{}] error ({why})\n", words.join(" "));
-        client.host.complain(line.as_bytes());
+        client.host.print_error(line.as_bytes());
         return Err(Failure::silent(1));
     }
     Ok(())

@@ -91,7 +91,7 @@ impl Host for Terminal {
         self.io.print(&String::from_utf8_lossy(bytes));
     }
 
-    fn complain(&self, bytes: &[u8]) {
+    fn print_error(&self, bytes: &[u8]) {
         self.io.complain(&String::from_utf8_lossy(bytes));
     }
 

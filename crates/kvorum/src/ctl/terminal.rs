@@ -51,7 +51,7 @@ impl Host for Terminal {
         }
     }
 
-    fn complain(&self, bytes: &[u8]) {
+    fn print_error(&self, bytes: &[u8]) {
         // A failure to write to stderr cannot be reported anywhere.
         let _ = std::io::stderr().write_all(bytes);
     }
