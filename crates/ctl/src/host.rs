@@ -125,7 +125,7 @@ pub trait Cluster {
     fn open<M: Method>(&self, first: M::Request) -> Self::Stream<M>;
 
     /// The reason why no member can be reached now.
-    fn trouble(&self) -> Option<String>;
+    fn connection_error(&self) -> Option<String>;
 }
 
 /// A call with any number of requests and answers.

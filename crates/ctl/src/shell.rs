@@ -215,7 +215,7 @@ impl<H: Host> Client<'_, H> {
         match self.within(self.input.duration("command-timeout"), work).await {
             Some(done) => done,
             None => {
-                if let Some(why) = cluster.trouble() {
+                if let Some(why) = cluster.connection_error() {
                     self.host.print_error(format!("{why}\n").as_bytes());
                 }
                 Err(timed_out())

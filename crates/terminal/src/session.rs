@@ -143,7 +143,7 @@ impl Cluster for Session {
         talk
     }
 
-    fn trouble(&self) -> Option<String> {
+    fn connection_error(&self) -> Option<String> {
         None
     }
 }

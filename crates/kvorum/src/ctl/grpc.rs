@@ -266,7 +266,7 @@ impl Cluster for Members {
         CallStream { sender: is_watch::<M>().then_some(sender), answers }
     }
 
-    fn trouble(&self) -> Option<String> {
+    fn connection_error(&self) -> Option<String> {
         self.inner.state().trouble.clone()
     }
 }

@@ -109,8 +109,8 @@ impl Upstream for Members {
         Box::new(as_user(self, token).open::<methods::Snapshot>(SnapshotRequest {}))
     }
 
-    fn trouble(&self) -> Option<String> {
-        Cluster::trouble(self)
+    fn connection_error(&self) -> Option<String> {
+        Cluster::connection_error(self)
     }
 }
 

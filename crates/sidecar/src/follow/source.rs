@@ -30,7 +30,7 @@ pub trait Upstream: Send + Sync {
     fn snapshot(&self, token: &str) -> Box<dyn Answers<SnapshotResponse>>;
 
     /// The reason why no member can be reached now, if it is known.
-    fn trouble(&self) -> Option<String> {
+    fn connection_error(&self) -> Option<String> {
         None
     }
 }
@@ -176,7 +176,8 @@ impl Source {
 
     async fn call_in_time(&self, request: Request, token: &str) -> Result<Response> {
         timeout(CALL_MAX, self.upstream.call(request, token)).await.unwrap_or_else(|| {
-            let why = self.upstream.trouble().unwrap_or_else(|| "it takes too long".into());
+            let why =
+                self.upstream.connection_error().unwrap_or_else(|| "it takes too long".into());
             let urls = &self.settings.urls;
             Err(Error::Unavailable(format!(
                 "kvorum: the followed cluster at {urls} does not answer: {why}"
