@@ -59,11 +59,11 @@ impl Callers {
             TaskRequest::Open { id, answers } => {
                 self.streams.insert(id, answers);
             }
-            TaskRequest::Say { id, call } if self.streams.contains_key(&id) => {
+            TaskRequest::Send { id, call } if self.streams.contains_key(&id) => {
                 return Some(ToMember::Watch(id, call));
             }
             // The stream has ended, and its caller gets the reason.
-            TaskRequest::Say { .. } => {}
+            TaskRequest::Send { .. } => {}
             TaskRequest::End { id } => {
                 let known = self.calls.remove(&id).is_some() | self.streams.remove(&id).is_some();
                 return known.then_some(ToMember::End(id));

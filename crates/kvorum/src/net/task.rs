@@ -26,7 +26,7 @@ pub(crate) enum TaskRequest {
     /// Opens a watch stream.
     Open { id: u64, answers: Answers },
     /// Sends a request on a watch stream.
-    Say { id: u64, call: WatchCall },
+    Send { id: u64, call: WatchCall },
     /// The caller of a call or a stream has disconnected.
     End { id: u64 },
 }
@@ -140,7 +140,7 @@ impl Stream {
     /// Sends a request to the member.
     pub(crate) fn send(&self, request: WatchRequest) {
         let call = WatchCall { request, credentials: self.credentials.clone() };
-        self.ask(TaskRequest::Say { id: self.id, call });
+        self.ask(TaskRequest::Send { id: self.id, call });
     }
 
     /// The next response of the member. Nothing follows an error.
