@@ -35,7 +35,7 @@ impl Page {
         self.folder.set(storage::kept(&self.folder_entry()).unwrap_or_default());
         self.status_lines.set(Vec::new());
         for name in self.lives.get_untracked().keys() {
-            self.say(name, &ToWorker::Archive(self.archives()));
+            self.send_to_worker(name, &ToWorker::Archive(self.archives()));
         }
     }
 

@@ -302,7 +302,7 @@ impl Page {
                 self.learn_cluster(Some(cluster));
                 spawn_local(self.list_directories());
                 if self.archives() {
-                    self.say(name, &ToWorker::Archive(true));
+                    self.send_to_worker(name, &ToWorker::Archive(true));
                 }
             }
             FromWorker::Storage(storage) => {
@@ -399,7 +399,7 @@ impl Page {
     /// unless this one has the data in its memory.
     pub(crate) fn crash(self, name: &str) {
         if self.life_untracked(name).is_some_and(|life| life.in_memory()) {
-            self.say(name, &ToWorker::Crash);
+            self.send_to_worker(name, &ToWorker::Crash);
         } else {
             self.happen(name, Happening::Killed);
         }
@@ -410,7 +410,7 @@ impl Page {
         if self.phase(name) == Some(Phase::Paused) {
             // Its ports were closed when it paused.
             self.give_ports(name);
-            self.say(name, &ToWorker::Resume);
+            self.send_to_worker(name, &ToWorker::Resume);
             self.happen(name, Happening::Resumed);
             self.set_stage(name);
         } else {
@@ -427,7 +427,7 @@ impl Page {
         }
         let run = self.run_of(name);
         let message = if life.in_memory() { ToWorker::Pause } else { ToWorker::Stop };
-        self.say(name, &message);
+        self.send_to_worker(name, &message);
         self.happen(name, Happening::Asked);
         self.leaving(name).await;
         if self.phase(name) == Some(Phase::Leaving) && self.run_of(name) == run {
@@ -464,7 +464,7 @@ impl Page {
     }
 
     /// Sends a message to a member's Worker, if there is one.
-    pub(super) fn say(self, name: &str, message: &ToWorker) {
+    pub(super) fn send_to_worker(self, name: &str, message: &ToWorker) {
         self.hosts.with_value(|hosts| {
             if let Some(worker) = hosts.get(name).and_then(|host| host.worker.as_ref()) {
                 worker.send(message);

@@ -40,13 +40,13 @@ impl Page {
         let on = on_message.is_some();
         self.stage.watcher.set_value(on_message);
         for name in self.hosted() {
-            self.say(&name, &ToWorker::Watch(on));
+            self.send_to_worker(&name, &ToWorker::Watch(on));
         }
     }
 
     /// Freezes a member, or lets it go on.
     pub(crate) fn freeze(self, name: &str, frozen: bool) {
-        self.say(name, if frozen { &ToWorker::Freeze } else { &ToWorker::Thaw });
+        self.send_to_worker(name, if frozen { &ToWorker::Freeze } else { &ToWorker::Thaw });
         self.stage.frozen.update(|all| {
             if frozen {
                 all.insert(name.into());
@@ -101,7 +101,7 @@ impl Page {
     pub(super) fn set_stage(self, name: &str) {
         self.stage.frozen.update(|frozen| frozen.retain(|other| other != name));
         if self.stage.watcher.with_value(Option::is_some) {
-            self.say(name, &ToWorker::Watch(true));
+            self.send_to_worker(name, &ToWorker::Watch(true));
         }
         if self.stage.faults.with_untracked(|faults| !faults.is_empty()) {
             self.tell_faults(name);
@@ -118,7 +118,7 @@ impl Page {
             (first == name).then(|| (self.called_in_frames(other), fault.kind))
         };
         let faults = self.stage.faults.with_untracked(|all| all.iter().filter_map(own).collect());
-        self.say(name, &ToWorker::Trouble(faults));
+        self.send_to_worker(name, &ToWorker::Trouble(faults));
     }
 
     /// The names that frames have for a member: its name until it has greeted, then its raft id.
