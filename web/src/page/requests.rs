@@ -159,7 +159,7 @@ impl Page {
     }
 
     /// Sends a message on a stream. A stream that has ended ignores it.
-    pub(super) fn say_on_stream(self, stream: StreamId, call: WatchCall) {
+    pub(super) fn send_on_stream(self, stream: StreamId, call: WatchCall) {
         self.requests.update_value(|r| r.client.send_on(stream, call));
         self.drive();
     }

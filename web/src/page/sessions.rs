@@ -39,7 +39,7 @@ impl Page {
                         port.send(&message.encode_to_vec());
                     })
                 });
-                self.say_on_stream(stream, call);
+                self.send_on_stream(stream, call);
             }
             Ok(ClientMessage::End(_)) => {
                 if let Some(stream) = stream.take() {
