@@ -20,7 +20,7 @@ impl Page {
     pub(crate) async fn change_folder(self, function: &str) -> Result<(), String> {
         if let Some(name) = folder::call(function, &self.address().cluster).await?.as_string() {
             storage::keep(&self.folder_entry(), &name);
-            self.tell_tabs(&Word::Archive);
+            self.broadcast(&Word::Archive);
             self.folder_changed();
         }
         Ok(())

@@ -106,7 +106,7 @@ impl Page {
         }
         let lock = locks::take(&self.lock_name(&name), LOCK_WAIT_MS);
         if ask {
-            self.tell_tabs(&Word::HandOver(name.clone()));
+            self.broadcast(&Word::HandOver(name.clone()));
         }
         if let Some(lock) = lock.await {
             self.hold(name, Some(lock), Life::default());
@@ -385,7 +385,7 @@ impl Page {
         self.lives.update(|lives| drop(lives.remove(name)));
         self.local.update(|reports| drop(reports.remove(name)));
         self.reroute();
-        self.tell_tabs(&Word::Changed);
+        self.broadcast(&Word::Changed);
         spawn_local(self.look_at_locks());
     }
 

@@ -47,7 +47,7 @@ impl Page {
             return Err(why);
         }
         self.ask_hub().await?;
-        self.tell_tabs(&Word::Rebinding);
+        self.broadcast(&Word::Rebinding);
         drop(self.let_all_go());
         let chosen = self.chosen_backup.get_value();
         self.backup.set_value(chosen.filter(|_| to == Rebind::Restore));
@@ -59,7 +59,7 @@ impl Page {
         self.list_directories().await;
         // The other tabs have ended their members. They load the page again even if the removal
         // failed.
-        self.tell_tabs(&Word::Rebound);
+        self.broadcast(&Word::Rebound);
         removed?;
         if to != Rebind::Wipe {
             self.start_members();

@@ -19,7 +19,7 @@ impl Page {
         self.channel.set_value(channel);
     }
 
-    pub(super) fn tell_tabs(self, word: &Word) {
+    pub(super) fn broadcast(self, word: &Word) {
         self.channel.with_value(|channel| {
             if let Some(channel) = channel {
                 channel.send(word);
