@@ -45,7 +45,7 @@ impl Page {
     }
 
     /// Takes or frees the lock by which other tabs know that a member is at work.
-    pub(super) fn tell_work(self, name: &str, before: bool) {
+    pub(super) fn update_work_lock(self, name: &str, before: bool) {
         let now = self.at_work(name);
         if before && !now {
             self.set_work_lock(name, None);

@@ -333,7 +333,7 @@ impl Page {
         if life != before {
             self.lives.update(|lives| drop(lives.insert(name.into(), life)));
         }
-        self.tell_work(name, before.at_work());
+        self.update_work_lock(name, before.at_work());
         if before.phase == Phase::Leaving && self.phase(name) != Some(Phase::Leaving) {
             self.has_left(name);
         }
