@@ -73,7 +73,7 @@ impl Page {
             faults.extend(kind.map(|kind| Fault { between: (a.into(), b.into()), kind }));
         });
         for name in [a, b] {
-            self.tell_faults(name);
+            self.send_faults(name);
         }
     }
 
@@ -104,13 +104,13 @@ impl Page {
             self.send_to_worker(name, &ToWorker::Watch(true));
         }
         if self.stage.faults.with_untracked(|faults| !faults.is_empty()) {
-            self.tell_faults(name);
+            self.send_faults(name);
         }
     }
 
     /// Sends a member the faults of its links. One end of a link disturbs both directions: the
     /// first one that is in this page.
-    fn tell_faults(self, name: &str) {
+    fn send_faults(self, name: &str) {
         let hosted = self.hosted();
         let own = |fault: &Fault| {
             let (a, b) = &fault.between;
