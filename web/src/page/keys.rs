@@ -237,7 +237,7 @@ impl Keys {
             let watch = self.page.watch(scope.watch(next), move |response| self.changed(response));
             self.work.update_value(|work| work.watch = Some(watch));
         }
-        self.read_on();
+        self.read_next();
         self.search_values();
     }
 

@@ -58,7 +58,7 @@ impl Keys {
     }
 
     /// Reads the remaining keys, part by part.
-    pub(super) fn read_on(self) {
+    pub(super) fn read_next(self) {
         let wanted = self.table.with_untracked(KeyTable::wanted);
         let Some((scope, from, revision)) = wanted else { return };
         let range = RangeRequest { key: from, revision, ..scope.range(0) };
@@ -73,7 +73,7 @@ impl Keys {
                     let next = Some(part.next).filter(|next| !next.is_empty());
                     self.table.update_untracked(|table| table.more(part.kvs, next));
                     self.draw();
-                    self.read_on();
+                    self.read_next();
                 }
                 // The revision of the parts was compacted, so all keys are read again at a newer
                 // one.
