@@ -22,14 +22,14 @@ const QUIET_FAILURES: u32 = 3;
 /// The page's end of the link.
 #[derive(Default)]
 pub(crate) struct Hub {
-    line: Option<Line>,
+    line: Option<Transport>,
     failures: u32,
     /// Counts the links: a retry for an older one is dropped.
     run: u32,
 }
 
 /// What carries frames to the relay and back.
-enum Line {
+enum Transport {
     /// To a hub.
     Socket(Socket),
     /// To the SharedWorker of this browser.
@@ -76,7 +76,7 @@ impl Page {
             Happened::Closed { code, reason } => self.link_lost(code, &reason),
         });
         match socket {
-            Ok(socket) => self.hub.update_value(|hub| hub.line = Some(Line::Socket(socket))),
+            Ok(socket) => self.hub.update_value(|hub| hub.line = Some(Transport::Socket(socket))),
             Err(_) => self.link_lost(0, ""),
         }
     }
@@ -96,7 +96,7 @@ impl Page {
             }
         });
         let Some(shared) = shared else { return self.link.set(Link::Alone) };
-        self.hub.update_value(|hub| hub.line = Some(Line::Shared(shared)));
+        self.hub.update_value(|hub| hub.line = Some(Transport::Shared(shared)));
         self.register();
     }
 
@@ -112,8 +112,8 @@ impl Page {
     /// Sends a frame, if the link is there.
     pub(super) fn send(self, frame: &Frame<'_>) {
         self.hub.with_value(|hub| match &hub.line {
-            Some(Line::Socket(socket)) => socket.send(&frame.encode()),
-            Some(Line::Shared(shared)) => shared.send(&frame.encode()),
+            Some(Transport::Socket(socket)) => socket.send(&frame.encode()),
+            Some(Transport::Shared(shared)) => shared.send(&frame.encode()),
             None => {}
         });
     }
