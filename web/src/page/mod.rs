@@ -153,7 +153,7 @@ pub(crate) struct Page {
     /// The login of the page's user.
     pub(crate) login: login::Login,
     /// What lessons know of the user, beside the state of the members.
-    pub(crate) taught: taught::Taught,
+    pub(crate) taught: taught::LessonFacts,
     hub: StoredValue<hub::Hub, LocalStorage>,
     hosts: StoredValue<LiteMap<String, members::Host>, LocalStorage>,
     /// How many members' locks this page waits for: it may soon run these members.
@@ -214,7 +214,7 @@ impl Page {
             ended: StoredValue::default(),
             stage: stage::Stage::default(),
             login: login::Login::default(),
-            taught: taught::Taught::default(),
+            taught: taught::LessonFacts::default(),
             hub: StoredValue::new_local(hub::Hub::default()),
             hosts: StoredValue::new_local(LiteMap::new()),
             taking: StoredValue::default(),

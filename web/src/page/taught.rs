@@ -17,7 +17,7 @@ use crate::rules::live;
 
 /// The facts of lessons that only this page knows. Copies share the same state.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Taught {
+pub(crate) struct LessonFacts {
     keys: RwSignal<LiteMap<Vec<u8>, KeyValue>>,
     /// How many requests of each kind were made from this page.
     deeds: RwSignal<LiteMap<&'static str, u64>>,
@@ -29,7 +29,7 @@ pub(crate) struct Taught {
 /// The pause before a cluster that did not answer is asked again.
 const AGAIN: Duration = Duration::from_secs(1);
 
-impl Taught {
+impl LessonFacts {
     /// Counts a request.
     pub(crate) fn count(self, deed: &'static str) {
         self.deeds.update(|deeds| *deeds.entry(deed).or_default() += 1);
