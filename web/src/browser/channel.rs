@@ -7,7 +7,7 @@ use super::js;
 
 /// A message from one tab to the others.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Word {
+pub(crate) enum TabMessage {
     /// The sender wants to run this member: please hand it over.
     HandOver(String),
     /// The name goes to another cluster: end your members.
@@ -20,7 +20,7 @@ pub(crate) enum Word {
     Archive,
 }
 
-impl Word {
+impl TabMessage {
     fn to_js(&self) -> JsValue {
         match self {
             Self::HandOver(member) => {
@@ -54,10 +54,13 @@ pub(crate) struct Channel {
 
 impl Channel {
     /// Opens the channel. Returns nothing if the browser has no such channels.
-    pub(crate) fn open(cluster: &str, mut on_message: impl FnMut(Word) + 'static) -> Option<Self> {
+    pub(crate) fn open(
+        cluster: &str,
+        mut on_message: impl FnMut(TabMessage) + 'static,
+    ) -> Option<Self> {
         let inner = BroadcastChannel::new(&format!("kvorum/{cluster}")).ok()?;
         let on_message = Closure::new(move |event: MessageEvent| {
-            if let Some(word) = Word::from_js(&event.data()) {
+            if let Some(word) = TabMessage::from_js(&event.data()) {
                 on_message(word);
             }
         });
@@ -66,7 +69,7 @@ impl Channel {
     }
 
     /// Sends a message to the other tabs.
-    pub(crate) fn send(&self, word: &Word) {
+    pub(crate) fn send(&self, word: &TabMessage) {
         // This fails only on a closed channel, and this one is closed by dropping it.
         let _ = self.inner.post_message(&word.to_js());
     }

@@ -6,7 +6,7 @@ use leptos::prelude::*;
 use wasm_bindgen::JsCast as _;
 
 use super::Page;
-use crate::browser::channel::Word;
+use crate::browser::channel::TabMessage;
 use crate::browser::worker::{Backup, ToWorker};
 use crate::browser::{folder, storage};
 
@@ -20,7 +20,7 @@ impl Page {
     pub(crate) async fn change_folder(self, function: &str) -> Result<(), String> {
         if let Some(name) = folder::call(function, &self.address().cluster).await?.as_string() {
             storage::keep(&self.folder_entry(), &name);
-            self.broadcast(&Word::Archive);
+            self.broadcast(&TabMessage::Archive);
             self.folder_changed();
         }
         Ok(())

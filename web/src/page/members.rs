@@ -7,7 +7,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use super::Page;
 use crate::browser::bell::Bell;
-use crate::browser::channel::Word;
+use crate::browser::channel::TabMessage;
 use crate::browser::locks::{self, Held};
 use crate::browser::worker::{Backup, FromWorker, Start, ToWorker, Worker};
 use crate::browser::{shared, storage, time, visit};
@@ -106,7 +106,7 @@ impl Page {
         }
         let lock = locks::take(&self.lock_name(&name), LOCK_WAIT_MS);
         if ask {
-            self.broadcast(&Word::HandOver(name.clone()));
+            self.broadcast(&TabMessage::HandOver(name.clone()));
         }
         if let Some(lock) = lock.await {
             self.hold(name, Some(lock), Life::default());
@@ -385,7 +385,7 @@ impl Page {
         self.lives.update(|lives| drop(lives.remove(name)));
         self.local.update(|reports| drop(reports.remove(name)));
         self.reroute();
-        self.broadcast(&Word::Changed);
+        self.broadcast(&TabMessage::Changed);
         spawn_local(self.look_at_locks());
     }
 

@@ -20,7 +20,7 @@ use wasm_bindgen_futures::JsFuture;
 use web_sys::File;
 
 use super::{Link, Page};
-use crate::browser::channel::Word;
+use crate::browser::channel::TabMessage;
 use crate::browser::worker::Backup;
 use crate::browser::{js, reader, storage, time};
 use crate::rules::rebind::Rebind;
@@ -47,7 +47,7 @@ impl Page {
             return Err(why);
         }
         self.ask_hub().await?;
-        self.broadcast(&Word::Rebinding);
+        self.broadcast(&TabMessage::Rebinding);
         drop(self.let_all_go());
         let chosen = self.chosen_backup.get_value();
         self.backup.set_value(chosen.filter(|_| to == Rebind::Restore));
@@ -59,7 +59,7 @@ impl Page {
         self.list_directories().await;
         // The other tabs have ended their members. They load the page again even if the removal
         // failed.
-        self.broadcast(&Word::Rebound);
+        self.broadcast(&TabMessage::Rebound);
         removed?;
         if to != Rebind::Wipe {
             self.start_members();

@@ -8,7 +8,7 @@ use wasm_bindgen_futures::spawn_local;
 use web_sys::PageTransitionEvent;
 
 use super::Page;
-use crate::browser::channel::{Channel, Word};
+use crate::browser::channel::{Channel, TabMessage};
 use crate::rules::life::Life;
 use crate::rules::plan::Binding;
 
@@ -19,7 +19,7 @@ impl Page {
         self.channel.set_value(channel);
     }
 
-    pub(super) fn broadcast(self, word: &Word) {
+    pub(super) fn broadcast(self, word: &TabMessage) {
         self.channel.with_value(|channel| {
             if let Some(channel) = channel {
                 channel.send(word);
@@ -27,16 +27,16 @@ impl Page {
         });
     }
 
-    fn handle(self, word: Word) {
+    fn handle(self, word: TabMessage) {
         match word {
-            Word::HandOver(name) => self.hand_over(name),
-            Word::Rebinding => drop(self.let_all_go()),
-            Word::Rebound => {
+            TabMessage::HandOver(name) => self.hand_over(name),
+            TabMessage::Rebinding => drop(self.let_all_go()),
+            TabMessage::Rebound => {
                 // This fails only if the page is being closed.
                 let _ = window().location().reload();
             }
-            Word::Archive => self.folder_changed(),
-            Word::Changed => spawn_local(self.look_at_locks()),
+            TabMessage::Archive => self.folder_changed(),
+            TabMessage::Changed => spawn_local(self.look_at_locks()),
         }
     }
 
