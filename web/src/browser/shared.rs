@@ -5,7 +5,7 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 use web_sys::{MessageEvent, MessagePort, SharedWorker, WorkerOptions, WorkerType};
 
-use super::socket::Happened;
+use super::socket::SocketEvent;
 use super::{js, locks};
 
 /// How long to wait for the page's own lock. No other page requests it, so it is free at once.
@@ -47,12 +47,12 @@ pub(crate) struct Shared {
 
 impl Shared {
     /// Opens the link. It can be used at once: frames wait until the relay has started.
-    pub(crate) fn open(secret: &str, happened: impl Fn(Happened) + 'static) -> Option<Self> {
+    pub(crate) fn open(secret: &str, happened: impl Fn(SocketEvent) + 'static) -> Option<Self> {
         let port = port(secret)?;
         let on_message = Closure::new(move |event: MessageEvent| {
             happened(match event.data().dyn_into::<Uint8Array>() {
-                Ok(frame) => Happened::Frame(frame.to_vec()),
-                Err(closed) => Happened::Closed {
+                Ok(frame) => SocketEvent::Frame(frame.to_vec()),
+                Err(closed) => SocketEvent::Closed {
                     code: js::get(&closed, "code").as_f64().unwrap_or_default() as u16,
                     reason: js::get_string(&closed, "reason").unwrap_or_default(),
                 },

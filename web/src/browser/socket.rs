@@ -18,7 +18,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const ABNORMAL_CLOSURE: u16 = 1006;
 
 /// An event of a socket or of another link.
-pub(crate) enum Happened {
+pub(crate) enum SocketEvent {
     Open,
     Frame(Vec<u8>),
     Closed { code: u16, reason: String },
@@ -36,19 +36,19 @@ pub(crate) struct Socket {
 impl Socket {
     pub(crate) fn open(
         url: &str,
-        happened: impl Fn(Happened) + Clone + 'static,
+        happened: impl Fn(SocketEvent) + Clone + 'static,
     ) -> Result<Self, JsValue> {
         let inner = WebSocket::new(url)?;
         inner.set_binary_type(BinaryType::Arraybuffer);
         let (opened, closed) = (happened.clone(), happened.clone());
-        let on_open = Closure::new(move |_| opened(Happened::Open));
+        let on_open = Closure::new(move |_| opened(SocketEvent::Open));
         // This is `None` until the first keepalive, because older relays send none.
         let silent_checks = Rc::new(Cell::new(None));
         let (checks, lost) = (silent_checks.clone(), happened.clone());
         let check = move || {
             checks.set(checks.get().map(|checks| checks + 1));
             if checks.get() == Some(SILENT_CHECKS) {
-                lost(Happened::Closed { code: ABNORMAL_CLOSURE, reason: String::new() });
+                lost(SocketEvent::Closed { code: ABNORMAL_CLOSURE, reason: String::new() });
             }
         };
         let checking = set_interval_with_handle(check, CHECK_INTERVAL)?;
@@ -57,11 +57,11 @@ impl Socket {
                 silent_checks.set(Some(0));
             }
             if let Ok(buffer) = event.data().dyn_into::<ArrayBuffer>() {
-                happened(Happened::Frame(Uint8Array::new(&buffer).to_vec()));
+                happened(SocketEvent::Frame(Uint8Array::new(&buffer).to_vec()));
             }
         });
         let on_close = Closure::new(move |event: CloseEvent| {
-            closed(Happened::Closed { code: event.code(), reason: event.reason() });
+            closed(SocketEvent::Closed { code: event.code(), reason: event.reason() });
         });
         inner.set_onopen(Some(on_open.as_ref().unchecked_ref()));
         inner.set_onmessage(Some(on_message.as_ref().unchecked_ref()));

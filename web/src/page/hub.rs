@@ -9,7 +9,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use super::{Link, Page};
 use crate::browser::shared::Shared;
-use crate::browser::socket::{Happened, Socket};
+use crate::browser::socket::{Socket, SocketEvent};
 use crate::browser::{build, time, visit};
 use crate::rules::backoff;
 use crate::rules::plan::Binding;
@@ -71,9 +71,9 @@ impl Page {
             return self.meet_tabs();
         }
         let socket = Socket::open(&self.relay_url(), move |happened| match happened {
-            Happened::Open => self.register(),
-            Happened::Frame(bytes) => self.take_frame(&bytes),
-            Happened::Closed { code, reason } => self.link_lost(code, &reason),
+            SocketEvent::Open => self.register(),
+            SocketEvent::Frame(bytes) => self.take_frame(&bytes),
+            SocketEvent::Closed { code, reason } => self.link_lost(code, &reason),
         });
         match socket {
             Ok(socket) => self.hub.update_value(|hub| hub.line = Some(Transport::Socket(socket))),
@@ -88,8 +88,8 @@ impl Page {
             self.binding.set(Binding::Free);
         }
         let shared = Shared::open(&self.secret.get_value(), move |happened| match happened {
-            Happened::Frame(bytes) => self.take_frame(&bytes),
-            Happened::Open | Happened::Closed { .. } => {
+            SocketEvent::Frame(bytes) => self.take_frame(&bytes),
+            SocketEvent::Open | SocketEvent::Closed { .. } => {
                 self.disconnect();
                 self.link.set(Link::Alone);
                 self.reroute();
