@@ -29,7 +29,7 @@ pub(crate) fn replace(query: &str) {
 }
 
 /// The page's address without what follows its `?`.
-pub(crate) fn place() -> String {
+pub(crate) fn base_url() -> String {
     let location = window().location();
     let part = |part: Result<String, JsValue>| part.unwrap_or_default();
     part(location.origin()) + &part(location.pathname())

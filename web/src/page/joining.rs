@@ -39,12 +39,12 @@ impl Page {
     /// others join.
     pub(crate) async fn invite(self, terms: InvitationTerms, from: &str) -> Result<String, String> {
         let key = self.invitation(terms).await?;
-        Ok(visit::place() + &self.address().of_invitation(&key, from))
+        Ok(visit::base_url() + &self.address().of_invitation(&key, from))
     }
 
     /// Whose cluster this is, for a user who has come by an invitation.
     pub(crate) fn welcome(self) -> Option<String> {
-        self.address.with_value(|address| address.welcome(&visit::place()))
+        self.address.with_value(|address| address.welcome(&visit::base_url()))
     }
 
     /// Creates an invitation, and returns its key.
