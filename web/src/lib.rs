@@ -67,7 +67,7 @@ async fn runs_member(address: &Address) -> bool {
 /// the name of the member that has joined in this browser before, or a new one. At an untrusted
 /// hub, a cluster without a name gets one that nobody can guess.
 async fn named(mut address: Address, source: Source) -> Address {
-    if source == Source::UntrustedHub && browser::visit::asked("cluster").is_none() {
+    if source == Source::UntrustedHub && browser::visit::parameter("cluster").is_none() {
         let draw = || format!("c-{:.16}", browser::time::secret());
         address.cluster = browser::storage::shared_by_tabs("kvorum-cluster", draw).await;
         browser::visit::ask("cluster", &address.cluster);

@@ -61,7 +61,7 @@ fn matches(media: &str) -> bool {
 }
 
 /// The value of a parameter behind the `?` of the page's address, as it is written there.
-pub(crate) fn asked(wanted: &str) -> Option<String> {
+pub(crate) fn parameter(wanted: &str) -> Option<String> {
     let query = window().location().search().ok()?;
     let mut pairs = query.trim_start_matches('?').split('&').map(|pair| {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));

@@ -260,7 +260,7 @@ impl Branch {
 
 /// A parameter of the page's address; empty if it is missing.
 fn parameter(name: &str) -> String {
-    let text = visit::asked(name).unwrap_or_default();
+    let text = visit::parameter(name).unwrap_or_default();
     link::unescaped_text(&text).unwrap_or(text)
 }
 

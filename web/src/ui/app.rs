@@ -29,7 +29,7 @@ pub(crate) fn App(address: Result<Address, String>, source: Source) -> impl Into
     provide_context(Question::default());
     provide_context(terminal::Typed::default());
     match address {
-        Ok(address) if source == Source::Server && visit::asked("branch").is_some() => {
+        Ok(address) if source == Source::Server && visit::parameter("branch").is_some() => {
             view! { <BranchPage address/> }.into_any()
         }
         Ok(address) => view! { <Cluster address source/> }.into_any(),

@@ -47,7 +47,7 @@ impl Lessons {
 
     /// Shows the lessons if the page's address contains `lesson` or `lesson=NAME`.
     pub fn show_asked(self) {
-        if let Some(name) = visit::asked("lesson") {
+        if let Some(name) = visit::parameter("lesson") {
             self.show(Some(&*name).filter(|name| !name.is_empty()));
         }
     }

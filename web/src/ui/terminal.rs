@@ -14,7 +14,7 @@ const SCRIPT: &str = "assets/terminal.js";
 
 /// Whether the page's address requests only the terminal.
 pub(super) fn is_alone() -> bool {
-    visit::asked("terminal").is_some()
+    visit::parameter("terminal").is_some()
 }
 
 /// A command for the terminal, which opens and runs it.
