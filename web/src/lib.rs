@@ -70,13 +70,13 @@ async fn named(mut address: Address, source: Source) -> Address {
     if source == Source::UntrustedHub && browser::visit::parameter("cluster").is_none() {
         let draw = || format!("c-{:.16}", browser::time::secret());
         address.cluster = browser::storage::shared_by_tabs("kvorum-cluster", draw).await;
-        browser::visit::ask("cluster", &address.cluster);
+        browser::visit::add_parameter("cluster", &address.cluster);
     }
     if address.join.is_some() && address.member.is_none() {
         let held = browser::storage::list(&address.cluster).await.unwrap_or_default();
         let name = rules::plan::joined(&address.initial, &held);
         let name = name.unwrap_or_else(|| format!("guest-{:.4}", browser::time::secret()));
-        browser::visit::ask("member", &name);
+        browser::visit::add_parameter("member", &name);
         address.member = Some(name);
     }
     address

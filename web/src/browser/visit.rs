@@ -14,7 +14,7 @@ pub(crate) fn goes_back() -> bool {
 }
 
 /// Adds `name=value` to the page's address. The page is not loaded again.
-pub(crate) fn ask(name: &str, value: &str) {
+pub(crate) fn add_parameter(name: &str, value: &str) {
     let location = window().location();
     let before = location.search().unwrap_or_default();
     let sign = if before.is_empty() { "?" } else { "&" };
