@@ -74,7 +74,7 @@ fn bytes_of(text: &str) -> Bytes {
 }
 
 /// Describes the answer: the branch that was run, and a line for each operation.
-pub fn told(answer: &TxnResponse) -> Vec<String> {
+pub fn describe(answer: &TxnResponse) -> Vec<String> {
     let branch = match answer.succeeded {
         true => "All comparisons held: “then” was done.",
         false => "A comparison did not hold: “else” was done.",

@@ -47,7 +47,7 @@ pub(super) fn Builder() -> impl IntoView {
         };
         page.command.set(command::txn(&txn));
         page.call(&Request::Txn(txn), PATIENCE, move |answer| match answer.result {
-            Ok(Response::Txn(answer)) => drop(text.try_set(builder::told(&answer))),
+            Ok(Response::Txn(answer)) => drop(text.try_set(builder::describe(&answer))),
             Ok(_) => {}
             Err(why) => drop(error.try_set(Some(format!("Transaction: {}", why.text())))),
         });
