@@ -126,9 +126,9 @@ impl State {
 }
 
 /// A state, its text, and a note.
-pub(super) type Said = (State, String, Option<String>);
+pub(super) type StateText = (State, String, Option<String>);
 
-pub(super) fn said(state: State, text: &str, note: Option<String>) -> Said {
+pub(super) fn said(state: State, text: &str, note: Option<String>) -> StateText {
     (state, text.into(), note)
 }
 
@@ -161,7 +161,7 @@ pub fn card(facts: &Facts) -> Card {
 }
 
 /// The state of a member whose lock this page holds.
-fn hosted(life: &Life, report: Option<&MemberReport>) -> Said {
+fn hosted(life: &Life, report: Option<&MemberReport>) -> StateText {
     match &life.phase {
         Phase::Held => said(State::Waiting, "waiting", Some("Waits for the hub.".into())),
         Phase::Starting => said(State::Waiting, "starting", None),
@@ -192,7 +192,7 @@ fn hosted(life: &Life, report: Option<&MemberReport>) -> Said {
 const LOST: &str = "Its data was in memory, because this browser refused files, and is gone.";
 
 /// The state of a member according to its report.
-pub(super) fn reported(report: &MemberReport) -> Said {
+pub(super) fn reported(report: &MemberReport) -> StateText {
     match &report.role {
         Role::Leader => said(State::Leader, "leader", None),
         Role::Follower => said(State::Follower, "follower", None),
@@ -210,7 +210,7 @@ pub(super) fn reported(report: &MemberReport) -> Said {
 }
 
 /// The state of a member that does not run in this page.
-fn unhosted(facts: &Facts) -> Said {
+fn unhosted(facts: &Facts) -> StateText {
     if facts.present {
         return match &facts.report {
             Some(report) => reported(report),
@@ -233,7 +233,7 @@ fn unhosted(facts: &Facts) -> Said {
     }
 }
 
-fn not_here(no_files: bool) -> Said {
+fn not_here(no_files: bool) -> StateText {
     if no_files {
         return said(State::Lost, "lost", Some(LOST.into()));
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use api::report::{LinkState, MemberReport, Role};
 
-use crate::rules::card::{Card, Location, Said, State, reported, said};
+use crate::rules::card::{Card, Location, State, StateText, reported, said};
 
 /// The names of all members in these reports, sorted.
 pub fn names<'a>(reports: impl Iterator<Item = &'a MemberReport>) -> Vec<String> {
@@ -46,7 +46,7 @@ pub fn card(name: &str, server: Option<&MemberReport>) -> Card {
 }
 
 /// The state of another member, according to the server's own member.
-fn peer(name: &str, report: &MemberReport) -> Said {
+fn peer(name: &str, report: &MemberReport) -> StateText {
     let link = report.peers.iter().find(|peer| peer.name == name).map(|peer| peer.link);
     let awaited = match &report.role {
         Role::Waiting { awaited } => awaited.iter().any(|one| one == name),
