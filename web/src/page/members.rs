@@ -11,7 +11,7 @@ use crate::browser::channel::TabMessage;
 use crate::browser::locks::{self, Held};
 use crate::browser::worker::{Backup, FromWorker, Start, ToWorker, Worker};
 use crate::browser::{shared, storage, time, visit};
-use crate::rules::life::{Duty, Happening, Life, Phase, Storage};
+use crate::rules::life::{Duty, Life, MemberEvent, Phase, Storage};
 use crate::rules::plan::{self, Binding, Place, Verdict};
 use crate::rules::source::Source;
 
@@ -218,7 +218,7 @@ impl Page {
                     host.worker = Some(worker);
                 }
             }),
-            Err(reason) => self.happen(name, Happening::Crashed(reason)),
+            Err(reason) => self.happen(name, MemberEvent::Crashed(reason)),
         }
     }
 
@@ -258,7 +258,7 @@ impl Page {
         });
         if started.flatten().is_some() {
             self.give_ports(name);
-            self.happen(name, Happening::Started);
+            self.happen(name, MemberEvent::Started);
             self.set_stage(name);
         }
     }
@@ -292,7 +292,7 @@ impl Page {
             FromWorker::Report(report) => {
                 self.learn_cluster(report.cluster);
                 self.local.update(|reports| drop(reports.insert(name.into(), report)));
-                self.happen(name, Happening::Reported);
+                self.happen(name, MemberEvent::Reported);
                 self.reroute();
             }
             FromWorker::Server { session, body } => self.member_answered(name, session, &body),
@@ -309,24 +309,24 @@ impl Page {
                 if storage == Storage::Files {
                     self.stores_here();
                 }
-                self.happen(name, Happening::Stores(storage));
+                self.happen(name, MemberEvent::Stores(storage));
             }
             FromWorker::Seen(messages) => self.saw(name, messages),
-            FromWorker::Left => self.happen(name, Happening::Left),
+            FromWorker::Left => self.happen(name, MemberEvent::Left),
             FromWorker::Paused => {
                 self.local.update(|reports| drop(reports.remove(name)));
-                self.happen(name, Happening::Paused);
+                self.happen(name, MemberEvent::Paused);
             }
-            FromWorker::Halted(reason) => self.happen(name, Happening::Halted(reason)),
+            FromWorker::Halted(reason) => self.happen(name, MemberEvent::Halted(reason)),
             FromWorker::Failed { reason, again } => {
-                self.happen(name, Happening::Failed { reason, again });
+                self.happen(name, MemberEvent::Failed { reason, again });
             }
-            FromWorker::Crashed(reason) => self.happen(name, Happening::Crashed(reason)),
+            FromWorker::Crashed(reason) => self.happen(name, MemberEvent::Crashed(reason)),
         }
     }
 
     /// Applies an event to the member's state, and does what follows from it.
-    fn happen(self, name: &str, happening: Happening) {
+    fn happen(self, name: &str, happening: MemberEvent) {
         let Some(mut life) = self.life_untracked(name) else { return };
         let before = life.clone();
         let duty = life.after(time::now_ms() as u64, happening);
@@ -401,7 +401,7 @@ impl Page {
         if self.life_untracked(name).is_some_and(|life| life.in_memory()) {
             self.send_to_worker(name, &ToWorker::Crash);
         } else {
-            self.happen(name, Happening::Killed);
+            self.happen(name, MemberEvent::Killed);
         }
     }
 
@@ -411,7 +411,7 @@ impl Page {
             // Its ports were closed when it paused.
             self.give_ports(name);
             self.send_to_worker(name, &ToWorker::Resume);
-            self.happen(name, Happening::Resumed);
+            self.happen(name, MemberEvent::Resumed);
             self.set_stage(name);
         } else {
             self.start_worker(name);
@@ -422,18 +422,18 @@ impl Page {
     async fn leave(self, name: &str) {
         let Some(life) = self.life_untracked(name) else { return };
         if !life.runs() {
-            self.happen(name, Happening::Left);
+            self.happen(name, MemberEvent::Left);
             return;
         }
         let run = self.run_of(name);
         let message = if life.in_memory() { ToWorker::Pause } else { ToWorker::Stop };
         self.send_to_worker(name, &message);
-        self.happen(name, Happening::Asked);
+        self.happen(name, MemberEvent::Asked);
         self.leaving(name).await;
         if self.phase(name) == Some(Phase::Leaving) && self.run_of(name) == run {
             // A Worker that does not answer is ended all the same: the log survives that. A member
             // in memory goes on, because ending it would lose its data.
-            let late = if life.in_memory() { Happening::Resumed } else { Happening::Left };
+            let late = if life.in_memory() { MemberEvent::Resumed } else { MemberEvent::Left };
             self.happen(name, late);
         }
     }

@@ -70,7 +70,7 @@ pub struct Life {
 
 /// An event of a member in this page.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Happening {
+pub enum MemberEvent {
     /// The Worker was started.
     Started,
     /// The member was asked to leave or to pause.
@@ -168,31 +168,31 @@ impl Life {
     }
 
     /// Applies an event at a time in milliseconds. Returns the reaction of the page.
-    pub fn after(&mut self, now: u64, happening: Happening) -> Duty {
+    pub fn after(&mut self, now: u64, happening: MemberEvent) -> Duty {
         match happening {
-            Happening::Started => {
+            MemberEvent::Started => {
                 self.runs_since = None;
                 self.set(Phase::Starting)
             }
-            Happening::Asked => self.set(Phase::Leaving),
-            Happening::Resumed => self.set(Phase::Running),
-            Happening::Reported if self.phase == Phase::Starting => {
+            MemberEvent::Asked => self.set(Phase::Leaving),
+            MemberEvent::Resumed => self.set(Phase::Running),
+            MemberEvent::Reported if self.phase == Phase::Starting => {
                 self.runs_since = Some(now);
                 self.set(Phase::Running)
             }
-            Happening::Reported => Duty::None,
-            Happening::Stores(storage) => {
+            MemberEvent::Reported => Duty::None,
+            MemberEvent::Stores(storage) => {
                 self.storage = Some(storage);
                 Duty::None
             }
-            Happening::Left => self.end(Phase::Stopped),
+            MemberEvent::Left => self.end(Phase::Stopped),
             // A member in memory is killed within its Worker, because its data would be lost.
-            Happening::Killed if self.can_crash() && !self.in_memory() => self.end(Phase::Killed),
-            Happening::Killed => Duty::None,
-            Happening::Paused => self.set(Phase::Paused),
-            Happening::Halted(reason) => self.end(Phase::Halted(reason)),
-            Happening::Failed { reason, again: false } => self.end(Phase::Failed(reason)),
-            Happening::Failed { reason, again: true } | Happening::Crashed(reason) => {
+            MemberEvent::Killed if self.can_crash() && !self.in_memory() => self.end(Phase::Killed),
+            MemberEvent::Killed => Duty::None,
+            MemberEvent::Paused => self.set(Phase::Paused),
+            MemberEvent::Halted(reason) => self.end(Phase::Halted(reason)),
+            MemberEvent::Failed { reason, again: false } => self.end(Phase::Failed(reason)),
+            MemberEvent::Failed { reason, again: true } | MemberEvent::Crashed(reason) => {
                 self.crashed(now, reason)
             }
         }
@@ -231,9 +231,9 @@ mod tests {
 
     fn running() -> Life {
         let mut life = Life::default();
-        life.after(0, Happening::Started);
-        life.after(0, Happening::Stores(Storage::Files));
-        life.after(0, Happening::Reported);
+        life.after(0, MemberEvent::Started);
+        life.after(0, MemberEvent::Stores(Storage::Files));
+        life.after(0, MemberEvent::Reported);
         assert_eq!(life.phase, Phase::Running);
         life
     }
@@ -241,17 +241,17 @@ mod tests {
     #[test]
     fn a_crashed_member_restarts_after_growing_pauses() {
         let mut life = running();
-        let crash = || Happening::Crashed("trap".into());
+        let crash = || MemberEvent::Crashed("trap".into());
         assert_eq!(life.after(1, crash()), Duty::StartAfter(250));
-        life.after(251, Happening::Started);
+        life.after(251, MemberEvent::Started);
         assert_eq!(life.after(252, crash()), Duty::StartAfter(500), "before any report");
-        life.after(752, Happening::Started);
-        life.after(800, Happening::Reported);
+        life.after(752, MemberEvent::Started);
+        life.after(800, MemberEvent::Reported);
         assert_eq!(life.after(801, crash()), Duty::StartAfter(1000), "soon after a report");
-        life.after(1801, Happening::Started);
-        life.after(2000, Happening::Reported);
+        life.after(1801, MemberEvent::Started);
+        life.after(2000, MemberEvent::Reported);
         assert_eq!(life.after(1999 + WELL_MS, crash()), Duty::StartAfter(2000));
-        life.after(4000 + WELL_MS, Happening::Started);
+        life.after(4000 + WELL_MS, MemberEvent::Started);
         assert_eq!(life.after(9 * WELL_MS, crash()), Duty::StartAfter(4000), "it never ran");
     }
 
@@ -259,22 +259,22 @@ mod tests {
     fn a_successful_run_resets_the_pauses() {
         let mut life = running();
         for now in [1, 2, 3] {
-            life.after(now, Happening::Crashed("trap".into()));
-            life.after(now, Happening::Started);
+            life.after(now, MemberEvent::Crashed("trap".into()));
+            life.after(now, MemberEvent::Started);
         }
-        life.after(100, Happening::Reported);
-        life.after(20_000, Happening::Reported);
-        let crash = Happening::Crashed("trap".into());
+        life.after(100, MemberEvent::Reported);
+        life.after(20_000, MemberEvent::Reported);
+        let crash = MemberEvent::Crashed("trap".into());
         assert_eq!(life.after(100 + WELL_MS, crash), Duty::StartAfter(250));
     }
 
     #[test]
     fn a_halted_or_refused_start_is_final() {
         let mut life = running();
-        assert_eq!(life.after(0, Happening::Halted("sync failed".into())), Duty::End);
+        assert_eq!(life.after(0, MemberEvent::Halted("sync failed".into())), Duty::End);
         assert!(life.can_restart() && !life.can_stop());
         let mut life = running();
-        let failed = Happening::Failed { reason: "log is damaged".into(), again: false };
+        let failed = MemberEvent::Failed { reason: "log is damaged".into(), again: false };
         assert_eq!(life.after(0, failed), Duty::End);
         assert_eq!(life.phase, Phase::Failed("log is damaged".into()));
     }
@@ -282,25 +282,25 @@ mod tests {
     #[test]
     fn a_start_that_may_succeed_later_is_repeated() {
         let mut life = Life::default();
-        life.after(0, Happening::Started);
-        let failed = Happening::Failed { reason: "file is taken".into(), again: true };
+        life.after(0, MemberEvent::Started);
+        let failed = MemberEvent::Failed { reason: "file is taken".into(), again: true };
         assert_eq!(life.after(0, failed), Duty::StartAfter(250));
     }
 
     #[test]
     fn data_in_memory_is_lost_with_its_worker() {
         let mut life = running();
-        life.after(0, Happening::Stores(Storage::Memory("private window".into())));
-        assert_eq!(life.after(0, Happening::Crashed("trap".into())), Duty::End);
+        life.after(0, MemberEvent::Stores(Storage::Memory("private window".into())));
+        assert_eq!(life.after(0, MemberEvent::Crashed("trap".into())), Duty::End);
         assert_eq!(life.phase, Phase::Lost);
         assert!(!life.can_restart() && !life.can_stop());
     }
 
     #[test]
     fn a_member_that_leaves_is_stopped_even_if_its_worker_ends_first() {
-        for last in [Happening::Left, Happening::Crashed("ended".into())] {
+        for last in [MemberEvent::Left, MemberEvent::Crashed("ended".into())] {
             let mut life = running();
-            life.after(0, Happening::Asked);
+            life.after(0, MemberEvent::Asked);
             assert_eq!(life.after(0, last), Duty::End);
             assert_eq!(life.phase, Phase::Stopped);
         }
@@ -309,11 +309,11 @@ mod tests {
     #[test]
     fn a_killed_member_stays_down_and_one_in_memory_cannot_be_killed() {
         let mut life = running();
-        assert_eq!(life.after(0, Happening::Killed), Duty::End);
+        assert_eq!(life.after(0, MemberEvent::Killed), Duty::End);
         assert!(life.can_restart() && !life.at_work());
         let mut life = running();
-        life.after(0, Happening::Stores(Storage::Memory("refused".into())));
-        assert_eq!(life.after(0, Happening::Killed), Duty::None);
+        life.after(0, MemberEvent::Stores(Storage::Memory("refused".into())));
+        assert_eq!(life.after(0, MemberEvent::Killed), Duty::None);
         assert_eq!(life.phase, Phase::Running);
         assert!(life.can_crash(), "within its Worker");
     }
@@ -321,11 +321,11 @@ mod tests {
     #[test]
     fn a_member_in_memory_pauses_without_ending_its_worker() {
         let mut life = running();
-        life.after(0, Happening::Stores(Storage::Memory("refused".into())));
-        life.after(0, Happening::Asked);
-        assert_eq!(life.after(0, Happening::Paused), Duty::None);
+        life.after(0, MemberEvent::Stores(Storage::Memory("refused".into())));
+        life.after(0, MemberEvent::Asked);
+        assert_eq!(life.after(0, MemberEvent::Paused), Duty::None);
         assert!(life.can_restart());
-        assert_eq!(life.after(0, Happening::Resumed), Duty::None);
+        assert_eq!(life.after(0, MemberEvent::Resumed), Duty::None);
         assert_eq!(life.phase, Phase::Running);
     }
 
@@ -333,21 +333,21 @@ mod tests {
     fn a_member_is_active_until_it_stops_for_good() {
         let mut life = Life::default();
         assert!(!life.at_work(), "held");
-        let crash = Happening::Crashed("trap".into());
-        for happening in [Happening::Started, crash, Happening::Started, Happening::Asked] {
+        let crash = MemberEvent::Crashed("trap".into());
+        for happening in [MemberEvent::Started, crash, MemberEvent::Started, MemberEvent::Asked] {
             life.after(0, happening);
             assert!(life.at_work(), "{life:?}");
         }
-        life.after(0, Happening::Left);
+        life.after(0, MemberEvent::Left);
         assert!(!life.at_work());
     }
 
     #[test]
     fn a_late_report_does_not_restart_a_stopped_member() {
         let mut life = running();
-        life.after(0, Happening::Asked);
-        life.after(0, Happening::Left);
-        life.after(0, Happening::Reported);
+        life.after(0, MemberEvent::Asked);
+        life.after(0, MemberEvent::Left);
+        life.after(0, MemberEvent::Reported);
         assert_eq!(life.phase, Phase::Stopped);
     }
 }
