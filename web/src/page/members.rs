@@ -11,7 +11,7 @@ use crate::browser::channel::TabMessage;
 use crate::browser::locks::{self, Held};
 use crate::browser::worker::{Backup, FromWorker, Start, ToWorker, Worker};
 use crate::browser::{shared, storage, time, visit};
-use crate::rules::life::{Duty, Life, MemberEvent, Phase, Storage};
+use crate::rules::life::{Life, MemberEvent, Phase, Reaction, Storage};
 use crate::rules::plan::{self, Binding, Place, Verdict};
 use crate::rules::source::Source;
 
@@ -338,9 +338,9 @@ impl Page {
             self.has_left(name);
         }
         match duty {
-            Duty::None => {}
-            Duty::End => self.end_worker(name),
-            Duty::StartAfter(pause_ms) => {
+            Reaction::None => {}
+            Reaction::End => self.end_worker(name),
+            Reaction::StartAfter(pause_ms) => {
                 self.end_worker(name);
                 self.start_after(name.to_owned(), pause_ms);
             }

@@ -102,7 +102,7 @@ pub enum MemberEvent {
 
 /// The reaction of the page to an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Duty {
+pub enum Reaction {
     /// Nothing.
     None,
     /// Terminate the Worker.
@@ -168,7 +168,7 @@ impl Life {
     }
 
     /// Applies an event at a time in milliseconds. Returns the reaction of the page.
-    pub fn after(&mut self, now: u64, happening: MemberEvent) -> Duty {
+    pub fn after(&mut self, now: u64, happening: MemberEvent) -> Reaction {
         match happening {
             MemberEvent::Started => {
                 self.runs_since = None;
@@ -180,15 +180,15 @@ impl Life {
                 self.runs_since = Some(now);
                 self.set(Phase::Running)
             }
-            MemberEvent::Reported => Duty::None,
+            MemberEvent::Reported => Reaction::None,
             MemberEvent::Stores(storage) => {
                 self.storage = Some(storage);
-                Duty::None
+                Reaction::None
             }
             MemberEvent::Left => self.end(Phase::Stopped),
             // A member in memory is killed within its Worker, because its data would be lost.
             MemberEvent::Killed if self.can_crash() && !self.in_memory() => self.end(Phase::Killed),
-            MemberEvent::Killed => Duty::None,
+            MemberEvent::Killed => Reaction::None,
             MemberEvent::Paused => self.set(Phase::Paused),
             MemberEvent::Halted(reason) => self.end(Phase::Halted(reason)),
             MemberEvent::Failed { reason, again: false } => self.end(Phase::Failed(reason)),
@@ -198,7 +198,7 @@ impl Life {
         }
     }
 
-    fn crashed(&mut self, now: u64, reason: String) -> Duty {
+    fn crashed(&mut self, now: u64, reason: String) -> Reaction {
         if self.in_memory() {
             return self.end(Phase::Lost);
         }
@@ -211,17 +211,17 @@ impl Life {
         }
         self.crashes = self.crashes.saturating_add(1);
         self.phase = Phase::Crashed { reason };
-        Duty::StartAfter(backoff::WORKER.pause_ms(self.crashes))
+        Reaction::StartAfter(backoff::WORKER.pause_ms(self.crashes))
     }
 
-    fn set(&mut self, phase: Phase) -> Duty {
+    fn set(&mut self, phase: Phase) -> Reaction {
         self.phase = phase;
-        Duty::None
+        Reaction::None
     }
 
-    fn end(&mut self, phase: Phase) -> Duty {
+    fn end(&mut self, phase: Phase) -> Reaction {
         self.phase = phase;
-        Duty::End
+        Reaction::End
     }
 }
 
@@ -242,17 +242,17 @@ mod tests {
     fn a_crashed_member_restarts_after_growing_pauses() {
         let mut life = running();
         let crash = || MemberEvent::Crashed("trap".into());
-        assert_eq!(life.after(1, crash()), Duty::StartAfter(250));
+        assert_eq!(life.after(1, crash()), Reaction::StartAfter(250));
         life.after(251, MemberEvent::Started);
-        assert_eq!(life.after(252, crash()), Duty::StartAfter(500), "before any report");
+        assert_eq!(life.after(252, crash()), Reaction::StartAfter(500), "before any report");
         life.after(752, MemberEvent::Started);
         life.after(800, MemberEvent::Reported);
-        assert_eq!(life.after(801, crash()), Duty::StartAfter(1000), "soon after a report");
+        assert_eq!(life.after(801, crash()), Reaction::StartAfter(1000), "soon after a report");
         life.after(1801, MemberEvent::Started);
         life.after(2000, MemberEvent::Reported);
-        assert_eq!(life.after(1999 + WELL_MS, crash()), Duty::StartAfter(2000));
+        assert_eq!(life.after(1999 + WELL_MS, crash()), Reaction::StartAfter(2000));
         life.after(4000 + WELL_MS, MemberEvent::Started);
-        assert_eq!(life.after(9 * WELL_MS, crash()), Duty::StartAfter(4000), "it never ran");
+        assert_eq!(life.after(9 * WELL_MS, crash()), Reaction::StartAfter(4000), "it never ran");
     }
 
     #[test]
@@ -265,17 +265,17 @@ mod tests {
         life.after(100, MemberEvent::Reported);
         life.after(20_000, MemberEvent::Reported);
         let crash = MemberEvent::Crashed("trap".into());
-        assert_eq!(life.after(100 + WELL_MS, crash), Duty::StartAfter(250));
+        assert_eq!(life.after(100 + WELL_MS, crash), Reaction::StartAfter(250));
     }
 
     #[test]
     fn a_halted_or_refused_start_is_final() {
         let mut life = running();
-        assert_eq!(life.after(0, MemberEvent::Halted("sync failed".into())), Duty::End);
+        assert_eq!(life.after(0, MemberEvent::Halted("sync failed".into())), Reaction::End);
         assert!(life.can_restart() && !life.can_stop());
         let mut life = running();
         let failed = MemberEvent::Failed { reason: "log is damaged".into(), again: false };
-        assert_eq!(life.after(0, failed), Duty::End);
+        assert_eq!(life.after(0, failed), Reaction::End);
         assert_eq!(life.phase, Phase::Failed("log is damaged".into()));
     }
 
@@ -284,14 +284,14 @@ mod tests {
         let mut life = Life::default();
         life.after(0, MemberEvent::Started);
         let failed = MemberEvent::Failed { reason: "file is taken".into(), again: true };
-        assert_eq!(life.after(0, failed), Duty::StartAfter(250));
+        assert_eq!(life.after(0, failed), Reaction::StartAfter(250));
     }
 
     #[test]
     fn data_in_memory_is_lost_with_its_worker() {
         let mut life = running();
         life.after(0, MemberEvent::Stores(Storage::Memory("private window".into())));
-        assert_eq!(life.after(0, MemberEvent::Crashed("trap".into())), Duty::End);
+        assert_eq!(life.after(0, MemberEvent::Crashed("trap".into())), Reaction::End);
         assert_eq!(life.phase, Phase::Lost);
         assert!(!life.can_restart() && !life.can_stop());
     }
@@ -301,7 +301,7 @@ mod tests {
         for last in [MemberEvent::Left, MemberEvent::Crashed("ended".into())] {
             let mut life = running();
             life.after(0, MemberEvent::Asked);
-            assert_eq!(life.after(0, last), Duty::End);
+            assert_eq!(life.after(0, last), Reaction::End);
             assert_eq!(life.phase, Phase::Stopped);
         }
     }
@@ -309,11 +309,11 @@ mod tests {
     #[test]
     fn a_killed_member_stays_down_and_one_in_memory_cannot_be_killed() {
         let mut life = running();
-        assert_eq!(life.after(0, MemberEvent::Killed), Duty::End);
+        assert_eq!(life.after(0, MemberEvent::Killed), Reaction::End);
         assert!(life.can_restart() && !life.at_work());
         let mut life = running();
         life.after(0, MemberEvent::Stores(Storage::Memory("refused".into())));
-        assert_eq!(life.after(0, MemberEvent::Killed), Duty::None);
+        assert_eq!(life.after(0, MemberEvent::Killed), Reaction::None);
         assert_eq!(life.phase, Phase::Running);
         assert!(life.can_crash(), "within its Worker");
     }
@@ -323,9 +323,9 @@ mod tests {
         let mut life = running();
         life.after(0, MemberEvent::Stores(Storage::Memory("refused".into())));
         life.after(0, MemberEvent::Asked);
-        assert_eq!(life.after(0, MemberEvent::Paused), Duty::None);
+        assert_eq!(life.after(0, MemberEvent::Paused), Reaction::None);
         assert!(life.can_restart());
-        assert_eq!(life.after(0, MemberEvent::Resumed), Duty::None);
+        assert_eq!(life.after(0, MemberEvent::Resumed), Reaction::None);
         assert_eq!(life.phase, Phase::Running);
     }
 
