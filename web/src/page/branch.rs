@@ -19,7 +19,7 @@ use crate::rules::address::Address;
 use crate::rules::branch::Record;
 use crate::rules::bytes::readable_key;
 use crate::rules::changes::{self, Change, Changes};
-use crate::rules::life::Life;
+use crate::rules::life::Lifecycle;
 use crate::rules::progress::Progress;
 use crate::rules::scope::Scope;
 use crate::rules::source::Source;
@@ -129,7 +129,7 @@ impl Branch {
         page.start_branch(MEMBER, backup, !in_files);
         while !page.led.get_untracked() {
             let (life, card) = untrack(|| (page.life(MEMBER), page.card(MEMBER)));
-            if !life.as_ref().is_some_and(|life| life.is_coming() || Life::runs(life)) {
+            if !life.as_ref().is_some_and(|life| life.is_coming() || Lifecycle::runs(life)) {
                 page.let_go(MEMBER);
                 let why = card.note.unwrap_or(card.text);
                 return Err(format!("The branch did not start. Is it open in another tab? {why}"));

@@ -6,7 +6,7 @@ use leptos::prelude::*;
 
 use super::Page;
 use crate::browser::{storage, time};
-use crate::rules::life::Life;
+use crate::rules::life::Lifecycle;
 use crate::rules::plan::Binding;
 use crate::rules::rebind::Rebind;
 
@@ -23,7 +23,7 @@ impl Page {
         self.ended.set_value(ended.map(ClusterId));
         Effect::new(move |_| {
             let is_here =
-                |name: &String| self.life(name).is_some_and(|life| Life::in_memory(&life));
+                |name: &String| self.life(name).is_some_and(|life| Lifecycle::in_memory(&life));
             // When the page is left, it has no members any more, and what is kept stays.
             if self.lives.with(|lives| !lives.is_empty()) {
                 let ends = self.cluster_id().filter(|_| self.names().iter().all(is_here));

@@ -7,7 +7,7 @@ use super::Page;
 use super::members::LOCK_WAIT_MS;
 use crate::browser::locks::{self, Held};
 use crate::browser::time;
-use crate::rules::life::Life;
+use crate::rules::life::Lifecycle;
 use crate::rules::plan;
 
 /// How often the page asks which locks other tabs hold. The browser does not report changes.
@@ -71,7 +71,7 @@ impl Page {
     }
 
     fn at_work(self, name: &str) -> bool {
-        self.lives.with_untracked(|lives| lives.get(name).is_some_and(Life::at_work))
+        self.lives.with_untracked(|lives| lives.get(name).is_some_and(Lifecycle::at_work))
     }
 
     /// Why the name cannot go to another cluster now, as far as this browser knows.

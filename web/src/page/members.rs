@@ -11,7 +11,7 @@ use crate::browser::channel::TabMessage;
 use crate::browser::locks::{self, Held};
 use crate::browser::worker::{Backup, FromWorker, Start, ToWorker, Worker};
 use crate::browser::{shared, storage, time, visit};
-use crate::rules::life::{Life, MemberEvent, Phase, Reaction, Storage};
+use crate::rules::life::{Lifecycle, MemberEvent, Phase, Reaction, Storage};
 use crate::rules::plan::{self, Binding, Place, Verdict};
 use crate::rules::source::Source;
 
@@ -88,7 +88,7 @@ impl Page {
         self.unbind();
         self.backup.set_value(backup.map(|bytes| Backup { bytes: bytes.into(), token: None }));
         self.wants_memory.set_value(in_memory);
-        self.hold(name.into(), None, Life::default());
+        self.hold(name.into(), None, Lifecycle::default());
         self.start_worker(name);
     }
 
@@ -109,7 +109,7 @@ impl Page {
             self.broadcast(&TabMessage::HandOver(name.clone()));
         }
         if let Some(lock) = lock.await {
-            self.hold(name, Some(lock), Life::default());
+            self.hold(name, Some(lock), Lifecycle::default());
             self.consider().await;
         }
         self.look_at_locks().await;
@@ -193,7 +193,7 @@ impl Page {
 
     /// Keeps a member's lock, and creates its Worker. The Worker loads its module while the page
     /// finds out whether the member may start.
-    fn hold(self, name: String, lock: Option<Held>, life: Life) {
+    fn hold(self, name: String, lock: Option<Held>, life: Lifecycle) {
         let host = Host {
             worker: None,
             is_started: false,
@@ -459,7 +459,7 @@ impl Page {
         }
     }
 
-    fn life_untracked(self, name: &str) -> Option<Life> {
+    fn life_untracked(self, name: &str) -> Option<Lifecycle> {
         self.lives.with_untracked(|lives| lives.get(name).cloned())
     }
 
@@ -492,7 +492,7 @@ impl Page {
     }
 
     /// Ends all members of this page at once. Returns the state in which each of them was.
-    pub(super) fn let_all_go(self) -> LiteMap<String, Life> {
+    pub(super) fn let_all_go(self) -> LiteMap<String, Lifecycle> {
         let hosts = self.hosts.try_update_value(std::mem::take);
         drop(hosts);
         self.local.update(LiteMap::clear);
@@ -502,7 +502,7 @@ impl Page {
     }
 
     /// The page is shown again: takes the members that it had, if they are still free.
-    pub(super) fn take_again(self, before: LiteMap<String, Life>) {
+    pub(super) fn take_again(self, before: LiteMap<String, Lifecycle>) {
         for (name, life) in before {
             if life.in_memory() {
                 continue;
@@ -511,7 +511,7 @@ impl Page {
                 let Some(lock) = locks::take(&self.lock_name(&name), LOCK_WAIT_MS).await else {
                     return;
                 };
-                let held = if life.can_restart() { life } else { Life::default() };
+                let held = if life.can_restart() { life } else { Lifecycle::default() };
                 self.hold(name, Some(lock), held);
                 self.consider().await;
             });

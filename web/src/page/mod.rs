@@ -59,7 +59,7 @@ use crate::browser::worker::Backup;
 use crate::browser::{offline, time, visit};
 use crate::rules::address::Address;
 use crate::rules::card::{self, Card, Facts, State};
-use crate::rules::life::{Life, Storage};
+use crate::rules::life::{Lifecycle, Storage};
 use crate::rules::native;
 use crate::rules::notice::{self, Notice, Situation};
 use crate::rules::plan::{self, Binding, Directories};
@@ -119,7 +119,7 @@ pub(crate) struct Page {
     /// Reports of members of this page.
     local: RwSignal<LiteMap<String, MemberReport>>,
     /// Members of this page.
-    lives: RwSignal<LiteMap<String, Life>>,
+    lives: RwSignal<LiteMap<String, Lifecycle>>,
     /// Members whose lock any page of this browser holds.
     locked: RwSignal<BTreeSet<String>>,
     /// The directories in this browser under the cluster's name.
@@ -182,7 +182,7 @@ impl Page {
             reports.values().any(|report| report.leader.is_some())
         };
         let initial = address.initial.clone();
-        let lives = RwSignal::<LiteMap<String, Life>>::default();
+        let lives = RwSignal::<LiteMap<String, Lifecycle>>::default();
         let page = Self {
             address: StoredValue::new(address),
             secret: StoredValue::new(time::secret()),
@@ -262,7 +262,7 @@ impl Page {
     }
 
     /// The state of a member that this page runs.
-    pub(crate) fn life(self, name: &str) -> Option<Life> {
+    pub(crate) fn life(self, name: &str) -> Option<Lifecycle> {
         self.lives.with(|lives| lives.get(name).cloned())
     }
 
@@ -444,7 +444,7 @@ fn names<'a>(
     names
 }
 
-fn why_in_memory(life: &Life) -> Option<String> {
+fn why_in_memory(life: &Lifecycle) -> Option<String> {
     match &life.storage {
         Some(Storage::Memory(why)) => Some(why.clone()),
         _ => None,

@@ -21,7 +21,7 @@ use crate::browser::time;
 use crate::browser::worker::ToWorker;
 use crate::rules::alarm;
 use crate::rules::deed;
-use crate::rules::life::Life;
+use crate::rules::life::Lifecycle;
 use crate::rules::outcome::Answered;
 use crate::rules::route::{self, Route};
 use crate::rules::source::Source;
@@ -192,14 +192,14 @@ impl Page {
         let is_closed = self.source == Source::UntrustedHub && has_members;
         // While members of this page start, requests wait for them: the hub would answer that there
         // are no members.
-        let is_coming = self.lives.with_untracked(|lives| lives.values().any(Life::is_coming))
+        let is_coming = self.lives.with_untracked(|lives| lives.values().any(Lifecycle::is_coming))
             || self.taking.get_value() > 0 && self.present.with_untracked(LiteMap::is_empty);
         let is_opening = is_coming && !self.has_route();
         let hub_up = self.link.get_untracked() == Link::Up && !is_closed && !is_opening;
         let chosen = self.local.with_untracked(|reports| {
             self.lives.with_untracked(|lives| {
                 let running = reports.values().filter(|report| {
-                    let serves = lives.get(&report.name).is_some_and(Life::serving);
+                    let serves = lives.get(&report.name).is_some_and(Lifecycle::serving);
                     serves && !self.is_frozen(&report.name)
                 });
                 self.requests.with_value(|r| {

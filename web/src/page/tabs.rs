@@ -9,7 +9,7 @@ use web_sys::PageTransitionEvent;
 
 use super::Page;
 use crate::browser::channel::{Channel, TabMessage};
-use crate::rules::life::Life;
+use crate::rules::life::Lifecycle;
 use crate::rules::plan::Binding;
 
 impl Page {
@@ -45,7 +45,7 @@ impl Page {
     /// it is left. It also stops listening to the other tabs, because a browser does not keep a
     /// page that it would have to wake for a message.
     pub(super) fn follow_visits(self) {
-        let before: StoredValue<LiteMap<String, Life>> = StoredValue::new(LiteMap::new());
+        let before: StoredValue<LiteMap<String, Lifecycle>> = StoredValue::new(LiteMap::new());
         let left = window_event_listener_untyped("pagehide", move |_| {
             before.set_value(self.let_all_go());
             self.disconnect();

@@ -3,7 +3,7 @@
 use api::identity::ClusterId;
 use api::report::{MemberReport, Role};
 
-use crate::rules::life::{Life, Phase, Storage};
+use crate::rules::life::{Lifecycle, Phase, Storage};
 use crate::rules::plan::Binding;
 use crate::rules::text;
 
@@ -11,7 +11,7 @@ use crate::rules::text;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Facts {
     /// The member's state in this page, if this page holds its lock.
-    pub life: Option<Life>,
+    pub life: Option<Lifecycle>,
     /// Whether another page of this browser holds its lock.
     pub lock_elsewhere: bool,
     /// Whether the member is connected to the hub.
@@ -142,15 +142,15 @@ pub fn card(facts: &Facts) -> Card {
     let nowhere = place == Location::Nowhere;
     let startable = facts.may_host && !matches!(state, State::Away | State::Lost);
     Card {
-        stop: facts.life.as_ref().is_some_and(Life::can_stop),
-        restart: facts.life.as_ref().is_some_and(Life::can_restart),
+        stop: facts.life.as_ref().is_some_and(Lifecycle::can_stop),
+        restart: facts.life.as_ref().is_some_and(Lifecycle::can_restart),
         run_here: nowhere && startable,
         // A member in memory cannot move, because the other tab would start an empty one.
         own_tab: startable
             && place != Location::OtherBrowser
-            && !facts.life.as_ref().is_some_and(Life::in_memory),
+            && !facts.life.as_ref().is_some_and(Lifecycle::in_memory),
         new_cluster: matches!(state, State::Refused | State::Lost)
-            || facts.life.as_ref().is_some_and(Life::broken),
+            || facts.life.as_ref().is_some_and(Lifecycle::broken),
         replace: facts.life.is_some() && matches!(state, State::Refused | State::Lost),
         remove: nowhere && matches!(facts.binding, Binding::Bound(_)),
         state,
@@ -161,7 +161,7 @@ pub fn card(facts: &Facts) -> Card {
 }
 
 /// The state of a member whose lock this page holds.
-fn hosted(life: &Life, report: Option<&MemberReport>) -> StateText {
+fn hosted(life: &Lifecycle, report: Option<&MemberReport>) -> StateText {
     match &life.phase {
         Phase::Held => said(State::Waiting, "waiting", Some("Waits for the hub.".into())),
         Phase::Starting => said(State::Waiting, "starting", None),
@@ -258,7 +258,7 @@ fn full_stop(reason: &str) -> String {
 }
 
 /// A short text for where a member keeps its data.
-pub fn storage_word(life: Option<&Life>) -> Option<&'static str> {
+pub fn storage_word(life: Option<&Lifecycle>) -> Option<&'static str> {
     match life?.storage.as_ref()? {
         Storage::Files => Some("keeps files"),
         Storage::Memory(_) => Some("in memory only"),
@@ -293,7 +293,7 @@ mod tests {
     }
 
     fn hosting(phase: Phase) -> Facts {
-        Facts { life: Some(Life { phase, ..Life::default() }), ..facts() }
+        Facts { life: Some(Lifecycle { phase, ..Lifecycle::default() }), ..facts() }
     }
 
     fn attributes(card: &Card) -> (&'static str, Option<&'static str>) {

@@ -57,7 +57,7 @@ pub enum Phase {
 
 /// The state of a member in this page, besides its reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Life {
+pub struct Lifecycle {
     /// The member's phase.
     pub phase: Phase,
     /// Where the member's data is, once the member has reported that.
@@ -111,13 +111,13 @@ pub enum Reaction {
     StartAfter(u32),
 }
 
-impl Default for Life {
+impl Default for Lifecycle {
     fn default() -> Self {
         Self { phase: Phase::Held, storage: None, crashes: 0, runs_since: None }
     }
 }
 
-impl Life {
+impl Lifecycle {
     /// Whether the data is in memory, so that it would be lost with the Worker.
     pub fn in_memory(&self) -> bool {
         matches!(self.storage, Some(Storage::Memory(_)))
@@ -229,8 +229,8 @@ impl Life {
 mod tests {
     use super::*;
 
-    fn running() -> Life {
-        let mut life = Life::default();
+    fn running() -> Lifecycle {
+        let mut life = Lifecycle::default();
         life.after(0, MemberEvent::Started);
         life.after(0, MemberEvent::Stores(Storage::Files));
         life.after(0, MemberEvent::Reported);
@@ -281,7 +281,7 @@ mod tests {
 
     #[test]
     fn a_start_that_may_succeed_later_is_repeated() {
-        let mut life = Life::default();
+        let mut life = Lifecycle::default();
         life.after(0, MemberEvent::Started);
         let failed = MemberEvent::Failed { reason: "file is taken".into(), again: true };
         assert_eq!(life.after(0, failed), Reaction::StartAfter(250));
@@ -331,7 +331,7 @@ mod tests {
 
     #[test]
     fn a_member_is_active_until_it_stops_for_good() {
-        let mut life = Life::default();
+        let mut life = Lifecycle::default();
         assert!(!life.at_work(), "held");
         let crash = MemberEvent::Crashed("trap".into());
         for happening in [MemberEvent::Started, crash, MemberEvent::Started, MemberEvent::Asked] {

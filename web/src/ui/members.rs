@@ -11,7 +11,7 @@ use super::lessons::Lessons;
 use super::live::{Live, LiveDiagram};
 use crate::page::Page;
 use crate::rules::card::{self, Card, Location, State};
-use crate::rules::life::Life;
+use crate::rules::life::Lifecycle;
 use crate::rules::quorum::Quorum;
 use crate::rules::rebind::Rebind;
 use crate::rules::source::Source;
@@ -122,7 +122,7 @@ fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
     }
 }
 
-fn storage_text(life: Option<&Life>) -> Option<String> {
+fn storage_text(life: Option<&Lifecycle>) -> Option<String> {
     card::storage_word(life).map(|word| format!(" · {word}"))
 }
 
