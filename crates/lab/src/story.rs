@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use api::Error;
 use api::session::Response;
-use kvorum_web::rules::scene::{Life, Role};
+use kvorum_web::rules::scene::{ProcessState, Role};
 use node::testing::RaftMessage;
 
 use crate::recording::{Event, Kind, Recording, Seen};
@@ -136,7 +136,7 @@ impl Story {
     /// disk.
     pub(crate) fn looks(&mut self, at: u64, now: Seen, durable: &[u64]) {
         let before = self.recording.latest(&now.member.name).cloned();
-        let runs = |seen: &Seen| seen.member.life != Life::Down;
+        let runs = |seen: &Seen| seen.member.life != ProcessState::Down;
         if let Some(before) = before.as_ref().filter(|before| runs(before) && runs(&now)) {
             self.role(at, before, &now, durable.len());
             self.dropped(at, before, &now);

@@ -7,7 +7,7 @@ use api::frame::{Frame, PeerBody};
 use api::kv::{DeleteRangeRequest, PutRequest, RangeRequest};
 use api::report::{self, MessageKind};
 use api::session::{Answer, Call, ClientMessage, Request, ServerMessage};
-use kvorum_web::rules::scene::{Fault, FaultKind, Life, Log, Member, Message, Role};
+use kvorum_web::rules::scene::{Fault, FaultKind, Log, Member, Message, ProcessState, Role};
 use node::testing;
 use sim::host_fault::HostFault;
 use sim::invariants::strict_serializability::History;
@@ -291,7 +291,7 @@ impl World {
             detail.leader = None;
             let member = Member {
                 name: name.into(),
-                life: Life::Down,
+                life: ProcessState::Down,
                 term: known.member.term,
                 log: Log { last, synced: last, terms: terms(&detail.entries), ..Log::default() },
                 ..Member::default()
@@ -306,9 +306,9 @@ impl World {
             report::Role::Refused(why) | report::Role::Halted(why) => (Role::Follower, Some(why)),
         };
         let life = match (&reason, self.cluster.is_frozen(name)) {
-            (Some(_), _) => Life::Down,
-            (None, true) => Life::Frozen,
-            (None, false) => Life::Up,
+            (Some(_), _) => ProcessState::Down,
+            (None, true) => ProcessState::Frozen,
+            (None, false) => ProcessState::Up,
         };
         let view = node.log_view().unwrap_or_default();
         let first = view.first.max((view.last + 1).saturating_sub(ENTRIES)).max(1);

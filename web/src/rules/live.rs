@@ -5,7 +5,7 @@ use api::report::MemberReport;
 
 use crate::rules::card::State;
 use crate::rules::lesson::Facts;
-use crate::rules::scene::{Life, Log, Member, Role, Scene};
+use crate::rules::scene::{Log, Member, ProcessState, Role, Scene};
 
 /// A member in the diagram, from its card and its newest report. A stopped member keeps the synced
 /// part of the log that it had `before`.
@@ -20,7 +20,13 @@ pub fn member(
         let was = before.cloned().unwrap_or_default();
         let last = was.log.last.min(was.log.synced);
         let log = Log { last, ..was.log };
-        return Member { name: name.into(), life: Life::Down, role: Role::Follower, log, ..was };
+        return Member {
+            name: name.into(),
+            life: ProcessState::Down,
+            role: Role::Follower,
+            log,
+            ..was
+        };
     };
     Member {
         name: name.into(),
@@ -29,7 +35,7 @@ pub fn member(
             State::Candidate => Role::Candidate,
             _ => Role::Follower,
         },
-        life: if frozen { Life::Frozen } else { Life::Up },
+        life: if frozen { ProcessState::Frozen } else { ProcessState::Up },
         term: report.term,
         revision: report.revision,
         log: Log {
@@ -45,7 +51,7 @@ pub fn member(
 /// The facts for lessons.
 pub fn facts(scene: &Scene) -> Facts {
     let mut facts = Facts::default();
-    let up = || scene.members.iter().filter(|member| member.life == Life::Up);
+    let up = || scene.members.iter().filter(|member| member.life == ProcessState::Up);
     // There may be two leaders, because a disconnected one may still lead an older term.
     let leader = up().filter(|member| member.role == Role::Leader).max_by_key(|m| m.term);
     facts.set_if("leader", leader.map(|member| member.name.as_str()));
@@ -56,7 +62,7 @@ pub fn facts(scene: &Scene) -> Facts {
     facts.set("running", up().count());
     facts.set("members", scene.members.len());
     facts.set("troubled links", scene.faults.len());
-    let frozen = scene.members.iter().filter(|member| member.life == Life::Frozen);
+    let frozen = scene.members.iter().filter(|member| member.life == ProcessState::Frozen);
     facts.set("frozen", frozen.count());
     facts
 }
@@ -82,9 +88,9 @@ mod tests {
     #[test]
     fn a_crash_loses_unsynced_entries() {
         let runs = member("1", State::Leader, Some(&report(5, 4)), false, None);
-        assert_eq!((runs.role, runs.life, runs.log.last), (Role::Leader, Life::Up, 5));
+        assert_eq!((runs.role, runs.life, runs.log.last), (Role::Leader, ProcessState::Up, 5));
         let down = member("1", State::Stopped, None, false, Some(&runs));
-        assert_eq!((down.life, down.log.last, down.term), (Life::Down, 4, 2));
+        assert_eq!((down.life, down.log.last, down.term), (ProcessState::Down, 4, 2));
     }
 
     #[test]

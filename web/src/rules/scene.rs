@@ -25,7 +25,7 @@ pub struct Member {
     /// The member's role in the cluster, as far as it knows.
     pub role: Role,
     /// Whether the member runs.
-    pub life: Life,
+    pub life: ProcessState,
     /// Raft term.
     pub term: u64,
     /// The store's revision.
@@ -50,7 +50,7 @@ pub enum Role {
 
 /// The state of a member's process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Life {
+pub enum ProcessState {
     /// The member runs.
     #[default]
     Up,

@@ -5,7 +5,7 @@ use leptos::prelude::*;
 use web_sys::KeyboardEvent;
 
 use super::strips::Strips;
-use crate::rules::scene::{self, FaultKind, Kind, Life, Member, Role, Scene};
+use crate::rules::scene::{self, FaultKind, Kind, Member, ProcessState, Role, Scene};
 
 /// The size of the drawing, in its own units.
 const SIZE: (f64, f64) = (480.0, 270.0);
@@ -158,8 +158,8 @@ fn Node(name: String, still: Memo<Scene>, picked: RwSignal<Option<Part>>) -> imp
 /// The name of a member's state in the style sheet.
 fn role(member: &Member) -> &'static str {
     match (member.life, member.role) {
-        (Life::Down, _) => "down",
-        (Life::Frozen, _) => "frozen",
+        (ProcessState::Down, _) => "down",
+        (ProcessState::Frozen, _) => "frozen",
         (_, Role::Leader) => "leader",
         (_, Role::Candidate) => "candidate",
         (_, Role::Follower | Role::Learner) => "follower",
@@ -176,8 +176,8 @@ fn long_text(member: &Member) -> String {
 /// The text beside a member.
 fn text(member: &Member) -> String {
     let role = match (member.life, member.role) {
-        (Life::Down, _) => return "not running".into(),
-        (Life::Frozen, _) => "frozen",
+        (ProcessState::Down, _) => return "not running".into(),
+        (ProcessState::Frozen, _) => "frozen",
         (_, Role::Leader) => "leader",
         (_, Role::Candidate) => "candidate",
         (_, Role::Follower) => "follower",
@@ -206,7 +206,7 @@ fn Link(
     let is_down = Memo::new(move |_| {
         let pair = pair.read_value();
         let is_end = |m: &&Member| m.name == pair.0 || m.name == pair.1;
-        still.with(|s| s.members.iter().filter(is_end).any(|m| m.life == Life::Down))
+        still.with(|s| s.members.iter().filter(is_end).any(|m| m.life == ProcessState::Down))
     });
     let state = move || fault.get().map(fault_word).or(is_down.get().then_some("down"));
     let path = move || {

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use leptos::prelude::*;
 
-use crate::rules::scene::{Life, Log, Scene, Stage};
+use crate::rules::scene::{Log, ProcessState, Scene, Stage};
 
 /// The number of entries, which fit on a phone.
 const SHOWN: u64 = 16;
@@ -16,7 +16,7 @@ pub(super) fn Strips(scene: Memo<Scene>) -> impl IntoView {
         scene.with(|s| {
             let window = s.window(SHOWN);
             let row = |m: &crate::rules::scene::Member| {
-                row(&m.name, m.life == Life::Down, &m.log, &window)
+                row(&m.name, m.life == ProcessState::Down, &m.log, &window)
             };
             s.members.iter().map(row).collect_view()
         })

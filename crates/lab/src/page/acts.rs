@@ -6,7 +6,7 @@ use super::player;
 use super::words::RULES;
 use crate::recording::Detail;
 use kvorum_web::parts::Part;
-use kvorum_web::rules::scene::{FaultKind, Life};
+use kvorum_web::rules::scene::{FaultKind, ProcessState};
 
 /// Speeds of a clock, in percent of the others'.
 const CLOCKS: [(u64, &str); 4] =
@@ -61,11 +61,11 @@ fn OfMember(name: String) -> impl IntoView {
         <div class="actions" role="group" aria-label=format!("Member {name}")>
             <strong>{format!("Member {name}")}</strong>
             {move || match life.get() {
-                Some(Life::Down) => view! {
+                Some(ProcessState::Down) => view! {
                     <button type="button" on:click=act("start")>"Start"</button>
                 }
                 .into_any(),
-                Some(Life::Frozen) => view! {
+                Some(ProcessState::Frozen) => view! {
                     <button type="button" on:click=act("crash")>"Crash"</button>
                     <button type="button" on:click=act("thaw")>"Let it go on"</button>
                 }
