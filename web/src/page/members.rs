@@ -12,7 +12,7 @@ use crate::browser::locks::{self, Held};
 use crate::browser::worker::{Backup, FromWorker, Start, ToWorker, Worker};
 use crate::browser::{shared, storage, time, visit};
 use crate::rules::life::{Lifecycle, MemberEvent, Phase, Reaction, Storage};
-use crate::rules::plan::{self, Binding, Place, Verdict};
+use crate::rules::plan::{self, Binding, Membership, Verdict};
 use crate::rules::source::Source;
 
 /// How long a page waits for a lock that is about to be freed: by a tab that is closing, or that
@@ -155,7 +155,7 @@ impl Page {
     }
 
     /// Whether the cluster has a member of this name already.
-    fn place_of(self, name: &str) -> Place {
+    fn place_of(self, name: &str) -> Membership {
         self.remote.with_untracked(|reports| plan::place(name, reports.values()))
     }
 
@@ -164,7 +164,7 @@ impl Page {
     pub(super) fn start_latecomer(self) {
         let Some(name) = self.address().member else { return };
         let is_busy = self.taking.get_value() > 0 || self.phase(&name).is_some();
-        if is_busy || self.place_of(&name) != Place::Free {
+        if is_busy || self.place_of(&name) != Membership::Free {
             return;
         }
         self.taking.update_value(|taking| *taking += 1);

@@ -34,7 +34,7 @@ pub enum Binding {
 
 /// Whether the cluster has a member with a certain name, according to other members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum Membership {
     /// No member has reported yet.
     Unknown,
     /// The cluster has no such member yet, because an initial member was absent when the cluster
@@ -45,13 +45,13 @@ pub enum Place {
 }
 
 /// Searches for a member in the reports of others.
-pub fn place<'a>(member: &str, reports: impl IntoIterator<Item = &'a MemberReport>) -> Place {
-    let mut place = Place::Unknown;
+pub fn place<'a>(member: &str, reports: impl IntoIterator<Item = &'a MemberReport>) -> Membership {
+    let mut place = Membership::Unknown;
     for report in reports.into_iter().filter(|report| report.raft.is_some()) {
         if report.name == member || report.peers.iter().any(|peer| peer.name == member) {
-            return Place::Taken;
+            return Membership::Taken;
         }
-        place = Place::Free;
+        place = Membership::Free;
     }
     place
 }
@@ -120,11 +120,11 @@ pub fn verdict(
     initial: &[String],
     binding: Binding,
     directories: &Directories,
-    place: Option<Place>,
+    place: Option<Membership>,
 ) -> Verdict {
     match binding {
         Binding::Bound(cluster) if is_home(member, initial, cluster, directories) => Verdict::Start,
-        Binding::Bound(_) if place == Some(Place::Free) => Verdict::Start,
+        Binding::Bound(_) if place == Some(Membership::Free) => Verdict::Start,
         Binding::Bound(_) => Verdict::Leave,
         Binding::Free => Verdict::Start,
         Binding::Unknown => match directories.get(member) {
@@ -202,19 +202,19 @@ mod tests {
             ..MemberReport::default()
         };
         let unformed = MemberReport { name: "3".into(), ..MemberReport::default() };
-        assert_eq!(place("3", []), Place::Unknown);
-        assert_eq!(place("3", [&unformed]), Place::Unknown);
-        assert_eq!(place("3", [&formed("1", &["2"]), &unformed]), Place::Free);
-        assert_eq!(place("2", [&formed("1", &["2"])]), Place::Taken);
-        assert_eq!(place("1", [&formed("1", &["2"])]), Place::Taken);
+        assert_eq!(place("3", []), Membership::Unknown);
+        assert_eq!(place("3", [&unformed]), Membership::Unknown);
+        assert_eq!(place("3", [&formed("1", &["2"]), &unformed]), Membership::Free);
+        assert_eq!(place("2", [&formed("1", &["2"])]), Membership::Taken);
+        assert_eq!(place("1", [&formed("1", &["2"])]), Membership::Taken);
 
         let verdict = |place| {
             let (initial, bound) = (MEMBERS.map(String::from), Binding::Bound(OURS));
             super::verdict("3", &initial, bound, &Directories::new(), Some(place))
         };
-        assert_eq!(verdict(Place::Free), Verdict::Start);
-        assert_eq!(verdict(Place::Taken), Verdict::Leave);
-        assert_eq!(verdict(Place::Unknown), Verdict::Leave);
+        assert_eq!(verdict(Membership::Free), Verdict::Start);
+        assert_eq!(verdict(Membership::Taken), Verdict::Leave);
+        assert_eq!(verdict(Membership::Unknown), Verdict::Leave);
     }
 
     #[test]
