@@ -156,7 +156,7 @@ impl Page {
 
     /// Whether the cluster has a member of this name already.
     fn place_of(self, name: &str) -> Membership {
-        self.remote.with_untracked(|reports| plan::place(name, reports.values()))
+        self.remote.with_untracked(|reports| plan::membership(name, reports.values()))
     }
 
     /// Starts the member that the address names if it was away when the cluster formed. The reports

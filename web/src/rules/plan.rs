@@ -45,15 +45,18 @@ pub enum Membership {
 }
 
 /// Searches for a member in the reports of others.
-pub fn place<'a>(member: &str, reports: impl IntoIterator<Item = &'a MemberReport>) -> Membership {
-    let mut place = Membership::Unknown;
+pub fn membership<'a>(
+    member: &str,
+    reports: impl IntoIterator<Item = &'a MemberReport>,
+) -> Membership {
+    let mut membership = Membership::Unknown;
     for report in reports.into_iter().filter(|report| report.raft.is_some()) {
         if report.name == member || report.peers.iter().any(|peer| peer.name == member) {
             return Membership::Taken;
         }
-        place = Membership::Free;
+        membership = Membership::Free;
     }
-    place
+    membership
 }
 
 /// The decision about a member whose lock this page holds.
@@ -113,18 +116,18 @@ pub fn is_strange(member: &str, binding: Binding, directories: &Directories) -> 
 /// would belong to another cluster. If the browser has some of the directories, a member without
 /// one starts as well: its peers refuse it, and its card shows why.
 ///
-/// `place` is known only for the member in the page's address. If it is free, the member starts in
+/// `membership` is known only for the member in the page's address. If it is free, the member starts in
 /// any browser.
 pub fn verdict(
     member: &str,
     initial: &[String],
     binding: Binding,
     directories: &Directories,
-    place: Option<Membership>,
+    membership: Option<Membership>,
 ) -> Verdict {
     match binding {
         Binding::Bound(cluster) if is_home(member, initial, cluster, directories) => Verdict::Start,
-        Binding::Bound(_) if place == Some(Membership::Free) => Verdict::Start,
+        Binding::Bound(_) if membership == Some(Membership::Free) => Verdict::Start,
         Binding::Bound(_) => Verdict::Leave,
         Binding::Free => Verdict::Start,
         Binding::Unknown => match directories.get(member) {
@@ -202,15 +205,15 @@ mod tests {
             ..MemberReport::default()
         };
         let unformed = MemberReport { name: "3".into(), ..MemberReport::default() };
-        assert_eq!(place("3", []), Membership::Unknown);
-        assert_eq!(place("3", [&unformed]), Membership::Unknown);
-        assert_eq!(place("3", [&formed("1", &["2"]), &unformed]), Membership::Free);
-        assert_eq!(place("2", [&formed("1", &["2"])]), Membership::Taken);
-        assert_eq!(place("1", [&formed("1", &["2"])]), Membership::Taken);
+        assert_eq!(membership("3", []), Membership::Unknown);
+        assert_eq!(membership("3", [&unformed]), Membership::Unknown);
+        assert_eq!(membership("3", [&formed("1", &["2"]), &unformed]), Membership::Free);
+        assert_eq!(membership("2", [&formed("1", &["2"])]), Membership::Taken);
+        assert_eq!(membership("1", [&formed("1", &["2"])]), Membership::Taken);
 
-        let verdict = |place| {
+        let verdict = |membership| {
             let (initial, bound) = (MEMBERS.map(String::from), Binding::Bound(OURS));
-            super::verdict("3", &initial, bound, &Directories::new(), Some(place))
+            super::verdict("3", &initial, bound, &Directories::new(), Some(membership))
         };
         assert_eq!(verdict(Membership::Free), Verdict::Start);
         assert_eq!(verdict(Membership::Taken), Verdict::Leave);
