@@ -137,7 +137,7 @@ impl Page {
             let address = self.address();
             let asked = address.member.as_ref() == Some(&name) && address.joins(&name);
             let invited = self.invited.with_value(|keys| keys.contains_key(&name));
-            let place = (address.member.as_ref() == Some(&name)).then(|| self.place_of(&name));
+            let place = (address.member.as_ref() == Some(&name)).then(|| self.membership_of(&name));
             match plan::verdict(&name, &address.initial, binding, &directories, place) {
                 // A member that joins never forms a cluster: the cluster that runs admits it, or
                 // not.
@@ -155,7 +155,7 @@ impl Page {
     }
 
     /// Whether the cluster has a member of this name already.
-    fn place_of(self, name: &str) -> Membership {
+    fn membership_of(self, name: &str) -> Membership {
         self.remote.with_untracked(|reports| plan::membership(name, reports.values()))
     }
 
@@ -164,7 +164,7 @@ impl Page {
     pub(super) fn start_latecomer(self) {
         let Some(name) = self.address().member else { return };
         let is_busy = self.taking.get_value() > 0 || self.phase(&name).is_some();
-        if is_busy || self.place_of(&name) != Membership::Free {
+        if is_busy || self.membership_of(&name) != Membership::Free {
             return;
         }
         self.taking.update_value(|taking| *taking += 1);
