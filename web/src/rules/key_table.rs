@@ -227,10 +227,10 @@ impl KeyTable {
     }
 
     /// The position of a row, by its id.
-    pub fn place(&self, id: &[u8]) -> Option<usize> {
+    pub fn position(&self, id: &[u8]) -> Option<usize> {
         let tree = self.listing()?.tree();
         match id.strip_suffix(&[0]) {
-            Some(key) => tree.place(key),
+            Some(key) => tree.position(key),
             None => tree.place_of_folder(id),
         }
     }

@@ -165,13 +165,13 @@ impl Tree {
     }
 
     /// The position of a key's row, if it is visible.
-    pub fn place(&self, key: &[u8]) -> Option<usize> {
-        self.top.place(key, true)
+    pub fn position(&self, key: &[u8]) -> Option<usize> {
+        self.top.position(key, true)
     }
 
     /// The position of a folder's row, if it is visible.
     pub fn place_of_folder(&self, path: &[u8]) -> Option<usize> {
-        self.top.place(path, false)
+        self.top.position(path, false)
     }
 
     /// Calls `look` for each key, in order.
@@ -308,7 +308,7 @@ impl Folder {
         }
     }
 
-    fn place(&self, key: &[u8], is_key: bool) -> Option<usize> {
+    fn position(&self, key: &[u8], is_key: bool) -> Option<usize> {
         let (name, rest) = split(key);
         let (chunk, at) = self.find(name).ok()?;
         let chunks: usize = self.chunks[..chunk].iter().map(|chunk| chunk.rows).sum();
@@ -318,7 +318,7 @@ impl Folder {
             (Node::Folder(_), Some([])) if !is_key => Some(before),
             (Node::Key(_), None) => Some(before),
             (Node::Folder(folder), Some(rest)) if folder.open => {
-                folder.place(rest, is_key).map(|place| before + 1 + place)
+                folder.position(rest, is_key).map(|place| before + 1 + place)
             }
             _ => None,
         }
@@ -424,7 +424,7 @@ mod tests {
         assert_eq!(drawn(&tree), [&all[..], &["  ", "  x"]].concat());
         tree.open(b"/registry/", false);
         assert_eq!(drawn(&tree)[..3], ["//", "/registry/ 2", "app"]);
-        assert_eq!((tree.place(b"app/"), tree.place(b"/registry/pods/a")), (Some(5), None));
+        assert_eq!((tree.position(b"app/"), tree.position(b"/registry/pods/a")), (Some(5), None));
         tree.remove(b"/registry/pods/a");
         tree.remove(b"/registry/pods/b");
         assert_eq!(drawn(&tree)[..2], ["//", "app"]);
@@ -486,7 +486,7 @@ mod tests {
             assert_eq!(tree.window(from, 9), all[from..all.len().min(from + 9)]);
             assert!(all.iter().enumerate().all(|(n, row)| {
                 let is_key = matches!(row.what, What::Key(_));
-                tree.top.place(&row.key, is_key) == Some(n)
+                tree.top.position(&row.key, is_key) == Some(n)
             }));
         }
     }

@@ -128,7 +128,7 @@ impl List {
         let rows = table.with_untracked(KeyTable::rows);
         let at = self.cursor.with_untracked(|cursor| {
             let cursor = cursor.as_ref()?;
-            table.with_untracked(|table| table.place(cursor))
+            table.with_untracked(|table| table.position(cursor))
         });
         let line = |at: usize| {
             let lines = table.with_untracked(|table| table.lines(at, 1));
@@ -154,7 +154,7 @@ impl List {
             // The cursor moves to the folder that contains the row.
             ("ArrowLeft", Some(_), _) => {
                 let parent = now.as_ref().map(|line| line.row.key.slice(..line.row.name));
-                let position = parent.and_then(|p| table.with_untracked(|s| s.place(&p)));
+                let position = parent.and_then(|p| table.with_untracked(|s| s.position(&p)));
                 position.unwrap_or(0)
             }
             _ => return,
