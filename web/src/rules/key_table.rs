@@ -231,7 +231,7 @@ impl KeyTable {
         let tree = self.listing()?.tree();
         match id.strip_suffix(&[0]) {
             Some(key) => tree.position(key),
-            None => tree.place_of_folder(id),
+            None => tree.position_of_folder(id),
         }
     }
 

@@ -170,7 +170,7 @@ impl Tree {
     }
 
     /// The position of a folder's row, if it is visible.
-    pub fn place_of_folder(&self, path: &[u8]) -> Option<usize> {
+    pub fn position_of_folder(&self, path: &[u8]) -> Option<usize> {
         self.top.position(path, false)
     }
 
