@@ -157,7 +157,7 @@ impl Scene {
     }
 
     /// The position of a member in the list.
-    pub fn place_of(&self, name: &str) -> Option<usize> {
+    pub fn position_of(&self, name: &str) -> Option<usize> {
         self.members.iter().position(|member| member.name == name)
     }
 }

@@ -92,7 +92,7 @@ pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl Int
 
 /// The position of a member.
 fn place(scene: &Scene, name: &str) -> (f64, f64) {
-    let place = scene.place_of(name).unwrap_or_default();
+    let place = scene.position_of(name).unwrap_or_default();
     let (x, y) = scene::position(place, scene.members.len());
     (CENTRE.0 + x * RADIUS.0, CENTRE.1 + y * RADIUS.1)
 }

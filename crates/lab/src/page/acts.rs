@@ -44,7 +44,7 @@ fn OfMember(name: String) -> impl IntoView {
     });
     let detail = Memo::new(move |_| {
         player.view.with(|view| {
-            let at = view.scene.place_of(&known.read_value())?;
+            let at = view.scene.position_of(&known.read_value())?;
             view.details.get(at).cloned()
         })
     });
