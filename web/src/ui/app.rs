@@ -27,7 +27,7 @@ use crate::rules::title;
 #[component]
 pub(crate) fn App(address: Result<Address, String>, source: Source) -> impl IntoView {
     provide_context(Question::default());
-    provide_context(terminal::Typed::default());
+    provide_context(terminal::TerminalInput::default());
     match address {
         Ok(address) if source == Source::Server && visit::parameter("branch").is_some() => {
             view! { <BranchPage address/> }.into_any()

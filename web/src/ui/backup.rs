@@ -3,7 +3,7 @@
 use js_sys::Date;
 use leptos::prelude::*;
 
-use super::terminal::Typed;
+use super::terminal::TerminalInput;
 use crate::browser::storage;
 use crate::page::Page;
 use crate::rules::archive;
@@ -12,7 +12,7 @@ use crate::rules::archive;
 #[derive(Clone, Copy)]
 pub(super) struct Backups {
     page: Page,
-    typed: Typed,
+    typed: TerminalInput,
     /// The last offer; empty if the user wants none.
     offered: RwSignal<String>,
 }

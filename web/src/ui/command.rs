@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
 use super::context::page;
-use super::terminal::Typed;
+use super::terminal::TerminalInput;
 use crate::browser::{clipboard, time};
 use crate::rules::address::DEFAULT_CLUSTER;
 use crate::rules::source::Source;
@@ -29,7 +29,7 @@ pub(super) fn is_reached_by_shells() -> bool {
 /// if etcdctl in a shell can reach this cluster.
 #[component]
 pub(super) fn Command(command: String) -> impl IntoView {
-    let typed = expect_context::<Typed>();
+    let typed = expect_context::<TerminalInput>();
     let endpoint = if is_reached_by_shells() { endpoint() } else { String::new() };
     let shown = format!("etcdctl {endpoint}{command}");
     let can_copy = is_reached_by_shells() && clipboard::is_there();

@@ -19,9 +19,9 @@ pub(super) fn is_alone() -> bool {
 
 /// A command for the terminal, which opens and runs it.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Typed(RwSignal<Option<String>>);
+pub(super) struct TerminalInput(RwSignal<Option<String>>);
 
-impl Typed {
+impl TerminalInput {
     pub(super) fn run(self, command: String) {
         // Clear it first, because the same command may be run again.
         self.0.set(None);
@@ -33,7 +33,7 @@ impl Typed {
 pub(super) fn Terminal(alone: bool) -> impl IntoView {
     let page = page();
     let open = RwSignal::new(false);
-    let typed = expect_context::<Typed>().0;
+    let typed = expect_context::<TerminalInput>().0;
     let loaded = RwSignal::new(false);
     let (failed, set_failed) = signal(false);
     let toggle = move || {
