@@ -49,7 +49,7 @@ enum Form {
 }
 
 /// A request for the node, or for a recipe that sends several requests to the node.
-enum Wanted {
+enum Dispatch {
     Node(ClientMessage),
     Recipe(Asked),
 }
@@ -63,20 +63,20 @@ impl Callers {
         method: &str,
         body: &[u8],
         form: Form,
-    ) -> Result<Wanted, Error> {
+    ) -> Result<Dispatch, Error> {
         let session = self.0.entry(session).or_default();
         if Recipes::have(method) {
             match Recipes::gives_many(method) {
                 true => session.watches = form,
                 false => drop(session.calls.insert(id, form)),
             }
-            return Ok(Wanted::Recipe(Asked::Call(method.into(), body.into())));
+            return Ok(Dispatch::Recipe(Asked::Call(method.into(), body.into())));
         }
         if method == WATCH {
             let request = WatchRequest::decode(body)
                 .map_err(|error| Error::Invalid(format!("the request cannot be read: {error}")))?;
             session.watches = form;
-            return Ok(Wanted::Node(ClientMessage::Watch(request.into())));
+            return Ok(Dispatch::Node(ClientMessage::Watch(request.into())));
         }
         let name = match method.rsplit('/').next().unwrap_or_default() {
             // etcd's `Hash` is that of its database file. Here it is the hash of all versions of
@@ -88,13 +88,13 @@ impl Callers {
         let request = Request::named(name, body).filter(|it| !matches!(it, Request::Follow(_)));
         let request = request.ok_or_else(|| unknown(method))?;
         session.calls.insert(id, form);
-        Ok(Wanted::Node(ClientMessage::Request(Call::new(id, request))))
+        Ok(Dispatch::Node(ClientMessage::Request(Call::new(id, request))))
     }
 
     /// Decodes a health check, such as `/health`, from its path.
-    fn probe(&mut self, (session, id): Caller, path: &str) -> Wanted {
+    fn probe(&mut self, (session, id): Caller, path: &str) -> Dispatch {
         self.0.entry(session).or_default().calls.insert(id, Form::Text);
-        Wanted::Recipe(Asked::Probe(path.into()))
+        Dispatch::Recipe(Asked::Probe(path.into()))
     }
 
     /// Forgets a call whose caller no longer waits.
@@ -250,13 +250,13 @@ impl Member {
         &mut self,
         now: f64,
         caller: Caller,
-        wanted: Result<Wanted, Error>,
+        wanted: Result<Dispatch, Error>,
         token: Option<String>,
     ) {
         let credentials = token.map(Credentials::token);
         let refusal = match wanted {
-            Ok(Wanted::Recipe(asked)) => self.recipes.begin(caller, asked, credentials).err(),
-            Ok(Wanted::Node(mut message)) => {
+            Ok(Dispatch::Recipe(asked)) => self.recipes.begin(caller, asked, credentials).err(),
+            Ok(Dispatch::Node(mut message)) => {
                 match &mut message {
                     ClientMessage::Request(call) => call.credentials = credentials,
                     ClientMessage::Watch(call) => call.credentials = credentials,
