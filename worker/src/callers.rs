@@ -15,7 +15,7 @@ use wasm_bindgen::prelude::*;
 
 use crate::host::Host;
 use crate::member::Member;
-use crate::recipes::{Asked, Caller, Recipes};
+use crate::recipes::{Caller, RecipeRequest, Recipes};
 
 /// The number in answers that belong to no call: events of watches, and the end of a session.
 const NO_CALL: u64 = 0;
@@ -51,7 +51,7 @@ enum Form {
 /// A request for the node, or for a recipe that sends several requests to the node.
 enum Dispatch {
     Node(ClientMessage),
-    Recipe(Asked),
+    Recipe(RecipeRequest),
 }
 
 impl Callers {
@@ -70,7 +70,7 @@ impl Callers {
                 true => session.watches = form,
                 false => drop(session.calls.insert(id, form)),
             }
-            return Ok(Dispatch::Recipe(Asked::Call(method.into(), body.into())));
+            return Ok(Dispatch::Recipe(RecipeRequest::Call(method.into(), body.into())));
         }
         if method == WATCH {
             let request = WatchRequest::decode(body)
@@ -94,7 +94,7 @@ impl Callers {
     /// Decodes a health check, such as `/health`, from its path.
     fn probe(&mut self, (session, id): Caller, path: &str) -> Dispatch {
         self.0.entry(session).or_default().calls.insert(id, Form::Text);
-        Dispatch::Recipe(Asked::Probe(path.into()))
+        Dispatch::Recipe(RecipeRequest::Probe(path.into()))
     }
 
     /// Forgets a call whose caller no longer waits.

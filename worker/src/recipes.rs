@@ -43,7 +43,7 @@ pub(crate) struct Recipes {
 }
 
 /// A request for a recipe.
-pub(crate) enum Asked {
+pub(crate) enum RecipeRequest {
     /// A call of etcd's Lock or Election service, by its path in gRPC, with its message.
     Call(String, Vec<u8>),
     /// `/health` or `/version`, with an optional query.
@@ -68,7 +68,7 @@ impl Recipes {
     pub(crate) fn begin(
         &mut self,
         caller: Caller,
-        asked: Asked,
+        asked: RecipeRequest,
         credentials: Option<Credentials>,
     ) -> Result<()> {
         if self.running.len() >= CALLS_MAX {
@@ -107,13 +107,13 @@ impl Recipes {
     }
 }
 
-async fn run(member: OwnMember, asked: Asked) {
+async fn run(member: OwnMember, asked: RecipeRequest) {
     let result = match asked {
-        Asked::Probe(path) => probe(&member, &path).await,
-        Asked::Call(method, message) if method == OBSERVE => {
+        RecipeRequest::Probe(path) => probe(&member, &path).await,
+        RecipeRequest::Call(method, message) if method == OBSERVE => {
             observe(&member, &message).await.map(|never| match never {})
         }
-        Asked::Call(method, message) => answer(&member, &method, &message).await,
+        RecipeRequest::Call(method, message) => answer(&member, &method, &message).await,
     };
     member.answer(result);
 }
