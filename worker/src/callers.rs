@@ -127,7 +127,7 @@ impl Callers {
 
     /// Returns a message of the node to such a client. If the message is for another client, it is
     /// returned to the caller.
-    pub(crate) fn tell(
+    pub(crate) fn deliver(
         &mut self,
         number: u64,
         message: ServerMessage,

@@ -267,10 +267,10 @@ impl Member {
                     self.host.want_work();
                 }
                 Output::Reply { session, message } if OwnCalls::has(session) => {
-                    self.recipes.own.tell(session, message);
+                    self.recipes.own.deliver(session, message);
                 }
                 Output::Reply { session, message } => {
-                    if let Some(message) = self.callers.tell(session, message, &self.host) {
+                    if let Some(message) = self.callers.deliver(session, message, &self.host) {
                         self.host.reply(session as f64, message.encode_to_vec());
                     }
                 }

@@ -51,7 +51,7 @@ impl OwnCalls {
     }
 
     /// Handles a message of the member in one of these sessions.
-    pub(crate) fn tell(&self, session: u64, message: ServerMessage) {
+    pub(crate) fn deliver(&self, session: u64, message: ServerMessage) {
         let state = &mut *self.state();
         match message {
             ServerMessage::Response(Answer { id, result }) => {
