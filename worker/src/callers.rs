@@ -239,7 +239,7 @@ impl Member {
     pub fn end(&mut self, now: f64, session: f64) {
         self.recipes.end(session as u64, None);
         if self.callers.0.remove(&(session as u64)).is_some() {
-            self.client_says(now, session, ClientMessage::End(End {}));
+            self.handle_client_message(now, session, ClientMessage::End(End {}));
         }
     }
 }
@@ -262,7 +262,7 @@ impl Member {
                     ClientMessage::Watch(call) => call.credentials = credentials,
                     _ => {}
                 }
-                self.client_says(now, caller.0 as f64, message);
+                self.handle_client_message(now, caller.0 as f64, message);
                 None
             }
             Err(error) => Some(error),

@@ -137,7 +137,7 @@ impl Member {
     /// Reports a message of a client at this host. `body` is a `ClientMessage`. It must be valid,
     /// because the client has the same build.
     pub fn client(&mut self, now: f64, session: f64, body: &[u8]) {
-        self.client_says(now, session, ClientMessage::decode(body).unwrap_or_default());
+        self.handle_client_message(now, session, ClientMessage::decode(body).unwrap_or_default());
     }
 
     /// Reports a `FromSidecar` of the member's sidecar, which has the same build.
@@ -218,7 +218,7 @@ impl Member {
         }
     }
 
-    pub(crate) fn client_says(&mut self, now: f64, session: f64, message: ClientMessage) {
+    pub(crate) fn handle_client_message(&mut self, now: f64, session: f64, message: ClientMessage) {
         self.handle(now, Input::Client { session: session as u64, message });
     }
 
