@@ -79,7 +79,7 @@ impl Node {
         self.phase = Phase::Running;
         self.outbox.push(Output::Formed(cluster));
         self.attach_all();
-        self.tell_list();
+        self.send_member_list();
     }
 
     pub(super) fn leave(&mut self) {

@@ -412,7 +412,7 @@ impl Node {
     }
 
     /// Sends the list, which is now durable, to the listed members that wait for it.
-    pub(super) fn tell_list(&mut self) {
+    pub(super) fn send_member_list(&mut self) {
         let list = self.identity.formation();
         let is_listed = |name: &String| list.is_some_and(|list| list.member(name).is_some());
         let waiting: Vec<_> =
