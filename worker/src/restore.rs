@@ -38,7 +38,7 @@ pub fn restore(options: &Options, disk: &Disk, backup: &[u8]) -> Result<(), JsEr
     }
     let rows = backup.rows.into_iter().map(|row| Ok::<_, String>((row.key, row.value)));
     let leases = backup.leases.iter().map(|lease| (lease.id, lease.ttl)).collect();
-    let applied = restored::note(backup.auth.unwrap_or_default());
+    let applied = restored::applied_state(backup.auth.unwrap_or_default());
     let history = History { rows, compact_revision: backup.compact_revision, leases };
     Ok(storage::restore(opened, history, applied, |digest| restored::records(&config, digest))?)
 }

@@ -114,13 +114,13 @@ fn summary(bytes: &[u8]) -> Result<Option<Summary>, FileError> {
         |error: String| FileError::other(format!("the store's summary is damaged: {error}"));
     let old = old::Summary::read(bytes).map_err(wrong)?;
     let next = old.next.map(|(main, sub)| Revision { main: main.cast_signed(), sub });
-    let (applied, alarms) = old::note(&old.note).map_err(wrong)?;
+    let (applied, alarms) = old::applied_state(&old.note).map_err(wrong)?;
     Ok(Some(Summary {
         revision: old.revision.cast_signed(),
         compact_revision: old.compact_revision.cast_signed(),
         purge: Purge { target: old.target.cast_signed(), next },
         bytes: old.bytes,
-        note: node::converted::note(applied, alarms),
+        applied_state: node::converted::applied_state(applied, alarms),
         // The old version had no leases.
         leases: LeaseList::default(),
         counts: Bytes::new(),

@@ -69,7 +69,7 @@ impl Summary {
 
 /// Decodes the note in the store's summary: index and term of the last entry in the store, and the
 /// alarms.
-pub(crate) fn note(bytes: &[u8]) -> Result<((u64, u64), Vec<AlarmMember>), String> {
+pub(crate) fn applied_state(bytes: &[u8]) -> Result<((u64, u64), Vec<AlarmMember>), String> {
     let (applied, alarms): (_, Vec<(u64, u32)>) = read(bytes)?;
     let alarm =
         |(member_id, kind)| AlarmMember { member_id, alarm: command::alarm_type(Some(kind)) };

@@ -44,7 +44,7 @@ pub struct Summary {
     pub bytes: u64,
     /// State of the store's owner, which is saved with the base. The store does not read it.
     #[prost(bytes = "bytes", tag = "5")]
-    pub note: Bytes,
+    pub applied_state: Bytes,
     /// The leases that existed at `revision`.
     #[prost(message, required, tag = "6")]
     pub leases: LeaseList,
@@ -62,7 +62,7 @@ impl Summary {
             compact_revision: NEVER_COMPACTED,
             purge: Purge { target: NEVER_COMPACTED, next: None },
             bytes: 0,
-            note: Bytes::new(),
+            applied_state: Bytes::new(),
             leases: LeaseList::default(),
             counts: Bytes::new(),
         }
@@ -72,7 +72,7 @@ impl Summary {
     #[must_use]
     pub fn without_leases(&self) -> Self {
         let (leases, counts) = (LeaseList::default(), Bytes::new());
-        Self { leases, counts, note: self.note.clone(), ..*self }
+        Self { leases, counts, applied_state: self.applied_state.clone(), ..*self }
     }
 
     /// The compact revision of the purge that is under way, or else of the next one.

@@ -70,7 +70,7 @@ pub struct FrozenLayer {
     pub(crate) compact_revision: i64,
     pub(crate) leases: Arc<LeaseList>,
     pub(crate) counts: Bytes,
-    pub(crate) note: Bytes,
+    pub(crate) applied_state: Bytes,
 }
 
 impl FrozenLayer {
@@ -100,7 +100,7 @@ impl FrozenLayer {
             compact_revision: self.compact_revision,
             purge: before.purge,
             bytes: before.bytes + self.changes.bytes(),
-            note: self.note.clone(),
+            applied_state: self.applied_state.clone(),
             leases: (*self.leases).clone(),
             counts: self.counts.clone(),
         }

@@ -144,7 +144,7 @@ mod tests {
                 compact_revision: -1,
                 purge: Purge { target: -1, next },
                 bytes: 300,
-                note: Bytes::from_static(b"note"),
+                applied_state: Bytes::from_static(b"note"),
                 leases: LeaseList::new(&BTreeMap::from([(-1, 2), (i64::MAX, 9_000_000_000)])),
                 counts: Bytes::from_static(b"counts"),
             };

@@ -162,7 +162,7 @@ impl Store {
             compact_revision: self.compact_revision,
             leases: Arc::new(LeaseList::new(&self.leases)),
             counts: self.counts.note(),
-            note,
+            applied_state: note,
         };
         self.flushing = Some(layer.clone());
         Some(layer)

@@ -126,7 +126,7 @@ pub fn entry(
 
 /// The applied state for the base: index and term of the last entry in it, and the alarms.
 #[must_use]
-pub fn note((index, term): (u64, u64), alarms: Vec<AlarmMember>) -> Bytes {
+pub fn applied_state((index, term): (u64, u64), alarms: Vec<AlarmMember>) -> Bytes {
     let (applied, alarms) = (LogPosition { index, term }, Alarms::raised(alarms));
     AppliedState { applied, alarms, ..AppliedState::default() }.encode_to_vec().into()
 }

@@ -118,7 +118,12 @@ impl EtcdCluster {
 
     /// The applied state for the base.
     #[must_use]
-    pub fn note(&self, state: EtcdState, auth: StoredAuth, alarms: Vec<AlarmMember>) -> Bytes {
+    pub fn applied_state(
+        &self,
+        state: EtcdState,
+        auth: StoredAuth,
+        alarms: Vec<AlarmMember>,
+    ) -> Bytes {
         let learners = self.members.iter().filter(|member| member.is_learner);
         let learners: Vec<_> = learners.map(|member| member.name.clone()).collect();
         let note = AppliedState {

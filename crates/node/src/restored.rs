@@ -19,7 +19,7 @@ const BACKUP: LogPosition = LogPosition { index: 1, term: 1 };
 
 /// The applied state for the base, with the users and roles of the backup.
 #[must_use]
-pub fn note(auth: StoredAuth) -> Bytes {
+pub fn applied_state(auth: StoredAuth) -> Bytes {
     AppliedState::restored(BACKUP, Users::restored(auth)).encode_to_vec().into()
 }
 

@@ -238,7 +238,7 @@ fn rows_of_the_store_keep_their_encoding() {
         compact_revision: 2,
         purge: Purge { target: 3, next: Some(Revision { main: 4, sub: 5 }) },
         bytes: 6,
-        note: "note".into(),
+        applied_state: "note".into(),
         leases,
         counts: "counts".into(),
     };

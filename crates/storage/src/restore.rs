@@ -100,7 +100,7 @@ where
     }
     run(Job::Fill(history::piece(rows)))?;
     let mut summary = history::summary(revision, backup.compact_revision, backup.leases);
-    (summary.bytes, summary.note) = (bytes, note);
+    (summary.bytes, summary.applied_state) = (bytes, note);
     run(Job::Finish { summary: Some(summary) })?;
     let digest = u64::from(checksum) << 32 | bytes & u64::from(u32::MAX);
     let mut last = recovered.next;

@@ -130,7 +130,7 @@ fn same(store: &Store, twin: &Store) -> Result<(), TestCaseError> {
 
 /// The number of writes in a base, which its note contains.
 fn count_of(base: &SharedBase) -> usize {
-    let note = base.summary().note.as_ref().try_into().expect("four bytes");
+    let note = base.summary().applied_state.as_ref().try_into().expect("four bytes");
     u32::from_le_bytes(note) as usize
 }
 

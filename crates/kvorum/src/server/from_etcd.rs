@@ -81,7 +81,7 @@ pub(super) fn take_over(
     let state = EtcdState { applied: (applied, term), commit: log.commit, term: log.term };
     let entries = log.behind(applied).map_err(|why| unreadable(&dir.join(LOG), &why))?;
     let cluster = cluster(log, members(&database, &entries)?, &config.name)?;
-    let note = cluster.note(state, database.auth()?, database.alarms()?);
+    let note = cluster.applied_state(state, database.auth()?, database.alarms()?);
     let count = entries.len();
     let entries = entries.into_iter().map(entry).collect();
     let records = |_| cluster.records(config, state, entries);
