@@ -324,7 +324,7 @@ impl Client {
         match self.watches.handle(response) {
             WatchAction::Nothing => {}
             WatchAction::Tell(watch, response) => {
-                self.out.push_back(Output::Watch { watch, response })
+                self.out.push_back(Output::Watch { watch, response });
             }
             WatchAction::GiveUp(watch, response) => {
                 self.cancel(watch);

@@ -149,10 +149,10 @@ impl Store {
         self.recent.push(new, row);
     }
 
-    /// Freezes the newest changes, to be flushed to the base together with `note`, the state of the
+    /// Freezes the newest changes, to be flushed to the base together with `applied_state`, the state of the
     /// store's owner. They stay readable. Returns `None` while an earlier layer is still being
     /// flushed or a write is in progress.
-    pub fn freeze(&mut self, note: Bytes) -> Option<FrozenLayer> {
+    pub fn freeze(&mut self, applied_state: Bytes) -> Option<FrozenLayer> {
         if self.flushing.is_some() || self.written > 0 {
             return None;
         }
@@ -162,7 +162,7 @@ impl Store {
             compact_revision: self.compact_revision,
             leases: Arc::new(LeaseList::new(&self.leases)),
             counts: self.counts.note(),
-            applied_state: note,
+            applied_state,
         };
         self.flushing = Some(layer.clone());
         Some(layer)

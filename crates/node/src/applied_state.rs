@@ -42,7 +42,7 @@ impl AppliedState {
     /// Decodes the state that is saved with a base.
     pub(crate) fn of(summary: &Summary) -> Result<Self, StartError> {
         Self::decode(&*summary.applied_state)
-            .map_err(|error| StartError::Corrupt(format!("the store's note is none: {error}")))
+            .map_err(|error| StartError::Corrupt(format!("invalid state in the store: {error}")))
     }
 
     /// A sample with all fields set.

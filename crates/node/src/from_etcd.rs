@@ -126,7 +126,7 @@ impl EtcdCluster {
     ) -> Bytes {
         let learners = self.members.iter().filter(|member| member.is_learner);
         let learners: Vec<_> = learners.map(|member| member.name.clone()).collect();
-        let note = AppliedState {
+        let applied_state = AppliedState {
             applied: state.anchor(),
             alarms: Alarms::raised(alarms),
             users: Some(Users::restored(auth)),
@@ -134,7 +134,7 @@ impl EtcdCluster {
             members: Some(Members::formed(&self.formation(), &learners)),
             followed: None,
         };
-        note.encode_to_vec().into()
+        applied_state.encode_to_vec().into()
     }
 
     /// The records for the log: etcd's entries after those in its database, and then, in one batch

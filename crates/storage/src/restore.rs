@@ -51,14 +51,14 @@ pub enum RestoreError {
 
 /// Writes a backup to the first generation of a new directory. `records` returns the records for
 /// the log, and gets a digest of the backup. The records after the last entry must name this
-/// generation, because the next start removes all others. `note` is the state of the store's owner.
+/// generation, because the next start removes all others. `applied_state` is the state of the store's owner.
 ///
 /// # Errors
 /// If a file fails, the disk is full, or the backup is not valid.
 pub fn restore<D, R, E>(
     opened: Opened<D>,
     backup: History<R>,
-    note: Bytes,
+    applied_state: Bytes,
     records: impl FnOnce(u64) -> Vec<Record>,
 ) -> Result<(), RestoreError>
 where
@@ -100,7 +100,7 @@ where
     }
     run(Job::Fill(history::piece(rows)))?;
     let mut summary = history::summary(revision, backup.compact_revision, backup.leases);
-    (summary.bytes, summary.applied_state) = (bytes, note);
+    (summary.bytes, summary.applied_state) = (bytes, applied_state);
     run(Job::Finish { summary: Some(summary) })?;
     let digest = u64::from(checksum) << 32 | bytes & u64::from(u32::MAX);
     let mut last = recovered.next;

@@ -81,11 +81,11 @@ pub(super) fn take_over(
     let state = EtcdState { applied: (applied, term), commit: log.commit, term: log.term };
     let entries = log.behind(applied).map_err(|why| unreadable(&dir.join(LOG), &why))?;
     let cluster = cluster(log, members(&database, &entries)?, &config.name)?;
-    let note = cluster.applied_state(state, database.auth()?, database.alarms()?);
+    let applied_state = cluster.applied_state(state, database.auth()?, database.alarms()?);
     let count = entries.len();
     let entries = entries.into_iter().map(entry).collect();
     let records = |_| cluster.records(config, state, entries);
-    storage::restore(opened, restore::history(&database)?, note, records)?;
+    storage::restore(opened, restore::history(&database)?, applied_state, records)?;
     tracing::warn!(
         "this member goes on from the data of etcd in {}: its database, and {count} entries of its \
          log. These files stay as they are. Do not start etcd here again: it would know nothing of \

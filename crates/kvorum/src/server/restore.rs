@@ -101,7 +101,7 @@ type Row = Result<(api::Bytes, api::Bytes), backup::Invalid>;
 
 /// Makes the store from a backup, and a log that begins after it.
 fn fill(opened: Opened<Arc<StdDirectory>>, backup: &Import, config: &Config) -> Result<()> {
-    let note = node::restored::applied_state(backup.auth()?);
+    let applied_state = node::restored::applied_state(backup.auth()?);
     let records = |digest| node::restored::records(config, digest);
-    Ok(storage::restore(opened, history(backup)?, note, records)?)
+    Ok(storage::restore(opened, history(backup)?, applied_state, records)?)
 }

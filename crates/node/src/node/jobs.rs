@@ -77,9 +77,9 @@ impl Node {
         let users = Some(&self.state.users).filter(|users| !users.is_untouched()).cloned();
         let members = self.changed_members();
         let followed = Some(self.state.followed).filter(|it| *it != Followed::default());
-        let note = AppliedState { applied, alarms, users, level, members, followed };
-        let note = note.encode_to_vec();
-        let layer = self.state.store.freeze(Bytes::from(note))?;
+        let applied_state = AppliedState { applied, alarms, users, level, members, followed };
+        let applied_state = applied_state.encode_to_vec();
+        let layer = self.state.store.freeze(Bytes::from(applied_state))?;
         Some((Kind::Flush, Job::Flush { generation: self.scheduler.own_generation(), layer }))
     }
 
@@ -192,13 +192,13 @@ impl Node {
 
     fn flushed(&mut self, base: SharedBase) {
         self.scheduler.generation = self.scheduler.own_generation();
-        let note = match AppliedState::of(base.summary()) {
-            Ok(note) => note,
+        let applied_state = match AppliedState::of(base.summary()) {
+            Ok(applied_state) => applied_state,
             Err(error) => return self.halt(error.to_string()),
         };
         self.use_base(base);
-        self.state.flushed = note.applied;
-        self.state.flushed_conf = self.members_in(note).conf();
+        self.state.flushed = applied_state.applied;
+        self.state.flushed_conf = self.members_in(applied_state).conf();
         self.cut_log();
     }
 

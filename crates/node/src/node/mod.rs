@@ -136,9 +136,10 @@ impl Node {
         check_config(&mut config)?;
         let (identity, records) = Identity::open(&config, &recovered.slots)?;
         config.token = identity.token().to_owned();
-        let note = base.as_ref().map(|base| AppliedState::of(base.summary())).transpose()?;
-        let note = note.unwrap_or_default();
-        let flushed = note.applied;
+        let applied_state =
+            base.as_ref().map(|base| AppliedState::of(base.summary())).transpose()?;
+        let applied_state = applied_state.unwrap_or_default();
+        let flushed = applied_state.applied;
         let raft_start = raft_start(recovered, flushed.index)?;
         let mut seed = Seed::new(mix_all(&[config.seed, config.nonce]));
         let others = config.initial.iter().filter(|name| **name != config.name);
@@ -147,9 +148,9 @@ impl Node {
         let key = identity.formation().map_or(config.cluster_key, Formation::cluster_key);
         let peers = Peers::new(others, key, Seed::new(seed.next()));
         let store = base.map_or_else(Store::new, Store::on);
-        let level = Level::new(note.level, config.level)?;
-        let followed = note.followed.unwrap_or_default();
-        let (alarms, users, members) = note.into_parts();
+        let level = Level::new(applied_state.level, config.level)?;
+        let followed = applied_state.followed.unwrap_or_default();
+        let (alarms, users, members) = applied_state.into_parts();
         let state = State {
             level,
             alarms,

@@ -182,8 +182,8 @@ impl Node {
     }
 
     /// The members in the applied state of a base: the initial ones if it names none.
-    pub(super) fn members_in(&self, note: AppliedState) -> Members {
-        let (_, _, members) = note.into_parts();
+    pub(super) fn members_in(&self, applied_state: AppliedState) -> Members {
+        let (_, _, members) = applied_state.into_parts();
         match self.identity.formation().filter(|_| members.is_empty()) {
             Some(formation) => Members::formed(formation, &self.config.learners),
             None => members,

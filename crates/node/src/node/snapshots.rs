@@ -75,9 +75,10 @@ impl Node {
         }
         let (written, last) = match piece.next {
             Some(_) => (summary.without_leases().write(), None),
-            None => {
-                (summary.write(), AppliedState::of(summary).ok().map(|note| note.applied.index))
-            }
+            None => (
+                summary.write(),
+                AppliedState::of(summary).ok().map(|applied_state| applied_state.applied.index),
+            ),
         };
         self.snapshots.sent_piece(to, piece.next, last);
         let position = |at: Revision| (at.main, at.sub);
@@ -150,8 +151,8 @@ impl Node {
         let summary = base.summary();
         let Some((from, mut message)) = self.snapshots.arrived(summary) else { return };
         let end = Revision::first(summary.revision.saturating_add(1));
-        let note = AppliedState::of(summary).unwrap_or_default();
-        let (at, conf) = (note.applied, self.members_in(note).conf());
+        let applied_state = AppliedState::of(summary).unwrap_or_default();
+        let (at, conf) = (applied_state.applied, self.members_in(applied_state).conf());
         let me = self.me().map_or(0, |(_, me)| me.0);
         let knows_me = conf.voters.contains(&me) || conf.learners.contains(&me);
         let metadata = message.mut_snapshot().mut_metadata();
@@ -180,19 +181,19 @@ impl Node {
         let Some(base) = self.snapshots.take() else {
             return Err("raft takes a snapshot that is not here".into());
         };
-        let note = AppliedState::of(base.summary()).map_err(|error| error.to_string())?;
-        let at = note.applied;
+        let applied_state = AppliedState::of(base.summary()).map_err(|error| error.to_string())?;
+        let at = applied_state.applied;
         if at != position {
             return Err(format!(
                 "raft takes a snapshot at {position:?}, and here is one at {at:?}"
             ));
         }
-        self.raised(note.level)?;
+        self.raised(applied_state.level)?;
         self.state.store = Store::on(base);
-        self.state.members = self.members_in(note.clone());
+        self.state.members = self.members_in(applied_state.clone());
         self.state.flushed_conf = self.state.members.conf();
-        self.state.followed = note.followed.unwrap_or_default();
-        (self.state.alarms, self.state.users, _) = note.into_parts();
+        self.state.followed = applied_state.followed.unwrap_or_default();
+        (self.state.alarms, self.state.users, _) = applied_state.into_parts();
         // Logins in the entries that the snapshot replaces may have ended some tokens.
         self.state.tokens.clear();
         (self.state.applied, self.state.flushed) = (position.index, position);
