@@ -165,8 +165,8 @@ pub(crate) fn range_request(input: &Input) -> Result<RangeRequest, Failure> {
     ] {
         let (min, max) = (bound(min), bound(max));
         if max > 0 && min > max {
-            let words = format!("getMin{what}(={min}) > getMax{what}(={max})");
-            return Err(Failure::feature(words));
+            let message = format!("getMin{what}(={min}) > getMax{what}(={max})");
+            return Err(Failure::feature(message));
         }
     }
     Ok(RangeRequest {
@@ -194,8 +194,8 @@ pub(crate) fn put_request(input: &Input, read: Bytes) -> Result<PutRequest, Fail
     let (key, value) = match &*input.args {
         [] => return Err(Failure::args(needs)),
         [_, _, ..] if ignore_value => {
-            let words = "put command needs only 1 argument when 'ignore-value' is set";
-            return Err(Failure::args(words));
+            let message = "put command needs only 1 argument when 'ignore-value' is set";
+            return Err(Failure::args(message));
         }
         [_] if !ignore_value && read.is_empty() => return Err(Failure::args(needs)),
         [key] => (key.clone(), read),
@@ -243,8 +243,8 @@ fn range(input: &Input) -> Result<(Bytes, Bytes), Failure> {
 pub(crate) const ZERO: Bytes = Bytes::from_static(&[0]);
 
 fn both(one: &str, other: &str) -> Failure {
-    let words = format!("`{one}` and `{other}` cannot be set at the same time, choose one");
-    Failure::args(words)
+    let message = format!("`{one}` and `{other}` cannot be set at the same time, choose one");
+    Failure::args(message)
 }
 
 /// Whether `--consistency` asks for serializable reads.

@@ -24,9 +24,9 @@ pub(crate) async fn make_mirror<H: Host>(shell: Shell<'_, H>) -> Result<(), Fail
         return Err(Failure::args("make-mirror takes one destination argument"));
     };
     if shell.input.is_on("no-dest-prefix") && !shell.input.text("dest-prefix").is_empty() {
-        let words = "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, \
+        let message = "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, \
                      choose one";
-        return Err(Failure::args(words));
+        return Err(Failure::args(message));
     }
     let client = shell.connect().await?;
     let to = client.only(&text(to))?;

@@ -160,8 +160,9 @@ fn check_name<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
         .collect();
     if urls.is_empty() {
         let name = go::quoted(name.as_bytes());
-        let words = format!("couldn't find local name {name} in the initial cluster configuration");
-        return Err(Failure::error(words));
+        let message =
+            format!("couldn't find local name {name} in the initial cluster configuration");
+        return Err(Failure::error(message));
     }
     let own = input.list("initial-advertise-peer-urls");
     match urls.iter().find(|url| !own.iter().any(|own| own == *url)) {
