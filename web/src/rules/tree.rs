@@ -241,8 +241,10 @@ impl Folder {
     fn act(&mut self, key: &[u8], act: Act, opens: bool) {
         let (name, rest) = split(key);
         let (chunk, at) = match (self.find(name), act) {
-            (Ok(place), _) => place,
-            (Err(place), Act::Put(meta)) => self.insert(place, name, rest.is_some(), meta, opens),
+            (Ok(position), _) => position,
+            (Err(position), Act::Put(meta)) => {
+                self.insert(position, name, rest.is_some(), meta, opens)
+            }
             (Err(_), _) => return,
         };
         let entry = &mut self.chunks[chunk].entries[at];
@@ -318,7 +320,7 @@ impl Folder {
             (Node::Folder(_), Some([])) if !is_key => Some(before),
             (Node::Key(_), None) => Some(before),
             (Node::Folder(folder), Some(rest)) if folder.open => {
-                folder.position(rest, is_key).map(|place| before + 1 + place)
+                folder.position(rest, is_key).map(|position| before + 1 + position)
             }
             _ => None,
         }

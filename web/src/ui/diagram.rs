@@ -62,7 +62,7 @@ pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl Int
     };
     let height = move || {
         let count = names.with(Vec::len);
-        let low = (0..count).map(|place| scene::position(place, count).1).fold(0.0, f64::max);
+        let low = (0..count).map(|position| scene::position(position, count).1).fold(0.0, f64::max);
         (CENTRE.1 + low * RADIUS.1 + MEMBER + BELOW).max(SIZE.1)
     };
     let flying = move || scene.with(|s| s.messages.iter().map(|m| m.id).collect::<Vec<_>>());
@@ -91,9 +91,9 @@ pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl Int
 }
 
 /// The position of a member.
-fn place(scene: &Scene, name: &str) -> (f64, f64) {
-    let place = scene.position_of(name).unwrap_or_default();
-    let (x, y) = scene::position(place, scene.members.len());
+fn position(scene: &Scene, name: &str) -> (f64, f64) {
+    let position = scene.position_of(name).unwrap_or_default();
+    let (x, y) = scene::position(position, scene.members.len());
     (CENTRE.0 + x * RADIUS.0, CENTRE.1 + y * RADIUS.1)
 }
 
@@ -119,7 +119,7 @@ fn Node(name: String, still: Memo<Scene>, picked: RwSignal<Option<Part>>) -> imp
         let name = known.read_value();
         still.with(|s| s.members.iter().find(|m| m.name == *name).cloned().unwrap_or_default())
     });
-    let at = Memo::new(move |_| still.with(|s| place(s, &known.read_value())));
+    let at = Memo::new(move |_| still.with(|s| position(s, &known.read_value())));
     let is_high = move || at.get().1 < CENTRE.1;
     let count = Memo::new(move |_| still.with(|s| s.members.len()));
     let radius = move || MEMBER * scene::size(count.get());
@@ -197,7 +197,7 @@ fn Link(
     let pair = StoredValue::new(pair);
     let ends = Memo::new(move |_| {
         let pair = pair.read_value();
-        still.with(|s| (place(s, &pair.0), place(s, &pair.1)))
+        still.with(|s| (position(s, &pair.0), position(s, &pair.1)))
     });
     let fault = Memo::new(move |_| {
         let pair = pair.read_value();
@@ -255,7 +255,7 @@ fn Flight(id: u64, scene: Signal<Scene>) -> impl IntoView {
     let at = move || {
         scene.with(|s| {
             let message = s.messages.iter().find(|m| m.id == id)?;
-            let (from, to) = (place(s, &message.from), place(s, &message.to));
+            let (from, to) = (position(s, &message.from), position(s, &message.to));
             let radius = MEMBER * scene::size(s.members.len());
             let (x, y) = on_the_way(from, to, radius, message.progress);
             Some(format!("translate({x:.1} {y:.1})"))
