@@ -55,7 +55,7 @@ enum Connection {
     Grpc {
         channel: Channel,
         /// The place of its endpoint in the list.
-        place: usize,
+        index: usize,
         /// Whether the member has answered a call.
         is_proven: bool,
     },
@@ -100,11 +100,11 @@ impl Members {
 
     /// Notes what the first answer on a connection tells about its member. Returns whether the call
     /// has to be repeated, because the member speaks only JSON.
-    async fn learn(&self, place: usize, answer: Result<(), &Status>) -> bool {
+    async fn learn(&self, index: usize, answer: Result<(), &Status>) -> bool {
         let token = self.token.as_ref().and_then(|token| token.to_str().ok());
         let gateway = match answer {
             Ok(()) => None,
-            Err(status) => Gateway::find(&self.inner.endpoints[place].2, token, status).await,
+            Err(status) => Gateway::find(&self.inner.endpoints[index].2, token, status).await,
         };
         let is_found = gateway.is_some();
         match (&mut self.inner.state().connection, gateway) {
@@ -151,23 +151,23 @@ impl Inner {
     /// Returns a connection to a member. Waits until there is one.
     async fn connection(&self) -> Connection {
         loop {
-            let place = {
+            let index = {
                 let state = self.state();
                 if let Some(connection) = &state.connection {
                     return connection.clone();
                 }
                 state.next
             };
-            let (name, endpoint, address) = &self.endpoints[place];
+            let (name, endpoint, address) = &self.endpoints[index];
             let address = address.clone();
             let connector = tower::service_fn(move |_| connect(address.clone()));
             let connected = endpoint.connect_with_connector(connector).await;
             let is_last = {
                 let mut state = self.state();
-                state.next = (place + 1) % self.endpoints.len();
+                state.next = (index + 1) % self.endpoints.len();
                 match connected {
                     Ok(channel) => {
-                        let connection = Connection::Grpc { channel, place, is_proven: false };
+                        let connection = Connection::Grpc { channel, index, is_proven: false };
                         state.connection = Some(connection);
                     }
                     Err(error) => {
@@ -221,14 +221,14 @@ impl Cluster for Members {
         loop {
             let answer = match self.inner.connection().await {
                 Connection::Json(gateway) => gateway.call::<M>(&request).await,
-                Connection::Grpc { channel, place, is_proven } => {
+                Connection::Grpc { channel, index, is_proven } => {
                     let mut grpc = client(channel);
                     if let Err(error) = grpc.ready().await {
                         self.inner.disconnect(&unsent(&error));
                         continue;
                     }
                     let answer = self.unary::<M>(&mut grpc, request.clone()).await;
-                    if !is_proven && self.learn(place, answer.as_ref().map(|_| ())).await {
+                    if !is_proven && self.learn(index, answer.as_ref().map(|_| ())).await {
                         continue;
                     }
                     answer
@@ -308,7 +308,7 @@ impl Members {
     /// cannot be repeated.
     async fn proven(&self) -> Connection {
         let connection = self.inner.connection().await;
-        let Connection::Grpc { channel, place, is_proven: false } = &connection else {
+        let Connection::Grpc { channel, index, is_proven: false } = &connection else {
             return connection;
         };
         let mut grpc = client(channel.clone());
@@ -316,7 +316,7 @@ impl Members {
             Ok(()) => self.unary::<methods::Status>(&mut grpc, Default::default()).await,
             Err(error) => Err(unsent(&error)),
         };
-        self.learn(*place, answer.as_ref().map(|_| ())).await;
+        self.learn(*index, answer.as_ref().map(|_| ())).await;
         self.inner.connection().await
     }
 
