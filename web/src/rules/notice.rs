@@ -259,23 +259,23 @@ mod tests {
     #[test]
     fn the_browsers_question_about_the_hub_is_explained() {
         let states = [State::Leader, State::Follower, State::Follower];
-        let told = notices(&Situation { asks_for_hub: true, ..with(states) });
-        assert_eq!(told, [Notice::AsksForHub]);
-        assert!(told[0].body(Source::Static).contains("allow it"));
+        let shown = notices(&Situation { asks_for_hub: true, ..with(states) });
+        assert_eq!(shown, [Notice::AsksForHub]);
+        assert!(shown[0].body(Source::Static).contains("allow it"));
     }
 
     #[test]
     fn without_a_majority_the_missing_members_are_named() {
-        let told = notices(&with([State::Candidate, State::Stopped, State::Refused]));
-        assert_eq!(told[0].title(Source::Hub), "Members 2 and 3 are not running: no majority.");
-        assert!(told[0].body(Source::Hub).contains("serializable"));
+        let shown = notices(&with([State::Candidate, State::Stopped, State::Refused]));
+        assert_eq!(shown[0].title(Source::Hub), "Members 2 and 3 are not running: no majority.");
+        assert!(shown[0].body(Source::Hub).contains("serializable"));
     }
 
     #[test]
     fn for_servers_the_report_of_one_of_them_is_shown() {
-        let told = notices(&with([State::Candidate, State::Stopped, State::Stopped]));
+        let shown = notices(&with([State::Candidate, State::Stopped, State::Stopped]));
         let text = "Members 2 and 3 are out of reach: no majority.";
-        assert_eq!(told[0].title(Source::Server), text);
+        assert_eq!(shown[0].title(Source::Server), text);
         let hub_down = Notice::HubDown { serves: false };
         assert_eq!(hub_down.title(Source::Server), "The server is not reachable.");
         assert!(!hub_down.body(Source::Server).contains("xtask"));
@@ -315,8 +315,8 @@ mod tests {
         let mut now = with([State::Leader, State::Follower, State::Stopped]);
         now.hub_down = true;
         now.alarms = vec![("1".into(), AlarmType::NoSpace)];
-        let told = notices(&now);
-        assert!(matches!(told[..], [Notice::HubDown { serves: true }, Notice::NoSpace(_)]));
+        let shown = notices(&now);
+        assert!(matches!(shown[..], [Notice::HubDown { serves: true }, Notice::NoSpace(_)]));
     }
 
     #[test]
@@ -331,10 +331,10 @@ mod tests {
     fn an_alarm_names_its_members_and_the_remedy() {
         let mut now = with([State::Leader, State::Follower, State::Follower]);
         now.alarms = vec![("1".into(), AlarmType::NoSpace), ("3".into(), AlarmType::NoSpace)];
-        let told = notices(&now);
-        assert_eq!(told, [Notice::NoSpace(vec!["1".into(), "3".into()])]);
-        assert!(told[0].title(Source::Hub).contains("database space exceeded"));
-        let body = told[0].body(Source::Hub);
+        let shown = notices(&now);
+        assert_eq!(shown, [Notice::NoSpace(vec!["1".into(), "3".into()])]);
+        assert!(shown[0].title(Source::Hub).contains("database space exceeded"));
+        let body = shown[0].body(Source::Hub);
         assert!(body.starts_with("Members 1 and 3 raised this alarm"), "{body}");
         now.alarms.push(("2".into(), AlarmType::Corrupt));
         assert_eq!(notices(&now)[0], Notice::Corrupt(vec!["2".into()]));
