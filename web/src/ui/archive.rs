@@ -7,7 +7,7 @@ use wasm_bindgen_futures::spawn_local;
 use super::context::page;
 use super::dialog::Question;
 use super::field::Field;
-use super::progress::{CourseButton, CourseLines};
+use super::progress::{CourseLines, ProgressButton};
 use crate::rules::progress::Progress;
 use crate::rules::rebind::Rebind;
 use crate::rules::{archive, text};
@@ -55,11 +55,11 @@ pub(super) fn FolderRow() -> impl IntoView {
         <div class="deed" data-deed="archive">
             <p><strong>"Archive"</strong> " every change within seconds, into " {place} "."</p>
             <Show when=fails>
-                <CourseButton progress name="Allow again" start=move || change("allow")/>
+                <ProgressButton progress name="Allow again" start=move || change("allow")/>
             </Show>
-            <CourseButton progress name="Choose a folder" start=move || change("choose")/>
+            <ProgressButton progress name="Choose a folder" start=move || change("choose")/>
             <Show when=move || !page.folder.with(String::is_empty)>
-                <CourseButton progress name="End archiving" start=move || change("forget")/>
+                <ProgressButton progress name="End archiving" start=move || change("forget")/>
             </Show>
             <CourseLines progress/>
         </div>
@@ -91,7 +91,7 @@ pub(super) fn RewindRow() -> impl IntoView {
                 " to a moment in such a folder: a revision, a time in UTC, or an age such as 10m."
             </p>
             <Field label="Moment " placeholder="newest" value=at/>
-            <CourseButton progress name="Rewind" start/>
+            <ProgressButton progress name="Rewind" start/>
             <CourseLines progress/>
         </div>
     }

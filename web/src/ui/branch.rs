@@ -11,7 +11,7 @@ use super::header::Header;
 use super::keys::KeysPanel;
 use super::login::LoginForm;
 use super::notices::Notices;
-use super::progress::{CourseButton, CourseLines};
+use super::progress::{CourseLines, ProgressButton};
 use super::terminal::Terminal;
 use crate::page::Branch;
 use crate::rules::address::Address;
@@ -92,12 +92,12 @@ fn ChangesPanel(branch: Branch) -> impl IntoView {
                         </button>
                     </Show>
                     <Show when=move || is_open.get() && !is_kept.get()>
-                        <CourseButton progress name="Keep" start=move || {
+                        <ProgressButton progress name="Keep" start=move || {
                             focus::on("#branch");
                             branch.keep();
                         }/>
                     </Show>
-                    <CourseButton progress name="Discard" start=discard/>
+                    <ProgressButton progress name="Discard" start=discard/>
                     <a href="?">"Back to the cluster"</a>
                 </div>
                 <CourseLines progress/>

@@ -13,7 +13,7 @@ use super::context::page;
 use super::deleted::UndoMany;
 use super::dialog::Question;
 use super::field::Field;
-use super::progress::{CourseButton, CourseLines};
+use super::progress::{CourseLines, ProgressButton};
 use crate::browser::folder;
 use crate::page::{Compact, Export, Import};
 use crate::rules::address::Address;
@@ -114,7 +114,7 @@ fn FileButton(
             aria-label=format!("File to {}", name.to_lowercase())
             on:change=take
         />
-        <CourseButton progress name start=choose/>
+        <ProgressButton progress name start=choose/>
     }
 }
 
@@ -132,7 +132,7 @@ pub(super) fn ExportRow() -> impl IntoView {
                 <span>"Readable, as YAML, which Import does not take"</span>
             </label>
             <Field label="Only keys that start with " placeholder="all" value=export.prefix/>
-            <CourseButton progress=export.progress name="Export" start=move || export.start()/>
+            <ProgressButton progress=export.progress name="Export" start=move || export.start()/>
             <CourseLines progress=export.progress/>
         </div>
     }
@@ -183,7 +183,7 @@ fn CompactRow() -> impl IntoView {
                 " the history: what was overwritten or deleted is dropped. Older revisions cannot \
                 be read any more."
             </p>
-            <CourseButton progress=compact.progress name="Compact" start=move || compact.start()/>
+            <ProgressButton progress=compact.progress name="Compact" start=move || compact.start()/>
             <CourseLines progress=compact.progress/>
         </div>
     }

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 
 use super::focus;
-use super::progress::{CourseButton, CourseLines};
+use super::progress::{CourseLines, ProgressButton};
 use super::waiting::Waiting;
 use crate::page::{BulkUndo, Deleted};
 use crate::rules::outcome::Outcome;
@@ -75,7 +75,7 @@ pub(super) fn UndoMany(undo: BulkUndo, next: &'static [&'static str]) -> impl In
     view! {
         <Show when=move || has_change.get()>
             <span class="many">
-                <CourseButton progress=undo.progress name="Undo" start=move || undo.undo()/>
+                <ProgressButton progress=undo.progress name="Undo" start=move || undo.undo()/>
             </span>
         </Show>
         <CourseLines progress=undo.progress/>

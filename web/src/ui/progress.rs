@@ -6,7 +6,7 @@ use crate::rules::progress::Progress;
 
 /// A button that starts an action. It is disabled while the action runs.
 #[component]
-pub(super) fn CourseButton(
+pub(super) fn ProgressButton(
     progress: RwSignal<Progress>,
     name: &'static str,
     start: impl Fn() + 'static,

@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
 use super::focus;
-use super::progress::{CourseButton, CourseLines};
+use super::progress::{CourseLines, ProgressButton};
 use crate::page::{Compact, Disarm, Page};
 use crate::rules::progress::Progress;
 
@@ -42,8 +42,8 @@ pub(super) fn Remedies() -> impl IntoView {
     };
     view! {
         <div class="actions">
-            <CourseButton progress=compact.progress name="Compact" start=move || compact.start()/>
-            <CourseButton progress=disarm.progress name="Disarm" start=start_disarm/>
+            <ProgressButton progress=compact.progress name="Compact" start=move || compact.start()/>
+            <ProgressButton progress=disarm.progress name="Disarm" start=start_disarm/>
         </div>
         <CourseLines progress=compact.progress/>
         <CourseLines progress=disarm.progress/>
