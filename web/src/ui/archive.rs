@@ -7,7 +7,7 @@ use wasm_bindgen_futures::spawn_local;
 use super::context::page;
 use super::dialog::Question;
 use super::field::Field;
-use super::progress::{CourseLines, ProgressButton};
+use super::progress::{ProgressButton, ProgressLines};
 use crate::rules::progress::Progress;
 use crate::rules::rebind::Rebind;
 use crate::rules::{archive, text};
@@ -61,7 +61,7 @@ pub(super) fn FolderRow() -> impl IntoView {
             <Show when=move || !page.folder.with(String::is_empty)>
                 <ProgressButton progress name="End archiving" start=move || change("forget")/>
             </Show>
-            <CourseLines progress/>
+            <ProgressLines progress/>
         </div>
     }
 }
@@ -92,7 +92,7 @@ pub(super) fn RewindRow() -> impl IntoView {
             </p>
             <Field label="Moment " placeholder="newest" value=at/>
             <ProgressButton progress name="Rewind" start/>
-            <CourseLines progress/>
+            <ProgressLines progress/>
         </div>
     }
 }

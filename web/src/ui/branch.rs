@@ -11,7 +11,7 @@ use super::header::Header;
 use super::keys::KeysPanel;
 use super::login::LoginForm;
 use super::notices::Notices;
-use super::progress::{CourseLines, ProgressButton};
+use super::progress::{ProgressButton, ProgressLines};
 use super::terminal::Terminal;
 use crate::page::Branch;
 use crate::rules::address::Address;
@@ -100,7 +100,7 @@ fn ChangesPanel(branch: Branch) -> impl IntoView {
                     <ProgressButton progress name="Discard" start=discard/>
                     <a href="?">"Back to the cluster"</a>
                 </div>
-                <CourseLines progress/>
+                <ProgressLines progress/>
             </div>
         </section>
     }

@@ -13,7 +13,7 @@ use super::context::page;
 use super::deleted::UndoMany;
 use super::dialog::Question;
 use super::field::Field;
-use super::progress::{CourseLines, ProgressButton};
+use super::progress::{ProgressButton, ProgressLines};
 use crate::browser::folder;
 use crate::page::{Compact, Export, Import};
 use crate::rules::address::Address;
@@ -77,7 +77,7 @@ fn RestoreRow() -> impl IntoView {
                 " such a file, of this cluster or of any etcd: choose it, or drop it here."
             </p>
             <FileButton name="Restore" accept=".db" progress chosen=read/>
-            <CourseLines progress/>
+            <ProgressLines progress/>
         </div>
     }
 }
@@ -133,7 +133,7 @@ pub(super) fn ExportRow() -> impl IntoView {
             </label>
             <Field label="Only keys that start with " placeholder="all" value=export.prefix/>
             <ProgressButton progress=export.progress name="Export" start=move || export.start()/>
-            <CourseLines progress=export.progress/>
+            <ProgressLines progress=export.progress/>
         </div>
     }
 }
@@ -165,7 +165,7 @@ fn ImportRow() -> impl IntoView {
                     chosen=move |file| import.start(file)
                 />
             </Show>
-            <CourseLines progress=import.progress/>
+            <ProgressLines progress=import.progress/>
             <Show when=move || !import.progress.with(Progress::is_busy)>
                 <UndoMany undo=import.undo next=&["[data-deed=import] button"]/>
             </Show>
@@ -184,7 +184,7 @@ fn CompactRow() -> impl IntoView {
                 be read any more."
             </p>
             <ProgressButton progress=compact.progress name="Compact" start=move || compact.start()/>
-            <CourseLines progress=compact.progress/>
+            <ProgressLines progress=compact.progress/>
         </div>
     }
 }

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 
 use super::focus;
-use super::progress::{CourseLines, ProgressButton};
+use super::progress::{ProgressButton, ProgressLines};
 use super::waiting::Waiting;
 use crate::page::{BulkUndo, Deleted};
 use crate::rules::outcome::Outcome;
@@ -78,6 +78,6 @@ pub(super) fn UndoMany(undo: BulkUndo, next: &'static [&'static str]) -> impl In
                 <ProgressButton progress=undo.progress name="Undo" start=move || undo.undo()/>
             </span>
         </Show>
-        <CourseLines progress=undo.progress/>
+        <ProgressLines progress=undo.progress/>
     }
 }

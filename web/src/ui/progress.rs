@@ -24,7 +24,7 @@ pub(super) fn ProgressButton(
 }
 
 #[component]
-pub(super) fn CourseLines(progress: RwSignal<Progress>) -> impl IntoView {
+pub(super) fn ProgressLines(progress: RwSignal<Progress>) -> impl IntoView {
     view! {
         <p role="status" data-field="progress">{move || line(progress.with(Progress::text))}</p>
         <p class="error" role="alert">{move || line(progress.with(Progress::failed))}</p>

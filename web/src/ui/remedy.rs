@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
 use super::focus;
-use super::progress::{CourseLines, ProgressButton};
+use super::progress::{ProgressButton, ProgressLines};
 use crate::page::{Compact, Disarm, Page};
 use crate::rules::progress::Progress;
 
@@ -45,7 +45,7 @@ pub(super) fn Remedies() -> impl IntoView {
             <ProgressButton progress=compact.progress name="Compact" start=move || compact.start()/>
             <ProgressButton progress=disarm.progress name="Disarm" start=start_disarm/>
         </div>
-        <CourseLines progress=compact.progress/>
-        <CourseLines progress=disarm.progress/>
+        <ProgressLines progress=compact.progress/>
+        <ProgressLines progress=disarm.progress/>
     }
 }
