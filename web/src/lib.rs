@@ -16,7 +16,7 @@ pub mod parts {
     pub use crate::browser::clipboard::copy;
     pub use crate::browser::time::{now_ms, sleep};
     pub use crate::browser::visit::dislikes_motion;
-    pub use crate::ui::{Clusters, Diagram, LessonPanel, Lessons, Mark, Part, prose};
+    pub use crate::ui::{Clusters, Diagram, LessonPanel, Lessons, Logo, Part, prose};
 }
 
 use leptos::prelude::*;

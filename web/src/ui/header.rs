@@ -16,7 +16,7 @@ pub(super) fn Header() -> impl IntoView {
     view! {
         <header class="top">
             <h1>
-                <Mark/>
+                <Logo/>
                 "Kvorum"
             </h1>
             <Show when=move || page.source.hosts()>
@@ -72,7 +72,7 @@ pub fn Clusters(
 
 /// The logo: three members, one of them the leader.
 #[component]
-pub fn Mark() -> impl IntoView {
+pub fn Logo() -> impl IntoView {
     view! {
         <svg class="mark" viewBox="0 0 32 32" aria-hidden="true">
             <path d="M16 8 L7 23 H25 Z" fill="none" stroke="currentColor" stroke-width="2"/>

@@ -20,7 +20,7 @@ use web_sys::{Element, HtmlElement};
 
 use acts::Acts;
 use client::Client;
-use kvorum_web::parts::{Clusters, Diagram, LessonPanel, Lessons, Mark, Part};
+use kvorum_web::parts::{Clusters, Diagram, LessonPanel, Lessons, Logo, Part};
 use kvorum_web::rules::lesson::{Facts, Stage};
 use kvorum_web::rules::live;
 use player::Player;
@@ -78,7 +78,7 @@ fn LabPage() -> impl IntoView {
     view! {
         <header class="top">
             <h1>
-                <Mark/>
+                <Logo/>
                 "Kvorum"
             </h1>
             <Clusters lab=true/>
