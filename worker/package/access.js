@@ -4,7 +4,7 @@
 import { checkOptions } from './options.js';
 
 /** @typedef {import('./index.js').ConnectOptions} ConnectOptions */
-/** @typedef {{ ca?: unknown, cert?: unknown, key?: unknown }} Certificates */
+/** @typedef {{ ca?: any, cert?: any, key?: any }} Certificates */
 /** @typedef {(certificates: Certificates) => typeof fetch} Secured */
 
 const OPTIONS = ['user', 'password', 'token', 'headers', 'fetch', 'ca', 'cert', 'key'];

@@ -149,9 +149,9 @@ impl Store {
         self.recent.push(new, row);
     }
 
-    /// Freezes the newest changes, to be flushed to the base together with `applied_state`, the state of the
-    /// store's owner. They stay readable. Returns `None` while an earlier layer is still being
-    /// flushed or a write is in progress.
+    /// Freezes the newest changes, to be flushed to the base together with `applied_state`, the
+    /// state of the store's owner. They stay readable. Returns `None` while an earlier layer is
+    /// still being flushed or a write is in progress.
     pub fn freeze(&mut self, applied_state: Bytes) -> Option<FrozenLayer> {
         if self.flushing.is_some() || self.written > 0 {
             return None;

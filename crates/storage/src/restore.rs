@@ -51,7 +51,8 @@ pub enum RestoreError {
 
 /// Writes a backup to the first generation of a new directory. `records` returns the records for
 /// the log, and gets a digest of the backup. The records after the last entry must name this
-/// generation, because the next start removes all others. `applied_state` is the state of the store's owner.
+/// generation, because the next start removes all others. `applied_state` is the state of the
+/// store's owner.
 ///
 /// # Errors
 /// If a file fails, the disk is full, or the backup is not valid.

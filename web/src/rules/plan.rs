@@ -116,8 +116,8 @@ pub fn is_strange(member: &str, binding: Binding, directories: &Directories) -> 
 /// would belong to another cluster. If the browser has some of the directories, a member without
 /// one starts as well: its peers refuse it, and its card shows why.
 ///
-/// `membership` is known only for the member in the page's address. If it is free, the member starts in
-/// any browser.
+/// `membership` is known only for the member in the page's address. If it is free, the member
+/// starts in any browser.
 pub fn verdict(
     member: &str,
     initial: &[String],

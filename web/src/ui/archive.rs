@@ -30,7 +30,9 @@ pub(super) fn SidecarStatus() -> impl IntoView {
         let failure = failure.and_then(|it| it.split(". ").next());
         let failure = failure.map(|it| format!(" The archive fails: {it}."));
         Some(view! {
-            <p data-field="archived">{archive::age(seconds)} <span class="error">{failure}</span></p>
+            <p data-field="archived">
+                {archive::age(seconds)} <span class="error">{failure}</span>
+            </p>
         })
     };
     (follows, archived)

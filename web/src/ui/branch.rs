@@ -68,6 +68,7 @@ fn ChangesPanel(branch: Branch) -> impl IntoView {
         let row = |change: &Change| change_row(branch, change.clone());
         changes.with(|changes| changes.iter().take(LISTED_MAX).map(row).collect_view())
     };
+    let excess = move || changes.with(Changes::excess);
     let discard = move || {
         let is_clean = changes.with_untracked(|changes| changes.iter().next().is_none());
         let question = "Discard this branch, with the changes that were not sent back?";
@@ -82,7 +83,7 @@ fn ChangesPanel(branch: Branch) -> impl IntoView {
                 <p data-field="branch">{about}</p>
                 <p class="soft" data-field="changes">{count}</p>
                 <ul class="changes">{rows}</ul>
-                {move || changes.with(Changes::excess).map(|it| view! { <p class="error">{it}</p> })}
+                {move || excess().map(|text| view! { <p class="error">{text}</p> })}
             </Show>
             <div class="deed">
                 <div class="actions">

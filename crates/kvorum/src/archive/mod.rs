@@ -3,7 +3,7 @@
 
 pub(crate) mod command;
 mod http;
-mod place;
+mod location;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use clap::ArgAction;
 use sidecar::archive::{Archive, Settings, parse_keep};
 use sidecar::parse_duration;
 
-use self::place::Location;
+use self::location::Location;
 
 /// A file in a data directory that was made from an archive. It names the cluster there.
 const ORIGIN: &str = "member/archive";

@@ -26,7 +26,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(5 * 60);
 /// What the names of files begin with that are not written whole yet.
 const TEMPORARY: &str = ".new-";
 
-/// A place for objects.
+/// The storage of an archive.
 #[derive(Clone, Debug)]
 pub(super) enum Location {
     Directory(PathBuf),
