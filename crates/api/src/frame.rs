@@ -83,10 +83,11 @@ borrowed_one_of! {
                 /// Whether this is the last part.
                 last: bool = 3,
             } = 10,
-            /// A console asks to give the cluster's name to a new cluster. `hosted` are the members
-            /// that run in the console's page and will end. Their connections must prove that they
-            /// belong to this page. The relay refuses if any other member of the cluster is
-            /// connected. The relay of a server always refuses.
+            /// A console asks the relay to release the cluster's name, so that a new cluster can
+            /// use it. `hosted` lists the old cluster's members in the console's page, which the
+            /// relay then disconnects. Their connections must prove that they belong to this page.
+            /// The relay refuses if any other member of the cluster is connected. The relay of a
+            /// server always refuses.
             Rebind {
                 /// The members of the console's page.
                 hosted: Vec<(String, Boot)> = 1,
@@ -134,7 +135,7 @@ pub struct Register {
 pub enum ClientKind {
     /// A member.
     Member(MemberIdentity),
-    /// A console, which gets sessions, reports and the list of members.
+    /// A client that is not a member. It can open sessions, and receives the members' reports.
     #[default]
     Console,
 }
@@ -167,9 +168,9 @@ message_through!(ClientKind, ClientKindWire);
 pub struct MemberIdentity {
     /// The member's name.
     pub name: String,
-    /// The number of the member's data directory.
+    /// A random id, generated when the member's data directory is created.
     pub incarnation: Incarnation,
-    /// The member's current run.
+    /// Identifies this start of the member. It changes with each restart.
     pub boot: Boot,
     /// The ids of the member's cluster and of the member, once the cluster has formed.
     pub formed: Option<(ClusterId, RaftId)>,
@@ -200,7 +201,7 @@ impl From<MemberIdentityWire> for MemberIdentity {
     fn from(
         MemberIdentityWire { name, incarnation, boot, cluster, raft }: MemberIdentityWire,
     ) -> Self {
-        // While a message is being read, one of the two may be missing.
+        // This runs after each decoded field, so it must keep one id while the other is missing.
         let formed = match (cluster, raft) {
             (None, None) => None,
             (cluster, raft) => Some((cluster.unwrap_or_default(), raft.unwrap_or_default())),
@@ -214,7 +215,7 @@ message_through!(MemberIdentity, MemberIdentityWire);
 /// The relay has registered the client.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct Attached {
-    /// The cluster that owns the room's name, if one has formed under it.
+    /// The cluster that owns the name in `Register::cluster`, if one has formed.
     #[prost(message, optional, tag = "1")]
     pub bound: Option<ClusterId>,
 }
@@ -349,9 +350,9 @@ pub enum CloseCode {
     TooLarge = 4002,
     /// The cluster's name belongs to another cluster.
     Foreign = 4003,
-    /// The member's name is taken by another directory.
+    /// A member with this name and a different data directory is already connected.
     NameTaken = 4004,
-    /// The page is of another build than the hub, and has to be loaded again.
+    /// The page's build differs from the hub's, so the page must be reloaded.
     Reload = 4005,
     /// A newer socket of the same run has replaced this one.
     Replaced = 4006,

@@ -189,7 +189,7 @@ impl Client {
     /// Sends a request on a raw stream. If the stream has ended, the request is ignored.
     pub fn send_on(&mut self, stream: StreamId, call: WatchCall) {
         let Some(open) = self.streams.get(stream) else { return };
-        let call = WatchCall { request: open.ask(call.request), ..call };
+        let call = WatchCall { request: open.prepare_request(call.request), ..call };
         let body = ClientMessage::Watch(call).encode_to_vec();
         if body.len() > MESSAGE_BYTES {
             return self.end_stream(stream, Error::RequestTooLarge);

@@ -1,5 +1,5 @@
-//! Raw watch streams, for callers that resume their watches themselves. Each is a session whose
-//! messages are forwarded.
+//! Raw watch streams, for callers that resume their watches themselves. Each has its own session,
+//! which passes watch requests and responses between the caller and a member.
 //!
 //! The client always requests fragments from members, because encoding an answer with very many
 //! events would block a member. It joins the fragments for callers that did not ask for them.
@@ -25,7 +25,7 @@ pub(crate) struct Stream {
     /// Watches that are being created, in order, each with whether its caller accepts fragments.
     creating: VecDeque<bool>,
     /// Watches whose caller accepts no fragments, with the fragments of their next answer.
-    whole: LiteMap<i64, Fragments>,
+    reassembly: LiteMap<i64, Fragments>,
 }
 
 /// The fragments of one response, received so far.
@@ -71,7 +71,7 @@ impl Streams {
 
 impl Stream {
     /// The request to send to the member for a caller's request.
-    pub(crate) fn ask(&mut self, mut request: WatchRequest) -> WatchRequest {
+    pub(crate) fn prepare_request(&mut self, mut request: WatchRequest) -> WatchRequest {
         if let WatchRequest::Create(create) = &mut request {
             let fragment = std::mem::replace(&mut create.fragment, true);
             self.creating.push_back(fragment);
@@ -100,14 +100,14 @@ impl Stream {
         let id = response.watch_id;
         let fragments = response.created.then(|| self.creating.pop_front()).flatten();
         if response.canceled {
-            self.whole.remove(&id);
+            self.reassembly.remove(&id);
         } else if fragments == Some(false) {
-            self.whole.insert(id, Fragments::default());
+            self.reassembly.insert(id, Fragments::default());
         }
-        let Some(before) = self.whole.get_mut(&id) else { return Ok(Some(response)) };
-        before.events.append(&mut response.events);
-        before.bytes += bytes;
-        if before.bytes > ANSWER_BYTES {
+        let Some(buffer) = self.reassembly.get_mut(&id) else { return Ok(Some(response)) };
+        buffer.events.append(&mut response.events);
+        buffer.bytes += bytes;
+        if buffer.bytes > ANSWER_BYTES {
             return Err(Error::Invalid(format!(
                 "kvorum: one answer has more than {ANSWER_BYTES} bytes of events; watch with \
                  fragments"
@@ -116,7 +116,7 @@ impl Stream {
         if response.fragment {
             return Ok(None);
         }
-        response.events = std::mem::take(before).events;
+        response.events = std::mem::take(buffer).events;
         Ok(Some(response))
     }
 }

@@ -34,7 +34,7 @@ pub trait BaseWriter {
 
     /// The newest version of a key before a revision.
     #[allow(missing_docs)]
-    fn mark_before(&self, key: &[u8], before: Revision) -> Result<Option<KeyVersion>>;
+    fn version_before(&self, key: &[u8], before: Revision) -> Result<Option<KeyVersion>>;
 
     /// Adds a change.
     #[allow(missing_docs)]
@@ -211,7 +211,7 @@ pub fn purge(writer: &mut impl BaseWriter, summary: &mut Summary, limit: usize) 
         if is_tombstone(&row) && at.main < target {
             drop_version(writer, summary, &row.key, KeyVersion::tombstone(at))?;
         }
-        if let Some(before) = writer.mark_before(&row.key, at)? {
+        if let Some(before) = writer.version_before(&row.key, at)? {
             drop_version(writer, summary, &row.key, before)?;
         }
         next = Revision { main: at.main, sub: at.sub + 1 };

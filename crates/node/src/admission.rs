@@ -68,7 +68,7 @@ pub(crate) struct Admission {
     /// received since may not be subtracted yet.
     room: u64,
     /// Free bytes for the log of the peer whose disk is the fullest.
-    peers_room: u64,
+    min_peer_free_bytes: u64,
     /// Whether the store worker is behind, so that too many applied changes are only in memory.
     behind: bool,
     /// Forwarded writes that are not proposed yet. The first queue has those that need no space.
@@ -86,7 +86,7 @@ impl Admission {
             bytes: 0,
             puts_bytes: 0,
             room,
-            peers_room: u64::MAX,
+            min_peer_free_bytes: u64::MAX,
             behind: false,
             forwarded: Default::default(),
             forwarded_bytes: 0,
@@ -101,7 +101,7 @@ impl Admission {
     /// them without it.
     pub(crate) fn admits(&self, bytes: usize, needs_space: bool, unsynced: usize) -> Admit {
         let needed = (bytes + OVERHEAD_BYTES + self.limits.kept_bytes(needs_space)) as u64;
-        let room = if needs_space { self.room.min(self.peers_room) } else { self.room };
+        let room = if needs_space { self.room.min(self.min_peer_free_bytes) } else { self.room };
         if needed > room && (needs_space || bytes > SMALL_BYTES) {
             return Admit::Never;
         }
@@ -164,7 +164,7 @@ impl Admission {
 
     /// Sets the free bytes for the log of the fullest peer.
     pub(crate) fn set_peers_room(&mut self, room: u64) {
-        self.peers_room = room;
+        self.min_peer_free_bytes = room;
     }
 
     /// Sets whether the store worker is behind.

@@ -23,7 +23,7 @@ pub(crate) struct Space {
     pub(crate) peers: LiteMap<RaftId, (u64, u64)>,
     /// Whether the log has only its reserve left.
     pub(crate) log_low: bool,
-    /// Whether the last job of the store that needed disk space found none.
+    /// Whether the store's last job that wrote to disk ran out of space.
     store_full: bool,
     /// Whether the quota was exceeded, or a snapshot found no space. Then the alarm has to be
     /// raised, even if there is space again by then.
@@ -32,12 +32,12 @@ pub(crate) struct Space {
     pub(crate) alarm_proposed_at: Option<u64>,
     /// The time at which leadership was last transferred because this disk is nearly full or stuck.
     pub(crate) transferred_at: Option<u64>,
-    /// The batch that this leader's disk syncs, and the time since which it does.
+    /// The batch that this leader is syncing, and since when. This reveals a stuck disk.
     pub(crate) syncs: Option<(u64, u64)>,
 }
 
 impl Space {
-    /// Records whether the last job found space on the store's disk.
+    /// Records whether the store's disk is full.
     pub(crate) fn set_store_full(&mut self, full: bool) {
         self.store_full = full;
     }
@@ -48,19 +48,19 @@ impl Space {
     }
 
     /// Requests the alarm after a refused write, if this member's disk is the cause.
-    pub(crate) fn write_refused(&mut self) {
-        self.alarm_wanted |= self.is_short();
+    pub(crate) fn request_alarm_if_disk_low(&mut self) {
+        self.alarm_wanted |= self.is_disk_low();
     }
 
     /// Whether a write that makes the store `size` bytes large may be proposed.
     pub(crate) fn check_write(&mut self, size: u64, quota: u64) -> Result<()> {
         self.alarm_wanted |= size > quota;
-        self.write_refused();
+        self.request_alarm_if_disk_low();
         if self.alarm_wanted { Err(Error::NoSpace) } else { Ok(()) }
     }
 
     /// Whether a disk is nearly full.
-    pub(crate) fn is_short(&self) -> bool {
+    pub(crate) fn is_disk_low(&self) -> bool {
         self.log_low || self.store_full
     }
 
@@ -74,14 +74,14 @@ impl Space {
 
     /// The free bytes of the fullest peer. A peer that has not reported since `since` has space
     /// again, or is gone.
-    pub(crate) fn peers_room(&mut self, since: u64) -> u64 {
+    pub(crate) fn min_peer_free_bytes(&mut self, since: u64) -> u64 {
         self.peers.retain(|_, (_, at)| *at >= since);
         self.peers.values().map(|(bytes, _)| *bytes).min().unwrap_or(u64::MAX)
     }
 
     /// Whether to propose the alarm now, if it is not raised.
     pub(crate) fn is_alarm_due(&mut self, is_raised: bool, now: u64) -> bool {
-        if !self.is_short() && !self.alarm_wanted {
+        if !self.is_disk_low() && !self.alarm_wanted {
             return false;
         }
         if is_raised {

@@ -39,7 +39,7 @@ const SHIFT: u64 = 2 * STRIDE - PAGE as u64;
 
 /// State of a generation's file that redb does not report.
 #[derive(Debug, Default)]
-pub(crate) struct Gauge {
+pub(crate) struct FileState {
     /// Whether the disk is full, although redb was told that its file has grown. The changes in
     /// progress must not be committed.
     full: AtomicBool,
@@ -51,7 +51,7 @@ pub(crate) struct Gauge {
     error: Mutex<Option<FileError>>,
 }
 
-impl Gauge {
+impl FileState {
     /// Whether the disk was full since the last call.
     pub(crate) fn take_full(&self) -> bool {
         self.full.swap(false, Ordering::Relaxed)
@@ -100,7 +100,7 @@ impl Gauge {
 /// before it writes to the missing part.
 pub(crate) struct Backing<F> {
     file: F,
-    pub(crate) gauge: Arc<Gauge>,
+    pub(crate) file_state: Arc<FileState>,
     header: Mutex<Header>,
 }
 
@@ -128,11 +128,11 @@ impl<F: File> Backing<F> {
             file.sync()?;
             header = read_header(&file)?;
         }
-        let gauge = Arc::<Gauge>::default();
+        let file_state = Arc::<FileState>::default();
         // A crash may have left a part of a page at the end. It contains no data in use.
         let pages = length.saturating_sub(SHIFT) / PAGE as u64;
-        gauge.length.store(pages * PAGE as u64, Ordering::Relaxed);
-        Ok(Self { file, gauge, header: Mutex::new(header) })
+        file_state.length.store(pages * PAGE as u64, Ordering::Relaxed);
+        Ok(Self { file, file_state, header: Mutex::new(header) })
     }
 
     fn header(&self) -> MutexGuard<'_, Header> {
@@ -215,7 +215,7 @@ fn in_header(offset: u64, count: usize) -> usize {
 
 impl<F: File + Send + Sync + 'static> redb::StorageBackend for Backing<F> {
     fn len(&self) -> io::Result<u64> {
-        Ok(self.gauge.length())
+        Ok(self.file_state.length())
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
@@ -228,34 +228,34 @@ impl<F: File + Send + Sync + 'static> redb::StorageBackend for Backing<F> {
             return Ok(());
         }
         let at = offset + head.len() as u64 + SHIFT;
-        file::read_exact(&self.file, at, rest).map_err(|error| self.gauge.fail(error))
+        file::read_exact(&self.file, at, rest).map_err(|error| self.file_state.fail(error))
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
         match self.file.set_len(length + SHIFT) {
             Err(error) if error.kind == FileErrorKind::NoSpace => {
-                self.gauge.full.store(true, Ordering::Relaxed);
+                self.file_state.full.store(true, Ordering::Relaxed);
             }
-            set => set.map_err(|error| self.gauge.fail(error))?,
+            set => set.map_err(|error| self.file_state.fail(error))?,
         }
-        self.gauge.length.store(length, Ordering::Relaxed);
+        self.file_state.length.store(length, Ordering::Relaxed);
         Ok(())
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.sync().map_err(|error| self.gauge.fail(error))
+        self.sync().map_err(|error| self.file_state.fail(error))
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let (head, rest) = data.split_at(in_header(offset, data.len()));
         if !head.is_empty() {
             let written = self.write_header(offset as usize, head);
-            written.map_err(|error| self.gauge.fail(error))?;
+            written.map_err(|error| self.file_state.fail(error))?;
         }
         if rest.is_empty() {
             return Ok(());
         }
         let at = offset + head.len() as u64 + SHIFT;
-        self.file.write_at(at, rest).map_err(|error| self.gauge.fail(error))
+        self.file.write_at(at, rest).map_err(|error| self.file_state.fail(error))
     }
 }

@@ -15,10 +15,10 @@ use redb::{
     ReadableTable, ReadableTableMetadata, Table, TableError, WriteTransaction,
 };
 
-use crate::backing::{Backing, Gauge};
+use crate::backing::{Backing, FileState};
 use crate::file::{File, FileError};
 use crate::tables::{
-    ABOUT, ABOUT_BALLAST, ABOUT_SUMMARY, ATTACHED, Key, RESERVE, RESERVE_PAGE_BYTES,
+    ABOUT_BALLAST, ABOUT_SUMMARY, ATTACHED, Key, METADATA, RESERVE, RESERVE_PAGE_BYTES,
     RESERVE_PAGE_HEAD_BYTES, ROWS, VERSIONS, attached_key, damaged, open, open_row, open_version,
     revision_of, row_key, seal, seal_version, version_key,
 };
@@ -26,11 +26,11 @@ use crate::tables::{
 /// The open file of a generation.
 pub(crate) struct Generation {
     database: Arc<Database>,
-    gauge: Arc<Gauge>,
-    /// The number of commits since the last durable one. redb records the pages that they use and
-    /// free only with the next durable commit.
-    loose_commits: Arc<AtomicUsize>,
-    /// The size of the reserve for a full disk, which the file may contain.
+    file_state: Arc<FileState>,
+    /// The number of commits since the last durable one. redb persists their page allocations only
+    /// with the next durable commit.
+    non_durable_commits: Arc<AtomicUsize>,
+    /// Bytes to preallocate in the file, which are released when the disk is full.
     reserve_bytes: u64,
 }
 
@@ -45,18 +45,19 @@ impl Generation {
         F: File + Send + Sync + 'static,
     {
         let backing = Backing::new(file)?;
-        let gauge = backing.gauge.clone();
+        let file_state = backing.file_state.clone();
         let opened = Builder::new().set_cache_size(cache_bytes).create_with_backend(backing);
         // redb writes to a new file at once, and this fails on a full disk.
-        if gauge.take_full() {
+        if file_state.take_full() {
             return Err(FileError::no_space("there is no room for the store's file"));
         }
-        let database = opened.map_err(|error| explain(&gauge, &error.to_string()))?;
+        let database = opened.map_err(|error| explain(&file_state, &error.to_string()))?;
         let database = Arc::new(database);
-        let generation = Self { database, gauge, loose_commits: Arc::default(), reserve_bytes };
+        let generation =
+            Self { database, file_state, non_durable_commits: Arc::default(), reserve_bytes };
         generation
             .find_reserve()
-            .map_err(|error| explain(&generation.gauge, &error.to_string()))?;
+            .map_err(|error| explain(&generation.file_state, &error.to_string()))?;
         Ok(generation)
     }
 
@@ -67,7 +68,7 @@ impl Generation {
                 // An earlier run of the host may have used another size.
                 let row = table.get(&[0][..])?.map_or(0, |row| row.value().len() as u64);
                 let page = row + RESERVE_PAGE_HEAD_BYTES;
-                self.gauge.set_reserved(page * table.len()?);
+                self.file_state.set_reserved(page * table.len()?);
             }
             Err(TableError::TableDoesNotExist(_)) => {}
             Err(error) => return Err(error.into()),
@@ -76,27 +77,27 @@ impl Generation {
     }
 
     /// The number of commits since the last durable one.
-    pub(crate) fn loose_commits(&self) -> usize {
-        self.loose_commits.load(Ordering::Relaxed)
+    pub(crate) fn non_durable_commits(&self) -> usize {
+        self.non_durable_commits.load(Ordering::Relaxed)
     }
 
     /// The size of the file.
     pub(crate) fn length(&self) -> u64 {
-        self.gauge.length()
+        self.file_state.length()
     }
 
     /// Whether the file holds a reserve.
     pub(crate) fn has_reserve(&self) -> bool {
-        self.gauge.reserved() > 0
+        self.file_state.reserved() > 0
     }
 
     /// Allocates the reserve in the file, as a whole or not at all.
-    pub(crate) fn take_reserve(&self) -> Result<(), FileError> {
+    pub(crate) fn allocate_reserve(&self) -> Result<(), FileError> {
         if self.has_reserve() {
             return Ok(());
         }
         let bytes = self.reserve_bytes;
-        let other = |error: redb::Error| explain(&self.gauge, &error.to_string());
+        let other = |error: redb::Error| explain(&self.file_state, &error.to_string());
         let count = bytes.div_ceil(RESERVE_PAGE_BYTES).clamp(1, u64::from(u8::MAX));
         let zeros = vec![0; (bytes / count).saturating_sub(RESERVE_PAGE_HEAD_BYTES) as usize];
         let change = self.change()?;
@@ -110,7 +111,7 @@ impl Generation {
             }
         }
         change.commit(None, false)?;
-        self.gauge.set_reserved(bytes);
+        self.file_state.set_reserved(bytes);
         Ok(())
     }
 
@@ -122,9 +123,9 @@ impl Generation {
         }
         let change = self.change()?;
         let deleted = change.transaction.delete_table(RESERVE);
-        deleted.map_err(|error| explain(&self.gauge, &error.to_string()))?;
+        deleted.map_err(|error| explain(&self.file_state, &error.to_string()))?;
         change.commit(None, true)?;
-        self.gauge.set_reserved(0);
+        self.file_state.set_reserved(0);
         Ok(true)
     }
 
@@ -136,9 +137,9 @@ impl Generation {
 
     /// A reader of the base; `None` while the generation is incomplete.
     pub(crate) fn base(&self) -> Result<Option<SharedBase>, FileError> {
-        let explain = |error: redb::Error| explain(&self.gauge, &error.to_string());
+        let explain = |error: redb::Error| explain(&self.file_state, &error.to_string());
         let transaction = self.database.begin_read().map_err(|error| explain(error.into()))?;
-        let about = match transaction.open_table(ABOUT) {
+        let about = match transaction.open_table(METADATA) {
             Err(TableError::TableDoesNotExist(_)) => return Ok(None),
             about => about.map_err(|error| explain(error.into()))?,
         };
@@ -159,7 +160,7 @@ impl Generation {
             rows: transaction.open_table(ROWS).map_err(|error| explain(error.into()))?,
             versions: transaction.open_table(VERSIONS).map_err(|error| explain(error.into()))?,
             attached,
-            gauge: self.gauge.clone(),
+            file_state: self.file_state.clone(),
             _database: self.database.clone(),
         };
         Ok(Some(Arc::new(view)))
@@ -167,9 +168,9 @@ impl Generation {
 
     /// The summary's bytes, whatever their format; `None` while the generation is incomplete.
     pub(crate) fn summary_bytes(&self) -> Result<Option<Vec<u8>>, FileError> {
-        let explain = |error: redb::Error| explain(&self.gauge, &error.to_string());
+        let explain = |error: redb::Error| explain(&self.file_state, &error.to_string());
         let transaction = self.database.begin_read().map_err(|error| explain(error.into()))?;
-        let about = match transaction.open_table(ABOUT) {
+        let about = match transaction.open_table(METADATA) {
             Err(TableError::TableDoesNotExist(_)) => return Ok(None),
             about => about.map_err(|error| explain(error.into()))?,
         };
@@ -183,15 +184,21 @@ impl Generation {
         // There is no other writer. If there were, `begin_write` would wait for ever on this
         // thread.
         let transaction = self.database.try_begin_write();
-        let transaction = transaction.map_err(|error| explain(&self.gauge, &error.to_string()))?;
-        let loose_commits = self.loose_commits.clone();
-        Ok(Change { transaction, gauge: self.gauge.clone(), loose_commits, changes: 0 })
+        let transaction =
+            transaction.map_err(|error| explain(&self.file_state, &error.to_string()))?;
+        let non_durable_commits = self.non_durable_commits.clone();
+        Ok(Change {
+            transaction,
+            file_state: self.file_state.clone(),
+            non_durable_commits,
+            changes: 0,
+        })
     }
 }
 
-/// The error of a call of redb. If the file itself has failed, its error says more.
-fn explain(gauge: &Gauge, text: &str) -> FileError {
-    match gauge.error() {
+/// Converts an error of redb, and prefers the underlying I/O error if there is one.
+fn explain(file_state: &FileState, text: &str) -> FileError {
+    match file_state.error() {
         Some(error) => error,
         None => FileError::other(format!("the store's file cannot be used: {text}")),
     }
@@ -201,29 +208,29 @@ fn explain(gauge: &Gauge, text: &str) -> FileError {
 /// it is dropped, it is rolled back.
 pub(crate) struct Change {
     transaction: WriteTransaction,
-    gauge: Arc<Gauge>,
-    loose_commits: Arc<AtomicUsize>,
+    file_state: Arc<FileState>,
+    non_durable_commits: Arc<AtomicUsize>,
     /// The number of rows and versions that were inserted or removed.
     changes: usize,
 }
 
 impl Change {
-    /// Changes the tables by `work`. If the disk is full, only this change fails and is rolled
-    /// back.
+    /// Runs `work` with the tables open for writing. If the disk is full, only this change fails
+    /// and is rolled back.
     pub(crate) fn writer<T>(
         &mut self,
         work: impl FnOnce(&mut ChangeWriter<'_>) -> Result<T, Damage>,
     ) -> Result<T, FileError> {
-        let other = |error: TableError| explain(&self.gauge, &error.to_string());
+        let other = |error: TableError| explain(&self.file_state, &error.to_string());
         let rows = self.transaction.open_table(ROWS).map_err(other)?;
         let versions = self.transaction.open_table(VERSIONS).map_err(other)?;
         let attached = self.transaction.open_table(ATTACHED).map_err(other)?;
-        let (changes, gauge) = (&mut self.changes, &*self.gauge);
-        let mut writer = ChangeWriter { rows, versions, attached, changes, gauge };
+        let (changes, file_state) = (&mut self.changes, &*self.file_state);
+        let mut writer = ChangeWriter { rows, versions, attached, changes, file_state };
         let done = work(&mut writer);
         drop(writer);
         self.check_room()?;
-        done.map_err(|damage| match self.gauge.error() {
+        done.map_err(|damage| match self.file_state.error() {
             Some(error) => error,
             None => FileError::other(damage.0),
         })
@@ -241,12 +248,12 @@ impl Change {
         summary: Option<&Summary>,
         durable: bool,
     ) -> Result<(), FileError> {
-        let gauge = self.gauge.clone();
-        let other = |error: redb::Error| explain(&gauge, &error.to_string());
+        let file_state = self.file_state.clone();
+        let other = |error: redb::Error| explain(&file_state, &error.to_string());
         // This opens all tables, and so creates the missing ones: readers need all of them.
         self.writer(|_| Ok(()))?;
         {
-            let about = self.transaction.open_table(ABOUT);
+            let about = self.transaction.open_table(METADATA);
             let mut about = about.map_err(|error| other(error.into()))?;
             if let Some(summary) = summary {
                 let sealed = seal(ABOUT_SUMMARY, summary.write());
@@ -255,7 +262,7 @@ impl Change {
             }
             // redb records used and free pages during its commit, which is too late to handle a
             // full disk. A value that is inserted and removed again leaves space for these records.
-            let pages = gauge.length() as usize / PAGE_BYTES;
+            let pages = file_state.length() as usize / PAGE_BYTES;
             let ballast = BALLAST_BYTES + pages / 2 + 64 * self.changes;
             let ballast = vec![0; ballast + self.unrecorded_bytes(pages, durable)];
             let insert = about.insert(ABOUT_BALLAST, ballast.as_slice());
@@ -272,24 +279,23 @@ impl Change {
         }
         self.transaction.commit().map_err(|error| other(error.into()))?;
         match durable {
-            true => self.loose_commits.store(0, Ordering::Relaxed),
-            false => drop(self.loose_commits.fetch_add(1, Ordering::Relaxed)),
+            true => self.non_durable_commits.store(0, Ordering::Relaxed),
+            false => drop(self.non_durable_commits.fetch_add(1, Ordering::Relaxed)),
         }
         Ok(())
     }
 
-    /// The most bytes that redb has yet to record for the commits since the last durable one: some
-    /// for each page, and a few for each commit. A commit that is not durable reserves them for the
-    /// next durable one, which may be the one that releases the reserve.
+    /// The space for redb's deferred bookkeeping of non-durable commits. They allocate it in
+    /// advance, because the next durable commit may happen on a full disk.
     fn unrecorded_bytes(&self, pages: usize, durable: bool) -> usize {
-        match self.loose_commits.load(Ordering::Relaxed) + usize::from(!durable) {
+        match self.non_durable_commits.load(Ordering::Relaxed) + usize::from(!durable) {
             0 => 0,
-            commits => 8 * pages + PAGE_BYTES * commits.min(OVERDUE_COMMITS),
+            commits => 8 * pages + PAGE_BYTES * commits.min(COUNTED_COMMITS_MAX),
         }
     }
 
     fn check_room(&self) -> Result<(), FileError> {
-        match self.gauge.take_full() {
+        match self.file_state.take_full() {
             true => Err(FileError::no_space("the store's file cannot grow")),
             false => Ok(()),
         }
@@ -300,19 +306,19 @@ impl Change {
 const BALLAST_BYTES: usize = 64 * 1024;
 /// The size of a page of redb.
 const PAGE_BYTES: usize = 4096;
-/// The most commits for which space is reserved. Space for more would be too much.
-const OVERDUE_COMMITS: usize = 1024;
+/// The most commits that `unrecorded_bytes` counts, which bounds the space reserved for them.
+const COUNTED_COMMITS_MAX: usize = 1024;
 
 /// The tables of a generation, open for a change.
 pub(crate) struct ChangeWriter<'a> {
     changes: &'a mut usize,
-    gauge: &'a Gauge,
+    file_state: &'a FileState,
     rows: Table<'a, Key, &'static [u8]>,
     versions: Table<'a, Key, &'static [u8]>,
     attached: Table<'a, Key, &'static [u8]>,
 }
 
-/// The damage that an error of redb means for the store.
+/// Converts an error of redb to `Damage`.
 fn broken(error: impl fmt::Display) -> Damage {
     damaged(&error.to_string())
 }
@@ -325,7 +331,7 @@ impl BaseWriter for ChangeWriter<'_> {
         open_row(key.value(), row.value()).map(Some)
     }
 
-    fn mark_before(&self, key: &[u8], before: Revision) -> Result<Option<KeyVersion>, Damage> {
+    fn version_before(&self, key: &[u8], before: Revision) -> Result<Option<KeyVersion>, Damage> {
         let (first, end) = (version_key(key, FIRST), version_key(key, before));
         let versions = self.versions.range::<&[u8]>(first.as_slice()..end.as_slice());
         last_version(versions.map_err(broken)?)
@@ -336,7 +342,7 @@ impl BaseWriter for ChangeWriter<'_> {
         let key = row_key(at);
         let sealed = seal(&key, row.to_vec());
         self.rows.insert(key.as_slice(), sealed.as_slice()).map_err(broken)?;
-        self.gauge.check()
+        self.file_state.check()
     }
 
     fn insert_version(&mut self, key: &[u8], version: KeyVersion) -> Result<(), Damage> {
@@ -344,7 +350,7 @@ impl BaseWriter for ChangeWriter<'_> {
         let key = version_key(key, version.at);
         let sealed = seal_version(&key, version);
         self.versions.insert(key.as_slice(), sealed.as_slice()).map_err(broken)?;
-        self.gauge.check()
+        self.file_state.check()
     }
 
     fn attach(&mut self, lease: i64, key: &[u8], at: Revision) -> Result<(), Damage> {
@@ -352,7 +358,7 @@ impl BaseWriter for ChangeWriter<'_> {
         let key = attached_key(lease, key, at);
         let sealed = seal(&key, Vec::new());
         self.attached.insert(key.as_slice(), sealed.as_slice()).map_err(broken)?;
-        self.gauge.check()
+        self.file_state.check()
     }
 
     fn remove_row(&mut self, at: Revision) -> Result<Option<Bytes>, Damage> {
@@ -381,11 +387,11 @@ impl BaseWriter for ChangeWriter<'_> {
 const FIRST: Revision = Revision { main: 0, sub: 0 };
 
 /// The number of versions of a key that a search reads one by one. Most keys have fewer. If there
-/// are more, the search skips the rest.
-const STEPS: usize = 8;
+/// are more, the wanted version is looked up directly.
+const SCANNED_VERSIONS_MAX: usize = 8;
 
 /// Rows below this size are copied, which costs less than keeping their page in memory.
-const COPIED_BYTES: usize = 256;
+const COPY_THRESHOLD_BYTES: usize = 256;
 
 /// A row that stays in the page in which redb has read it.
 struct RowInPage {
@@ -406,7 +412,7 @@ struct View {
     rows: ReadOnlyTable<Key, &'static [u8]>,
     versions: ReadOnlyTable<Key, &'static [u8]>,
     attached: Option<ReadOnlyTable<Key, &'static [u8]>>,
-    gauge: Arc<Gauge>,
+    file_state: Arc<FileState>,
     /// Keeps the database open until its last reader is dropped. Invariant: dropped after the
     /// tables.
     _database: Arc<Database>,
@@ -448,7 +454,7 @@ impl Base for View {
     }
 
     fn size(&self) -> u64 {
-        self.gauge.length().saturating_sub(self.gauge.reserved())
+        self.file_state.length().saturating_sub(self.file_state.reserved())
     }
 
     fn version(&self, key: &[u8], at: Revision) -> Result<Option<KeyVersion>, Damage> {
@@ -463,8 +469,8 @@ impl Base for View {
     ) -> Items<'_, (Bytes, Option<KeyVersion>)> {
         let at = at.min(self.last());
         let (from, to) = range.bounds();
-        // A key in the table ends with a revision. With the lowest one it is below all versions of
-        // the key, and with the highest one above them.
+        // A key in the table ends with a revision. `(key, FIRST)` sorts before all versions of the
+        // key, and `(key, LAST)` after them.
         let end = match to {
             Bound::Included(key) => Bound::Included(version_key(key, LAST)),
             Bound::Excluded(key) => Bound::Excluded(version_key(key, FIRST)),
@@ -524,7 +530,7 @@ impl Base for View {
         let Some(sealed) = sealed else { return Ok(None) };
         let row = open(&key, sealed.value())?;
         Ok(Some(match row.len() {
-            ..COPIED_BYTES => Bytes::copy_from_slice(row),
+            ..COPY_THRESHOLD_BYTES => Bytes::copy_from_slice(row),
             length => Bytes::from_owner(RowInPage { sealed, length }),
         }))
     }
@@ -596,7 +602,7 @@ impl Newest<'_> {
     /// key.
     fn newest_of(&mut self, key: &Bytes, first: KeyVersion) -> Result<Option<KeyVersion>, Damage> {
         let (mut newest, mut version) = (None, first);
-        for _ in 0..STEPS {
+        for _ in 0..SCANNED_VERSIONS_MAX {
             if version.at <= self.at {
                 newest = Some(version);
             }
@@ -608,9 +614,9 @@ impl Newest<'_> {
                 }
             }
         }
-        let behind = version_key(key, LAST);
+        let after_key = version_key(key, LAST);
         let end = self.end.as_ref().map(Vec::as_slice);
-        self.versions = self.view.versions_between(Bound::Excluded(&behind), end)?;
+        self.versions = self.view.versions_between(Bound::Excluded(&after_key), end)?;
         self.view.version(key, self.at)
     }
 }

@@ -408,7 +408,7 @@ where
         }
         // Most pieces need not be durable at once, because the leader keeps its log until it has
         // sent the last one.
-        let safe = self.next()?.store.generation.loose_commits() >= LOOSE_PIECES;
+        let safe = self.next()?.store.generation.non_durable_commits() >= LOOSE_PIECES;
         change.commit(None, safe)?;
         Ok(Progress::Done(Done::Ready))
     }
@@ -496,7 +496,7 @@ where
         if wanted == 0 || length <= wanted || generation.has_reserve() {
             return Ok(());
         }
-        generation.take_reserve()?;
+        generation.allocate_reserve()?;
         self.reserve_released = false;
         self.empty_reserve()
     }

@@ -29,7 +29,7 @@ pub(crate) const ROWS: Definition = TableDefinition::new("rows");
 pub(crate) const VERSIONS: Definition = TableDefinition::new("marks");
 /// The versions of each lease.
 pub(crate) const ATTACHED: Definition = TableDefinition::new("attached");
-pub(crate) const ABOUT: Definition = TableDefinition::new("about");
+pub(crate) const METADATA: Definition = TableDefinition::new("about");
 pub(crate) const RESERVE: Definition = TableDefinition::new("reserve");
 
 pub(crate) const ABOUT_SUMMARY: &[u8] = b"summary";

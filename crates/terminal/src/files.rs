@@ -49,7 +49,7 @@ impl Files {
     }
 
     /// Whether the path of a file is in a directory that a command has created here.
-    pub(crate) fn is_inside(&self, path: &str) -> bool {
+    pub(crate) fn is_in_created_dir(&self, path: &str) -> bool {
         self.dirs.iter().any(|dir| path.starts_with(&format!("{dir}/")))
     }
 
@@ -81,7 +81,7 @@ mod tests {
         assert!(files.read("b.db").unwrap_err().ends_with("there are a.db"));
         files.create_dir("new").unwrap();
         files.create_dir("new/member").unwrap();
-        assert!(files.is_inside("new/member/db") && !files.is_inside("news"));
+        assert!(files.is_in_created_dir("new/member/db") && !files.is_in_created_dir("news"));
         assert!(files.create_dir("new").is_err());
     }
 }

@@ -57,19 +57,19 @@ pub(crate) struct Terminal {
     io: Io,
     variables: Vec<(String, String)>,
     /// Whether the command handles an interruption itself.
-    listens: Cell<bool>,
+    handles_interrupt: Cell<bool>,
 }
 
 impl Terminal {
     pub(crate) fn new(io: Io, variables: Vec<(String, String)>) -> Self {
-        Self { io, variables, listens: Cell::default() }
+        Self { io, variables, handles_interrupt: Cell::default() }
     }
 
     /// Waits until the command has to be ended from outside: at the first interruption, or at the
     /// second if the command handles the first.
     pub(crate) async fn killed(&self) {
         self.interruption().await;
-        if self.listens.get() {
+        if self.handles_interrupt.get() {
             self.interruption().await;
         }
     }
@@ -131,7 +131,7 @@ impl Host for Terminal {
     }
 
     async fn interrupted(&self) {
-        self.listens.set(true);
+        self.handles_interrupt.set(true);
         self.interruption().await;
     }
 
@@ -150,13 +150,13 @@ impl Host for Terminal {
 
     fn create(&self, path: &str) -> Result<impl File, String> {
         let (io, name) = (&self.io, path.to_owned());
-        Ok(Saved { io, name, parts: Array::new(), kept: Some(Vec::new()) })
+        Ok(OutputFile { io, name, parts: Array::new(), kept: Some(Vec::new()) })
     }
 }
 
-/// A file that is stored for other commands once it is complete. The browser also saves it, unless
-/// it is in a directory.
-struct Saved<'t> {
+/// A file that is stored for other commands once it is complete. It is also downloaded, unless it
+/// is in a directory that a command has created.
+struct OutputFile<'t> {
     io: &'t Io,
     name: String,
     /// The parts of the file, for the browser.
@@ -165,9 +165,9 @@ struct Saved<'t> {
     kept: Option<Vec<u8>>,
 }
 
-impl File for Saved<'_> {
+impl File for OutputFile<'_> {
     fn append(&mut self, bytes: &[u8]) -> Result<(), String> {
-        // The browser can store a blob on disk.
+        // With a blob, the browser can move the data from memory to disk.
         let part = Blob::new_with_u8_slice_sequence(&Array::of1(&js_sys::Uint8Array::from(bytes)));
         self.parts.push(part.map_err(|_| "the browser has no room for the file")?.as_ref());
         let fits = |kept: &Vec<u8>| Files::has_room(kept.len() + bytes.len());
@@ -180,7 +180,7 @@ impl File for Saved<'_> {
 
     fn finish(self) -> Result<(), String> {
         files::with(|files| {
-            if !files.is_inside(&self.name) {
+            if !files.is_in_created_dir(&self.name) {
                 let name = self.name.rsplit('/').next().unwrap_or(&self.name);
                 self.io.save(name, &self.parts);
             }

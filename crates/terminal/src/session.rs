@@ -1,5 +1,5 @@
-//! The connection to the cluster: a session over a port, at whose other end the page forwards the
-//! requests to a member.
+//! The connection to the cluster: a session over a `MessagePort`. The page forwards its requests to
+//! a member.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -26,7 +26,7 @@ use crate::io::Io;
 /// A session. It ends when the last of its copies is dropped.
 #[derive(Clone)]
 pub(crate) struct Session {
-    line: Rc<Connection>,
+    connection: Rc<Connection>,
     io: Io,
     credentials: Option<Credentials>,
 }
@@ -38,14 +38,14 @@ struct Connection {
     _on_message: Closure<dyn FnMut(MessageEvent)>,
 }
 
-type Answered = Result<Response, Error>;
-type Watched = Result<WatchResponse, Error>;
+type CallResult = Result<Response, Error>;
+type WatchResult = Result<WatchResponse, Error>;
 
 #[derive(Default)]
 struct Waiting {
     last_call: u64,
-    calls: BTreeMap<u64, oneshot::Sender<Answered>>,
-    watcher: Option<mpsc::UnboundedSender<Watched>>,
+    calls: BTreeMap<u64, oneshot::Sender<CallResult>>,
+    watcher: Option<mpsc::UnboundedSender<WatchResult>>,
 }
 
 impl Connection {
@@ -59,8 +59,8 @@ impl Connection {
             // The caller may have stopped waiting.
             match ServerMessage::decode(&*body) {
                 Ok(ServerMessage::Response(answer)) => {
-                    if let Some(asked) = waiting.calls.remove(&answer.id) {
-                        drop(asked.send(answer.result));
+                    if let Some(reply) = waiting.calls.remove(&answer.id) {
+                        drop(reply.send(answer.result));
                     }
                 }
                 Ok(ServerMessage::Watch(response)) => waiting.notify(Ok(response)),
@@ -74,13 +74,13 @@ impl Connection {
     }
 
     fn send(&self, message: &ClientMessage) {
-        // Bytes can always be cloned.
+        // Posting a `Uint8Array` cannot fail.
         let _ = self.port.post_message(&Uint8Array::from(&*message.encode_to_vec()));
     }
 }
 
 impl Waiting {
-    fn notify(&self, watched: Watched) {
+    fn notify(&self, watched: WatchResult) {
         drop(self.watcher.as_ref().map(|watcher| watcher.unbounded_send(watched)));
     }
 }
@@ -97,21 +97,21 @@ impl Session {
     /// Begins a session for the user who has this token.
     pub(crate) fn open(io: &Io, token: Option<String>) -> Self {
         let credentials = token.map(Credentials::token);
-        Self { line: Rc::new(Connection::open(io)), io: io.clone(), credentials }
+        Self { connection: Rc::new(Connection::open(io)), io: io.clone(), credentials }
     }
 
     /// Sends a request, and waits for the answer.
-    pub(crate) async fn ask(&self, request: Request) -> Answered {
+    pub(crate) async fn ask(&self, request: Request) -> CallResult {
         let (answer, answered) = oneshot::channel();
         let id = {
-            let mut waiting = self.line.waiting.borrow_mut();
+            let mut waiting = self.connection.waiting.borrow_mut();
             waiting.last_call += 1;
             let id = waiting.last_call;
             waiting.calls.insert(id, answer);
             id
         };
         let credentials = self.credentials.clone();
-        self.line.send(&ClientMessage::Request(Call { id, request, credentials }));
+        self.connection.send(&ClientMessage::Request(Call { id, request, credentials }));
         answered.await.unwrap_or_else(|_| Err(Error::Unavailable("the page is gone".into())))
     }
 }
@@ -120,27 +120,27 @@ impl Cluster for Session {
     type Stream<M: Method> = CallStream<M>;
 
     async fn call<M: Method>(&self, request: M::Request) -> Result<M::Response, Error> {
-        let request = M::to_session(request).ok_or_else(missing::<M>)?;
-        M::from_session(self.ask(request).await?).ok_or_else(missing::<M>)
+        let request = M::to_session(request).ok_or_else(unsupported::<M>)?;
+        M::from_session(self.ask(request).await?).ok_or_else(unsupported::<M>)
     }
 
     fn open<M: Method>(&self, first: M::Request) -> CallStream<M> {
         let session = self.clone();
         let kind = match M::PATH {
             methods::Watch::PATH => {
-                // The watches of a stream have their own session.
-                let line = Connection::open(&self.io);
+                // Each watch stream opens its own session.
+                let connection = Connection::open(&self.io);
                 let (watcher, watched) = mpsc::unbounded();
-                line.waiting.borrow_mut().watcher = Some(watcher);
-                Kind::Watch(line, watched)
+                connection.waiting.borrow_mut().watcher = Some(watcher);
+                Kind::Watch(connection, watched)
             }
-            methods::RangeStream::PATH => Kind::Range(same(first.clone())),
+            methods::RangeStream::PATH => Kind::Range(downcast(first.clone())),
             methods::Snapshot::PATH => Kind::Backup(Box::new(Export::new()), 0),
-            _ => Kind::Missing,
+            _ => Kind::Unsupported,
         };
-        let mut talk = CallStream { session, kind, method: std::marker::PhantomData };
-        talk.send(first);
-        talk
+        let mut stream = CallStream { session, kind, method: std::marker::PhantomData };
+        stream.send(first);
+        stream
     }
 
     fn connection_error(&self) -> Option<String> {
@@ -148,13 +148,13 @@ impl Cluster for Session {
     }
 }
 
-fn missing<M: Method>() -> Error {
-    let text = format!("{} cannot be asked for from a page", M::PATH);
+fn unsupported<M: Method>() -> Error {
+    let text = format!("{} is not supported in the terminal of a page", M::PATH);
     Error::Other(Code::Unimplemented, text)
 }
 
 /// Casts a value to `B`; `None` if `A` is another type.
-fn same<A: 'static, B: 'static>(value: A) -> Option<B> {
+fn downcast<A: 'static, B: 'static>(value: A) -> Option<B> {
     (&mut Some(value) as &mut dyn Any).downcast_mut::<Option<B>>().and_then(Option::take)
 }
 
@@ -166,21 +166,21 @@ pub(crate) struct CallStream<M: Method> {
 }
 
 enum Kind {
-    Watch(Connection, mpsc::UnboundedReceiver<Watched>),
-    /// The range, until it is requested.
+    Watch(Connection, mpsc::UnboundedReceiver<WatchResult>),
+    /// The range request; `None` once it has been sent.
     Range(Option<RangeRequest>),
     /// The export, and the number of bytes that were returned so far.
     Backup(Box<Export>, u64),
-    Missing,
+    Unsupported,
 }
 
 impl<M: Method> Stream<M> for CallStream<M> {
     fn send(&mut self, request: M::Request) {
-        if let (Kind::Watch(line, _), Some(request)) =
-            (&self.kind, same::<_, WatchRequest>(request))
+        if let (Kind::Watch(connection, _), Some(request)) =
+            (&self.kind, downcast::<_, WatchRequest>(request))
         {
             let credentials = self.session.credentials.clone();
-            line.send(&ClientMessage::Watch(WatchCall { request, credentials }));
+            connection.send(&ClientMessage::Watch(WatchCall { request, credentials }));
         }
     }
 
@@ -188,33 +188,33 @@ impl<M: Method> Stream<M> for CallStream<M> {
         let session = &self.session;
         match &mut self.kind {
             Kind::Watch(_, watched) => {
-                Some(watched.next().await?.and_then(|r| same(r).ok_or_else(missing::<M>)))
+                Some(watched.next().await?.and_then(|r| downcast(r).ok_or_else(unsupported::<M>)))
             }
             Kind::Range(range) => {
                 let answer = session.call::<methods::Range>(range.take()?).await;
                 Some(answer.and_then(|range| {
                     let range_response = Some(range);
-                    same(RangeStreamResponse { range_response }).ok_or_else(missing::<M>)
+                    downcast(RangeStreamResponse { range_response }).ok_or_else(unsupported::<M>)
                 }))
             }
             Kind::Backup(export, sent) => {
-                let part = next_of_backup(session, export, sent).await.transpose()?;
-                Some(part.and_then(|part| same(part).ok_or_else(missing::<M>)))
+                let part = next_backup_chunk(session, export, sent).await.transpose()?;
+                Some(part.and_then(|part| downcast(part).ok_or_else(unsupported::<M>)))
             }
-            Kind::Missing => Some(Err(missing::<M>())),
+            Kind::Unsupported => Some(Err(unsupported::<M>())),
         }
     }
 }
 
 /// The next bytes of a backup's file.
-async fn next_of_backup(
+async fn next_backup_chunk(
     session: &Session,
     export: &mut Export,
     sent: &mut u64,
 ) -> Result<Option<SnapshotResponse>, Error> {
     while let Some(ask) = export.next() {
         let Response::HistoryPart(part) = session.ask(Request::HistoryPart(ask)).await? else {
-            return Err(missing::<methods::Snapshot>());
+            return Err(unsupported::<methods::Snapshot>());
         };
         let blob = export.take(part)?;
         if !blob.is_empty() {

@@ -301,7 +301,7 @@ impl Page {
     fn send_to_member(self, session: u64, body: Vec<u8>) {
         match self.requests.with_value(|r| r.route.clone()) {
             Some(Route::Local(name)) => {
-                self.send_to_worker(&name, &ToWorker::Client { session, body })
+                self.send_to_worker(&name, &ToWorker::Client { session, body });
             }
             Some(Route::Hub) => self.send(&Frame::Client { session, body: &body }),
             None => {}

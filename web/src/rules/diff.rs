@@ -19,7 +19,7 @@ pub enum Line {
     /// Only in the new value.
     New(String),
     /// The number of equal lines that are omitted here.
-    Equal(usize),
+    Collapsed(usize),
 }
 
 /// Compares two values. If both are JSON, they are first formatted in the same way, unless they
@@ -88,8 +88,8 @@ fn fold(lines: Vec<Line>) -> Vec<Line> {
     for (at, line) in lines.into_iter().enumerate() {
         match folded.last_mut() {
             _ if near(at) => folded.push(line),
-            Some(Line::Equal(count)) => *count += 1,
-            _ => folded.push(Line::Equal(1)),
+            Some(Line::Collapsed(count)) => *count += 1,
+            _ => folded.push(Line::Collapsed(1)),
         }
     }
     folded
@@ -104,7 +104,7 @@ mod tests {
             Line::Same(text) => format!(" {text}"),
             Line::Old(text) => format!("-{text}"),
             Line::New(text) => format!("+{text}"),
-            Line::Equal(count) => format!("{count} equal"),
+            Line::Collapsed(count) => format!("{count} equal"),
         };
         diff(old.as_bytes(), new.as_bytes()).into_iter().map(draw).collect::<Vec<_>>().join("|")
     }

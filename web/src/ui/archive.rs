@@ -12,7 +12,8 @@ use crate::rules::progress::Progress;
 use crate::rules::rebind::Rebind;
 use crate::rules::{archive, text};
 
-/// How recent the archive is, and how far a replica is behind. Other clusters show nothing.
+/// How recent the archive is, and how far a replica is behind. Nothing is shown if the cluster
+/// neither archives nor follows.
 #[component]
 pub(super) fn SidecarStatus() -> impl IntoView {
     let page = page();
@@ -26,9 +27,9 @@ pub(super) fn SidecarStatus() -> impl IntoView {
         let (until, failure) = archive::read_status(&line);
         let seconds =
             until.map(|until| ((Date::now() - Date::parse(until)) / 1000.0).ceil() as u64);
-        // The later sentences of a failure are about the flags of servers.
+        // Only the error's first sentence is shown, because the rest is about flags of servers.
         let failure = failure.and_then(|it| it.split(". ").next());
-        let failure = failure.map(|it| format!(" The archive fails: {it}."));
+        let failure = failure.map(|it| format!(" Archiving is failing: {it}."));
         Some(view! {
             <p data-field="archived">
                 {archive::age(seconds)} <span class="error">{failure}</span>
@@ -52,11 +53,12 @@ pub(super) fn FolderRow() -> impl IntoView {
         "" => "an empty folder of your choice".into(),
         name => format!("the folder “{name}”"),
     };
-    let fails = move || page.status_line("archived").is_some_and(|it| it.contains("permission"));
+    let needs_permission =
+        move || page.status_line("archived").is_some_and(|it| it.contains("permission"));
     view! {
         <div class="deed" data-deed="archive">
             <p><strong>"Archive"</strong> " every change within seconds, into " {place} "."</p>
-            <Show when=fails>
+            <Show when=needs_permission>
                 <ProgressButton progress name="Allow again" start=move || change("allow")/>
             </Show>
             <ProgressButton progress name="Choose a folder" start=move || change("choose")/>
@@ -68,7 +70,7 @@ pub(super) fn FolderRow() -> impl IntoView {
     }
 }
 
-/// Creates a new cluster from a moment in such a folder.
+/// Creates a new cluster from an earlier state in an archive folder.
 #[component]
 pub(super) fn RewindRow() -> impl IntoView {
     let (page, question) = (page(), expect_context::<Question>());
@@ -90,7 +92,8 @@ pub(super) fn RewindRow() -> impl IntoView {
         <div class="deed" data-deed="rewind">
             <p>
                 <strong>"Rewind"</strong>
-                " to a moment in such a folder: a revision, a time in UTC, or an age such as 10m."
+                " to an earlier state in an archive folder. Enter a revision, a time in UTC, or \
+                how long ago, such as 10m."
             </p>
             <Field label="Moment " placeholder="newest" value=at/>
             <ProgressButton progress name="Rewind" start/>

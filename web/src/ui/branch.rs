@@ -94,7 +94,7 @@ fn ChangesPanel(branch: Branch) -> impl IntoView {
                     </Show>
                     <Show when=move || is_open.get() && !is_kept.get()>
                         <ProgressButton progress name="Keep" start=move || {
-                            focus::on("#branch");
+                            focus::move_to("#branch");
                             branch.keep();
                         }/>
                     </Show>
@@ -115,7 +115,7 @@ fn change_row(branch: Branch, change: Change) -> impl IntoView {
         branch.conflicts.with(|keys| keys.contains(&key)).then_some("also changed in the cluster")
     };
     let revert = move |_| {
-        focus::on("#branch");
+        focus::move_to("#branch");
         branch.revert(&change);
     };
     view! {
@@ -128,7 +128,7 @@ fn change_row(branch: Branch, change: Change) -> impl IntoView {
                     "Revert" <span class="unseen">" " {name}</span>
                 </button>
             </div>
-            <Difference lines=Signal::stored(values) old="in the cluster" new="in the branch"/>
+            <Difference values=Signal::stored(values) old="in the cluster" new="in the branch"/>
         </li>
     }
 }

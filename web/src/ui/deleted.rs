@@ -19,15 +19,15 @@ pub(super) fn Undo() -> impl IntoView {
     let last = Memo::new(move |_| deleted.last());
     // Moves the focus, because the row that had it disappears.
     Effect::new(move |_| {
-        if deleted.count.get() > 0 && focus::is_in(".editor") {
-            focus::soon_on(&["#undo", "#rows"]);
+        if deleted.count.get() > 0 && focus::is_within_or_lost(".editor") {
+            focus::move_after_render(&["#undo", "#rows"]);
         }
     });
     // Moves the focus when the button disappears, because nothing is left to restore.
     Effect::new(move |before: Option<bool>| {
         let now = last.with(Option::is_some);
-        if before == Some(true) && !now && focus::is_in(".deleted") {
-            focus::soon_on(&["#rows"]);
+        if before == Some(true) && !now && focus::is_within_or_lost(".deleted") {
+            focus::move_after_render(&["#rows"]);
         }
         now
     });
@@ -52,7 +52,7 @@ pub(super) fn Undo() -> impl IntoView {
                     </Show>
                     <button type="button" class="quiet" on:click=move |_| {
                         deleted.dismiss();
-                        focus::soon_on(&["#rows"]);
+                        focus::move_after_render(&["#rows"]);
                     }>"Dismiss"</button>
                 </div>
             </div>
@@ -67,8 +67,8 @@ pub(super) fn UndoMany(undo: BulkUndo, next: &'static [&'static str]) -> impl In
     let has_change = Memo::new(move |_| undo.change.with(Option::is_some));
     Effect::new(move |before: Option<bool>| {
         let now = has_change.get();
-        if before == Some(true) && !now && focus::is_in(".many") {
-            focus::soon_on(next);
+        if before == Some(true) && !now && focus::is_within_or_lost(".many") {
+            focus::move_after_render(next);
         }
         now
     });

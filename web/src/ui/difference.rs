@@ -5,10 +5,10 @@ use leptos::prelude::*;
 
 use crate::rules::diff::{Line, diff};
 
-/// The lines of both values, with marks.
+/// A line diff of two values. `old` and `new` label removed and added lines for screen readers.
 #[component]
 pub(super) fn Difference(
-    #[prop(into)] lines: Signal<Option<(Bytes, Bytes)>>,
+    #[prop(into)] values: Signal<Option<(Bytes, Bytes)>>,
     old: &'static str,
     new: &'static str,
 ) -> impl IntoView {
@@ -17,7 +17,7 @@ pub(super) fn Difference(
             Line::Same(text) => ("same", "", text),
             Line::Old(text) => ("old", old, text),
             Line::New(text) => ("new", new, text),
-            Line::Equal(count) => ("equal", "", format!("{count} equal lines")),
+            Line::Collapsed(count) => ("equal", "", format!("{count} equal lines")),
         };
         let mark = (!mark.is_empty()).then(|| view! { <span class="unseen">{mark}": "</span> });
         view! { <div class=class>{mark}{text}</div> }
@@ -25,7 +25,7 @@ pub(super) fn Difference(
     view! {
         <div class="difference mono">
             {move || {
-                lines.get().map(|(old, new)| diff(&old, &new).into_iter().map(draw).collect_view())
+                values.get().map(|(old, new)| diff(&old, &new).into_iter().map(draw).collect_view())
             }}
         </div>
     }

@@ -28,7 +28,7 @@ fn heals(page: Page, outcome: RwSignal<Option<Outcome>>) {
 /// Puts the key, or moves the focus to the invalid field.
 fn put(editor: Editor) {
     if let Err(field) = editor.put() {
-        focus::on(if field == Field::Key { "#key" } else { "#value" });
+        focus::move_to(if field == Field::Key { "#key" } else { "#value" });
     }
 }
 
@@ -38,7 +38,7 @@ pub(super) fn KeyEditor() -> impl IntoView {
     heals(editor.page, editor.outcome);
     let close = move |_| {
         editor.in_front.set(false);
-        focus::on("#rows");
+        focus::move_to("#rows");
     };
     view! {
         <div class="editor" data-front=move || editor.in_front.get().to_string()
@@ -110,7 +110,7 @@ fn Fields() -> impl IntoView {
                 </button>
                 <button type="button" on:click=move |_| {
                     editor.clear();
-                    focus::on("#key");
+                    focus::move_to("#key");
                 }>"New"</button>
                 <Delete/>
                 <label class="check">
@@ -264,7 +264,7 @@ fn Conflict() -> impl IntoView {
             <div class="conflict" role="alert" data-field="conflict">
                 <p>{text}</p>
                 <Show when=there>
-                    <Difference lines old="Theirs" new="Yours"/>
+                    <Difference values=lines old="Theirs" new="Yours"/>
                 </Show>
                 <div class="actions">
                     <Show when=there>

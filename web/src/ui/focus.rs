@@ -9,23 +9,24 @@ use web_sys::{Element, HtmlElement};
 /// Whether no element has the focus.
 pub(super) fn is_lost() -> bool {
     let body = document().body().map(Element::from);
-    document().active_element().is_none_or(|on| Some(on) == body)
+    document().active_element().is_none_or(|focused| Some(focused) == body)
 }
 
-/// Whether the focus is inside this element, or on none.
-pub(super) fn is_in(selector: &str) -> bool {
-    let closest = document().active_element().and_then(|on| on.closest(selector).ok().flatten());
+/// Whether the focus is within an element that matches `selector`, or nothing has it.
+pub(super) fn is_within_or_lost(selector: &str) -> bool {
+    let closest =
+        document().active_element().and_then(|focused| focused.closest(selector).ok().flatten());
     closest.is_some() || is_lost()
 }
 
 /// Whether the focused element is not a text field.
-pub(super) fn takes_no_text() -> bool {
-    let takes = "input, textarea, select, [contenteditable], kvorum-terminal";
-    document().active_element().is_none_or(|on| !on.matches(takes).unwrap_or(false))
+pub(super) fn is_outside_inputs() -> bool {
+    let inputs = "input, textarea, select, [contenteditable], kvorum-terminal";
+    document().active_element().is_none_or(|focused| !focused.matches(inputs).unwrap_or(false))
 }
 
 /// Moves the focus immediately.
-pub(super) fn on(selector: &str) {
+pub(super) fn move_to(selector: &str) {
     let found = document().query_selector(selector).ok().flatten();
     if let Some(found) = found.and_then(|found| found.dyn_into::<HtmlElement>().ok()) {
         // An element that cannot be focused leaves the focus unchanged.
@@ -34,23 +35,23 @@ pub(super) fn on(selector: &str) {
 }
 
 /// Moves the focus after the next update of the page, to the first of these elements that exists.
-pub(super) fn soon_on(selectors: &'static [&'static str]) {
-    set_timeout(move || on_first(selectors), Duration::ZERO);
+pub(super) fn move_after_render(selectors: &'static [&'static str]) {
+    set_timeout(move || move_to_first(selectors), Duration::ZERO);
 }
 
-/// Like [`soon_on`], but only if no element has the focus then.
+/// Like [`move_after_render`], but only if no element has the focus then.
 pub(super) fn soon_if_lost(selectors: &'static [&'static str]) {
-    let late = move || {
+    let refocus_if_lost = move || {
         if is_lost() {
-            on_first(selectors);
+            move_to_first(selectors);
         }
     };
-    set_timeout(late, Duration::ZERO);
+    set_timeout(refocus_if_lost, Duration::ZERO);
 }
 
-fn on_first(selectors: &[&str]) {
+fn move_to_first(selectors: &[&str]) {
     let there = |selector: &&&str| document().query_selector(selector).ok().flatten().is_some();
     if let Some(selector) = selectors.iter().find(there) {
-        on(selector);
+        move_to(selector);
     }
 }

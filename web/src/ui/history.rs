@@ -63,7 +63,7 @@ pub(super) fn KeyHistory() -> impl IntoView {
             </button>
         </Show>
         <Show when=move || chosen.with(Option::is_some)>
-            <Difference lines old="Then" new="Now"/>
+            <Difference values=lines old="Then" new="Now"/>
             <button type="button" data-deed="restore" on:click=restore>
                 "Restore this version"
             </button>

@@ -40,9 +40,9 @@ pub(super) fn KeysPanel() -> impl IntoView {
     open_linked(editor);
     let on_slash = window_event_listener(ev::keydown, |event| {
         // A slash moves the focus to the search, unless the user is typing in a field.
-        if event.key() == "/" && super::focus::takes_no_text() {
+        if event.key() == "/" && super::focus::is_outside_inputs() {
             event.prevent_default();
-            super::focus::on("#search");
+            super::focus::move_to("#search");
         }
     });
     on_cleanup(move || on_slash.remove());
@@ -68,7 +68,7 @@ pub(super) fn KeysPanel() -> impl IntoView {
                         <p class="count" data-field="count">{move || count.get()}</p>
                         <button type="button" class="new" on:click=move |_| {
                             editor.clear();
-                            super::focus::soon_on(&["#key"]);
+                            super::focus::move_after_render(&["#key"]);
                         }>"New key"</button>
                     </div>
                 </div>
@@ -186,7 +186,7 @@ fn BackToNow() -> impl IntoView {
     let back = move |_| {
         keys.revision.set(String::new());
         // The button disappears together with the caption.
-        super::focus::on("#revision");
+        super::focus::move_to("#revision");
     };
     view! { <button type="button" on:click=back>"Back to now"</button> }
 }

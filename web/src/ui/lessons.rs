@@ -140,7 +140,7 @@ pub fn LessonPanel(lessons: Lessons) -> impl IntoView {
 fn Close(lessons: Lessons) -> impl IntoView {
     let close = move |_| {
         lessons.shown.set(false);
-        focus::soon_on(&["#lessons"]);
+        focus::move_after_render(&["#lessons"]);
     };
     view! {
         <button type="button" class="quiet" on:click=close aria-label="Close the lessons">

@@ -23,7 +23,7 @@ pub(super) fn Tabs(name: &'static str, parts: &'static [Part]) -> impl IntoView 
         };
         event.prevent_default();
         front.set(Some(to));
-        focus::on(&format!("#tab-{to}"));
+        focus::move_to(&format!("#tab-{to}"));
     };
     let tab = |(at, (name, _)): (usize, &Part)| {
         let click =

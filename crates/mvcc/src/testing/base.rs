@@ -92,7 +92,7 @@ impl BaseWriter for MemBase {
         Ok(self.rows.range(from..).next().map(|(at, row)| (*at, row.clone())))
     }
 
-    fn mark_before(&self, key: &[u8], before: Revision) -> Result<Option<KeyVersion>, Damage> {
+    fn version_before(&self, key: &[u8], before: Revision) -> Result<Option<KeyVersion>, Damage> {
         let key = Bytes::copy_from_slice(key);
         let first = (key.clone(), Revision::first(i64::MIN));
         Ok(self.versions.range(first..(key, before)).next_back().map(|(_, version)| *version))

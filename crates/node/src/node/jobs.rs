@@ -112,7 +112,7 @@ impl Node {
     /// Whether history takes room that writes may need soon.
     fn is_crowded(&self) -> bool {
         let most = self.config.limits.quota_bytes / 4 * 3;
-        !self.state.alarms.is_empty() || self.space.is_short() || self.state.store.bytes() > most
+        !self.state.alarms.is_empty() || self.space.is_disk_low() || self.state.store.bytes() > most
     }
 
     /// Handles the result of a job.

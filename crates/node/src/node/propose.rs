@@ -214,7 +214,7 @@ impl Node {
 
     /// Answers a write with NOSPACE. If the disk of this member is the cause, it raises the alarm.
     fn answer_no_space(&mut self, sequence: u64) {
-        self.space.write_refused();
+        self.space.request_alarm_if_disk_low();
         if let Some(caller) = self.state.proposals.take_caller(sequence) {
             self.answer(caller, Err(Error::NoSpace));
         }

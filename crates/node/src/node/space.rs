@@ -65,7 +65,7 @@ impl Node {
     }
 
     /// A peer has reported the free space of its log.
-    pub(super) fn peers_room(&mut self, peer: RaftId, bytes: u64) {
+    pub(super) fn min_peer_free_bytes(&mut self, peer: RaftId, bytes: u64) {
         self.space.set_peer(peer, bytes, self.clock.now);
     }
 
@@ -149,10 +149,10 @@ impl Node {
     pub(super) fn update_intake(&mut self) {
         let behind = self.is_behind();
         let since = self.clock.now.saturating_sub(self.config.timing.election_ms);
-        let peers_room = self.space.peers_room(since);
+        let min_peer_free_bytes = self.space.min_peer_free_bytes(since);
         if let Some(raft) = self.raft.as_mut() {
             raft.admission().set_behind(behind);
-            raft.admission().set_peers_room(peers_room);
+            raft.admission().set_peers_room(min_peer_free_bytes);
         }
     }
 }
