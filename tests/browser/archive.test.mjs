@@ -26,7 +26,8 @@ scene('a page archives into a folder, and rewinds to a moment in it', async (sta
   await tab.page.reload();
   await tab.press(await tab.leader(), 'Stop');
   await tab.leader({ running: 2 });
-  await hub.etcdctl.run('put', 'a', 'kept');
+  await tab.put('a', 'kept');
+  await tab.row('a', 'kept');
   await hub.etcdctl.run('del', 'a');
   await archived(hub);
 
@@ -49,7 +50,7 @@ scene('a page offers a backup when there are changes', async (stage) => {
   await tab.page.getByLabel('Offer a new one every hour').check();
   await tab.page.reload();
   await tab.leader();
-  await hub.etcdctl.run('put', 'a', '1');
+  await tab.put('a', '1');
   await press(tab, 'Save a backup');
   await until('the file', async () => (await readdir(stage.dir)).some((name) => name.endsWith('.db')));
   await tab.says('[data-notice=backup]', /^$/);

@@ -75,8 +75,14 @@ export class Firefox extends Browser {
     this.context = null;
     if (!context) return;
     // The lock of a profile names its process, which leads a group of its own.
-    const [, pid] = (await readlink(join(this.profile, 'lock'))).split('+');
-    process.kill(-pid, 'SIGKILL');
-    await context.close().catch(() => {});
+    try {
+      const [, pid] = (await readlink(join(this.profile, 'lock'))).split('+');
+      process.kill(-pid, 'SIGKILL');
+    } catch (error) {
+      // Firefox ends by itself when its last tab is closed.
+      if (!['ESRCH', 'ENOENT'].includes(error.code)) throw error;
+    } finally {
+      await context.close().catch(() => {});
+    }
   }
 }
