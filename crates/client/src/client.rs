@@ -323,7 +323,7 @@ impl Client {
         self.mark_alive();
         match self.watches.handle(response) {
             WatchAction::Nothing => {}
-            WatchAction::Tell(watch, response) => {
+            WatchAction::Deliver(watch, response) => {
                 self.out.push_back(Output::Watch { watch, response });
             }
             WatchAction::GiveUp(watch, response) => {

@@ -36,7 +36,7 @@ pub(crate) enum WatchAction {
     /// Ignore it: it repeats known events, or its watch has ended.
     Nothing,
     /// Pass this response to the caller.
-    Tell(WatchId, WatchResponse),
+    Deliver(WatchId, WatchResponse),
     /// Pass this response to the caller, and end the watch at the member.
     GiveUp(WatchId, WatchResponse),
 }
@@ -95,10 +95,10 @@ impl Watches {
         if response.canceled {
             self.watches.remove(&id);
             self.pending.remove(&id);
-            return WatchAction::Tell(id, response);
+            return WatchAction::Deliver(id, response);
         }
         if watch.take(&mut response) {
-            return WatchAction::Tell(id, response);
+            return WatchAction::Deliver(id, response);
         }
         if watch.held_bytes() > HELD_BYTES {
             self.watches.remove(&id);
