@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     /// Sends a result at the end of a call.
-    type Tell<T> = oneshot::Sender<T>;
+    type Done<T> = oneshot::Sender<T>;
 
     #[tokio::test]
     async fn a_panic_ends_only_its_call_and_long_calls_get_their_own_task() {
@@ -130,11 +130,11 @@ mod tests {
         });
 
         executor.execute(async { panic!("this call fails, as the test wants") });
-        let stays = |done: Tell<_>| async move {
+        let stays = |done: Done<_>| async move {
             yield_now().await;
             let _ = done.send(id());
         };
-        let goes = |done: Tell<_>| async move {
+        let goes = |done: Done<_>| async move {
             move_to_own_task().await;
             let before = id();
             move_to_own_task().await;
