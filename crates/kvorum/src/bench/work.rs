@@ -154,10 +154,10 @@ enum Workload {
     },
 }
 
-type Say = mpsc::UnboundedSender<pb::WatchRequest>;
+type WatchSender = mpsc::UnboundedSender<pb::WatchRequest>;
 
 /// Both directions of a watch stream.
-type WatchStream = (Say, Streaming<pb::WatchResponse>);
+type WatchStream = (WatchSender, Streaming<pb::WatchResponse>);
 type KeepAliveAnswers = Streaming<pb::LeaseKeepAliveResponse>;
 
 impl Caller {
