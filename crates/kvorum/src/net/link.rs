@@ -150,9 +150,9 @@ impl<E> Clone for LinkSender<E> {
 mod tests {
     use super::*;
 
-    struct Heard(Option<LinkEvent>);
+    struct Received(Option<LinkEvent>);
 
-    impl From<LinkEvent> for Heard {
+    impl From<LinkEvent> for Received {
         fn from(event: LinkEvent) -> Self {
             Self(Some(event))
         }
@@ -164,7 +164,7 @@ mod tests {
         let (links, mut queue) = (Links::new(inbox, 2), None);
         let link = links.open(|_, made| {
             queue = Some(made);
-            Heard(None)
+            Received(None)
         });
         let mut link = link.await.expect("the task is there");
         events.recv().await.expect("the link is up");
