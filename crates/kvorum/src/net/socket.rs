@@ -67,7 +67,7 @@ enum End {
     /// The other end has refused this one.
     Unwanted(String),
     /// This end closes the socket. The reason fits in the close frame.
-    Told { code: CloseCode, reason: String },
+    Closed { code: CloseCode, reason: String },
     /// This end refuses the other. The reason is sent in a frame and in the close frame.
     Refused { code: CloseCode, reason: String },
     /// The other end has sent a message that is too large to read.
@@ -116,10 +116,10 @@ pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin, E: Event>(
         End::Unwanted(reason) => return Ended::Refused(reason),
         End::Replaced => return Ended::Replaced,
         End::Stopped => (GOING_AWAY, stop.reason().into(), Ended::Stopped),
-        End::Told { code: code @ CloseCode::Replaced, reason } => {
+        End::Closed { code: code @ CloseCode::Replaced, reason } => {
             (code as u16, reason.clone(), Ended::Lost(reason))
         }
-        End::Told { code, reason } => (code as u16, reason.clone(), Ended::Refused(reason)),
+        End::Closed { code, reason } => (code as u16, reason.clone(), Ended::Refused(reason)),
         End::Refused { code, reason } => refuse(&mut socket, code, reason).await,
         End::CutOff => {
             let reason = format!("a message of more than {READ_BYTES} bytes");
@@ -214,7 +214,7 @@ async fn write_all<E: Event>(
             Outgoing::Close { code, reason } => {
                 // Earlier frames should be sent first, if the other end reads them in time.
                 let _ = timeout(CLOSE_MAX, sink.flush()).await;
-                return Err(End::Told { code, reason });
+                return Err(End::Closed { code, reason });
             }
             Outgoing::Frame(frame) => in_time(sink.feed(Message::Binary(frame))).await?,
         }
