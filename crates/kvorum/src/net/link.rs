@@ -22,7 +22,7 @@ use super::queue::{Outgoing, Queue, QueueReceiver, Taken, queue};
 pub(crate) enum LinkEvent {
     /// A frame has arrived. It is not checked yet.
     Frame { link: u64, bytes: Bytes },
-    /// The queue was full, and probably has space again: see [`Queue::has_room`].
+    /// The queue was full, and probably has space again: see [`Queue::is_writable`].
     Room { link: u64 },
     /// The carrier has dropped the link.
     Down { link: u64 },

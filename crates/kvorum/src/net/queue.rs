@@ -88,7 +88,7 @@ impl Queue {
 
     /// Whether a full queue has space again. If it has filled up since the notification, another
     /// one will follow.
-    pub(crate) fn has_room(&self) -> bool {
+    pub(crate) fn is_writable(&self) -> bool {
         let mut amount = self.waiting.lock();
         amount.notified = false;
         amount.full = amount.full && !amount.is_low();
@@ -198,8 +198,8 @@ mod tests {
 
         // A frame that is added later makes the notification obsolete.
         assert_eq!(queue.send(bytes(FULL)), Fill::Unchanged, "nobody has looked yet");
-        assert!(!queue.has_room());
-        assert!(room() && queue.has_room());
+        assert!(!queue.is_writable());
+        assert!(room() && queue.is_writable());
         assert_eq!(queue.send(bytes(FULL + 1)), Fill::Full);
     }
 

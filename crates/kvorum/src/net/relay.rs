@@ -256,7 +256,7 @@ impl RelayTask {
                     self.handle(Input::Frame { conn: link, bytes });
                 }
                 Event::Link(LinkEvent::Room { link }) => {
-                    if self.queues.get(&link).is_some_and(Queue::has_room) {
+                    if self.queues.get(&link).is_some_and(Queue::is_writable) {
                         self.handle(Input::Room { conn: link });
                     }
                 }

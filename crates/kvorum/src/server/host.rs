@@ -356,7 +356,7 @@ impl Host {
             }
             Event::Link(LinkEvent::Room { link }) => {
                 let link = id(link);
-                if self.queues.get(&link).is_some_and(Queue::has_room) {
+                if self.queues.get(&link).is_some_and(Queue::is_writable) {
                     self.handle(Input::LinkWritable { link });
                 }
             }
