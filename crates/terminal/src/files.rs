@@ -63,7 +63,7 @@ impl Files {
     }
 
     /// Whether there is space for a file of this size.
-    pub(crate) fn has_room(bytes: usize) -> bool {
+    pub(crate) fn has_space(bytes: usize) -> bool {
         bytes <= BYTES_MAX
     }
 }

@@ -170,7 +170,7 @@ impl File for OutputFile<'_> {
         // With a blob, the browser can move the data from memory to disk.
         let part = Blob::new_with_u8_slice_sequence(&Array::of1(&js_sys::Uint8Array::from(bytes)));
         self.parts.push(part.map_err(|_| "the browser has no room for the file")?.as_ref());
-        let fits = |kept: &Vec<u8>| Files::has_room(kept.len() + bytes.len());
+        let fits = |kept: &Vec<u8>| Files::has_space(kept.len() + bytes.len());
         self.kept = self.kept.take().filter(fits);
         if let Some(kept) = &mut self.kept {
             kept.extend_from_slice(bytes);
