@@ -70,14 +70,14 @@ pub enum Input {
         conn: u64,
     },
     /// The send queue of this connection is nearly full. If it belongs to a member, the relay
-    /// forwards no requests of consoles to it until [`Room`](Self::Room), because they could make
+    /// forwards no requests of consoles to it until [`Writable`](Self::Writable), because they could make
     /// the queue overflow.
     Full {
         /// The connection's number.
         conn: u64,
     },
     /// The send queue of this connection has space again.
-    Room {
+    Writable {
         /// The connection's number.
         conn: u64,
     },

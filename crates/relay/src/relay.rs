@@ -65,7 +65,7 @@ impl Relay {
             Input::Closed { conn } => self.forget(conn),
             Input::Slow { conn } => self.slow(conn),
             Input::Full { conn } => self.full(conn, true),
-            Input::Room { conn } => self.full(conn, false),
+            Input::Writable { conn } => self.full(conn, false),
             Input::Look => self.look(),
             Input::Saved { name } => self.saved(&name, Ok(())),
             Input::NotSaved { name, reason } => self.saved(&name, Err(reason)),

@@ -156,7 +156,7 @@ impl goldenscript::Runner for Runner {
             Command::Close { conn } => self.relay.handle(Input::Closed { conn: *conn }),
             Command::Slow { conn } => self.relay.handle(Input::Slow { conn: *conn }),
             Command::Full { conn } => self.relay.handle(Input::Full { conn: *conn }),
-            Command::Room { conn } => self.relay.handle(Input::Room { conn: *conn }),
+            Command::Room { conn } => self.relay.handle(Input::Writable { conn: *conn }),
             Command::Look => self.relay.handle(Input::Look),
             Command::Bytes { conn, hex } => self.bytes(*conn, hex_bytes(hex)?),
             Command::Large { conn, extra } => {

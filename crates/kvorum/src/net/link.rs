@@ -23,7 +23,7 @@ pub(crate) enum LinkEvent {
     /// A frame has arrived. It is not checked yet.
     Frame { link: u64, bytes: Bytes },
     /// The queue was full, and probably has space again: see [`Queue::is_writable`].
-    Room { link: u64 },
+    Writable { link: u64 },
     /// The carrier has dropped the link.
     Down { link: u64 },
     /// The other end has answered a ping after this time.
@@ -96,7 +96,7 @@ impl<E: Event> Link<E> {
 
     fn pass_on(&self, Taken { next, room }: Taken) -> Outgoing {
         if room {
-            self.sender.notify(LinkEvent::Room { link: self.sender.link });
+            self.sender.notify(LinkEvent::Writable { link: self.sender.link });
         }
         next
     }
@@ -176,7 +176,7 @@ mod tests {
         drop(link);
         let mut heard = async || events.recv().await.and_then(|heard| heard.0);
         assert!(matches!(heard().await, Some(LinkEvent::Frame { .. })));
-        assert!(matches!(heard().await, Some(LinkEvent::Room { link: 0 })));
+        assert!(matches!(heard().await, Some(LinkEvent::Writable { link: 0 })));
         assert!(matches!(heard().await, Some(LinkEvent::Down { link: 0 })));
     }
 }

@@ -255,9 +255,9 @@ impl RelayTask {
                 Event::Link(LinkEvent::Frame { link, bytes }) => {
                     self.handle(Input::Frame { conn: link, bytes });
                 }
-                Event::Link(LinkEvent::Room { link }) => {
+                Event::Link(LinkEvent::Writable { link }) => {
                     if self.queues.get(&link).is_some_and(Queue::is_writable) {
-                        self.handle(Input::Room { conn: link });
+                        self.handle(Input::Writable { conn: link });
                     }
                 }
                 Event::Link(LinkEvent::Down { link }) => {

@@ -354,7 +354,7 @@ impl Host {
                 }
                 self.handle(Input::LinkUp { link, kind });
             }
-            Event::Link(LinkEvent::Room { link }) => {
+            Event::Link(LinkEvent::Writable { link }) => {
                 let link = id(link);
                 if self.queues.get(&link).is_some_and(Queue::is_writable) {
                     self.handle(Input::LinkWritable { link });
