@@ -34,7 +34,7 @@ use crate::metrics::Metrics;
 /// The mode of the data directory, as in etcd: only its owner may look into it.
 pub(super) const DIR_MODE: u32 = 0o700;
 /// How soon a batch that found no space in the log is tried again.
-const NO_ROOM: Duration = Duration::from_millis(200);
+const FULL_DISK_RETRY: Duration = Duration::from_millis(200);
 /// How long closing waits for the disk.
 const CLOSE: Duration = Duration::from_secs(5);
 /// Rows in one step of a job. The steps can be large, because the store has its own thread.
@@ -249,7 +249,7 @@ fn run_log<D: Directory>(
 /// again.
 fn next(queue: &Receiver<Batch>, waits: bool) -> Result<Batch, RecvTimeoutError> {
     match waits {
-        true => queue.recv_timeout(NO_ROOM),
+        true => queue.recv_timeout(FULL_DISK_RETRY),
         false => queue.recv().map_err(|_| RecvTimeoutError::Disconnected),
     }
 }
