@@ -15,7 +15,7 @@ use crate::durable::Durable;
 pub type Started = Result<(), String>;
 
 /// The milliseconds after which a full disk is tried again.
-const NO_ROOM_MS: u64 = 50;
+const FULL_DISK_RETRY_MS: u64 = 50;
 
 /// A directory, and the settings of the member that is started on it.
 pub(crate) struct Machine {
@@ -348,7 +348,8 @@ impl Cluster {
         let Some(running) = machine.in_life(life) else { return };
         let Ok(number) = running.journal.sync() else { return self.disk_failed(name) };
         if running.journal.waits() && !std::mem::replace(&mut running.looks, true) {
-            self.agenda.after(NO_ROOM_MS, Event::LookForRoom { machine: name.into(), life });
+            self.agenda
+                .after(FULL_DISK_RETRY_MS, Event::LookForRoom { machine: name.into(), life });
         }
         if !self.settings.has_lying_disks() {
             machine.durable.synced(number);
@@ -379,7 +380,7 @@ impl Cluster {
         let Some(machine) = self.machines.get_mut(name) else { return };
         let again = Event::Job { machine: name.into(), life };
         if machine.sync_held {
-            return self.agenda.after(NO_ROOM_MS, again);
+            return self.agenda.after(FULL_DISK_RETRY_MS, again);
         }
         let wait = machine.step_ms;
         let Some(running) = machine.in_life(life) else { return };
