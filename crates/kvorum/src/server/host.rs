@@ -54,7 +54,7 @@ const BURST: usize = 256;
 const CALLS: u64 = 0;
 
 /// What the log tells people to do about a full disk.
-const ROOM: &str = "No write is taken until there is room: delete keys and compact, or make room \
+const FULL_DISK_ADVICE: &str = "No write is taken until there is room: delete keys and compact, or make room \
                     on the disk, then `etcdctl alarm disarm`";
 
 /// What the inbox of the node's task holds.
@@ -266,14 +266,14 @@ impl Host {
             DiskEvent::FreeSpace(FreeSpace { bytes, low }) => {
                 if low {
                     tracing::warn!(
-                        "the disk is full, or nearly so: the log has {bytes} bytes left. {ROOM}"
+                        "the disk is full, or nearly so: the log has {bytes} bytes left. {FULL_DISK_ADVICE}"
                     );
                 }
                 self.handle(Input::FreeSpace { bytes, low });
             }
             DiskEvent::Done(done) => {
                 if let Done::NoSpace { why, .. } = &done {
-                    tracing::warn!("no room for the store: {why}. {ROOM}");
+                    tracing::warn!("no room for the store: {why}. {FULL_DISK_ADVICE}");
                 }
                 self.handle(Input::Done(done));
             }
