@@ -87,7 +87,7 @@ borrowed_one_of! {
             } = 8,
             /// A forwarded write was dropped, because there is no space for it. It is not in any
             /// log, and never will be.
-            NoRoom {
+            NoSpace {
                 /// The term in which the write was forwarded.
                 term: u64 = 1,
                 /// The nonce of the run that forwarded the write.

@@ -299,7 +299,7 @@ impl Trace {
                 let commands = commands.iter().map(|command| testing::show_command(command));
                 format!("-> {to} forward t{term} [{}]", commands.collect::<Vec<_>>().join(", "))
             }),
-            PeerBody::NoRoom { sequence, .. } => self.line(now, machine, Kind::Forward, |_| {
+            PeerBody::NoSpace { sequence, .. } => self.line(now, machine, Kind::Forward, |_| {
                 format!("-> {to} has no room for write {sequence}")
             }),
             PeerBody::Declined { sequence, error, .. } => {
@@ -375,7 +375,7 @@ impl Trace {
             Ok(PeerBody::Admitted { .. }) => vec!["admitted".into()],
             Ok(PeerBody::Refused { .. }) => vec!["refused".into()],
             Ok(PeerBody::Forward { .. }) => vec!["forward".into()],
-            Ok(PeerBody::NoRoom { .. }) => vec!["no-room".into()],
+            Ok(PeerBody::NoSpace { .. }) => vec!["no-room".into()],
             Ok(PeerBody::Declined { .. }) => vec!["declined".into()],
             Ok(PeerBody::Room { .. }) => vec!["room".into()],
             Ok(PeerBody::LeaderRequests { .. }) => vec!["questions".into()],

@@ -141,7 +141,7 @@ fn messages_between_members_keep_their_encoding() {
         ("Refused", PeerBody::Refused { incarnation, boot, reason, removed: true }),
         ("Raft", PeerBody::Raft(vec![bytes, bytes])),
         ("Forward", PeerBody::Forward { term: 1, commands: vec![bytes] }),
-        ("NoRoom", PeerBody::NoRoom { term: 1, nonce: 2, sequence: 3 }),
+        ("NoRoom", PeerBody::NoSpace { term: 1, nonce: 2, sequence: 3 }),
         (
             "Declined",
             PeerBody::Declined { term: 1, nonce: 2, sequence: 3, error: Error::MemberNotFound },

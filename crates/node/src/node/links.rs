@@ -263,7 +263,7 @@ impl Node {
                 self.run_raft();
             }
             PeerBody::Forward { term, commands } => self.forwarded(from, term, &commands),
-            PeerBody::NoRoom { term, nonce, sequence } => {
+            PeerBody::NoSpace { term, nonce, sequence } => {
                 self.declined(from, (term, nonce, sequence), Error::NoSpace);
             }
             PeerBody::Declined { term, nonce, sequence, error } => {

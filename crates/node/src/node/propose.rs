@@ -145,7 +145,7 @@ impl Node {
         if let Ok(Command { id: RequestId { nonce, sequence, .. }, .. }) =
             Command::decode(&*command)
         {
-            self.send_to(from, &PeerBody::NoRoom { term, nonce, sequence });
+            self.send_to(from, &PeerBody::NoSpace { term, nonce, sequence });
         }
         Some(0)
     }

@@ -283,7 +283,7 @@ impl<'a> Forger<'a> {
             23 => rows.to_vec(),
             25 => {
                 let (term, sequence) = (self.near(self.view().term), self.input.byte().into());
-                (PeerBody::NoRoom { term, nonce: 1, sequence }).encode()
+                (PeerBody::NoSpace { term, nonce: 1, sequence }).encode()
             }
             24 => (PeerBody::Room { bytes: u64::from(self.input.byte()) * 100 }).encode(),
             _ => PeerBody::Raft(raft).encode(),
