@@ -97,7 +97,7 @@ borrowed_one_of! {
             } = 9,
             /// The free space of the sender's log: little, or again enough. A leader accepts no
             /// write for which a member has no space. This is repeated while space is short.
-            Room {
+            FreeSpace {
                 /// The number of bytes that certainly fit.
                 bytes: u64 = 1,
             } = 10,
@@ -261,7 +261,7 @@ mod tests {
             PeerBody::Ask { id: 1, from: (-7, 9), anew: true },
             PeerBody::Piece { id: 1, from: (1, 0), next: None, rows: b"rows", summary: b"" },
             PeerBody::Piece { id: 1, from: (1, 0), next: Some((2, 5)), rows: b"", summary: b"s" },
-            PeerBody::Room { bytes: u64::MAX },
+            PeerBody::FreeSpace { bytes: u64::MAX },
         ];
         for body in bodies {
             assert_eq!(PeerBody::decode(&body.encode()), Ok(body.clone()));

@@ -313,7 +313,7 @@ impl Trace {
             PeerBody::Answered { .. } => {
                 self.line(now, machine, Kind::Forward, |_| format!("-> {to} an answer"));
             }
-            PeerBody::Room { bytes } => self.line(now, machine, Kind::Raft, |_| match bytes {
+            PeerBody::FreeSpace { bytes } => self.line(now, machine, Kind::Raft, |_| match bytes {
                 u64::MAX => format!("-> {to} has room"),
                 bytes => format!("-> {to} has room for {bytes}"),
             }),
@@ -377,7 +377,7 @@ impl Trace {
             Ok(PeerBody::Forward { .. }) => vec!["forward".into()],
             Ok(PeerBody::NoSpace { .. }) => vec!["no-room".into()],
             Ok(PeerBody::Declined { .. }) => vec!["declined".into()],
-            Ok(PeerBody::Room { .. }) => vec!["room".into()],
+            Ok(PeerBody::FreeSpace { .. }) => vec!["room".into()],
             Ok(PeerBody::LeaderRequests { .. }) => vec!["questions".into()],
             Ok(PeerBody::Answered { .. }) => vec!["answered".into()],
             Ok(PeerBody::Offer { .. }) => vec!["offer".into()],

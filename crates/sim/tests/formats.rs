@@ -146,7 +146,7 @@ fn messages_between_members_keep_their_encoding() {
             "Declined",
             PeerBody::Declined { term: 1, nonce: 2, sequence: 3, error: Error::MemberNotFound },
         ),
-        ("Room", PeerBody::Room { bytes: 1 }),
+        ("Room", PeerBody::FreeSpace { bytes: 1 }),
         ("Questions", PeerBody::LeaderRequests { calls: vec![bytes] }),
         ("Answered", PeerBody::Answered { answer: bytes }),
         ("Offer", PeerBody::Offer { id: 1, message: bytes }),

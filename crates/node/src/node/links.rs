@@ -274,7 +274,7 @@ impl Node {
                 Ok(answer) => self.leader_answered(answer),
                 Err(error) => self.close_if_invalid(link, from, Err(error.to_string())),
             },
-            PeerBody::Room { bytes } => self.min_peer_free_bytes(from, bytes),
+            PeerBody::FreeSpace { bytes } => self.min_peer_free_bytes(from, bytes),
             PeerBody::Ask { id, from: revision, anew } => self.asked(from, id, revision, anew),
             PeerBody::Offer { id, message } => {
                 let offered = self.offered(from, id, message);

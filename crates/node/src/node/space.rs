@@ -60,7 +60,7 @@ impl Node {
     fn send_free_space(&mut self) {
         let Some(bytes) = self.space.room.filter(|_| !self.is_refused()) else { return };
         for peer in self.peers.up() {
-            self.send_to(RaftId(peer), &PeerBody::Room { bytes });
+            self.send_to(RaftId(peer), &PeerBody::FreeSpace { bytes });
         }
     }
 

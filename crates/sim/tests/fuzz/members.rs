@@ -285,7 +285,7 @@ impl<'a> Forger<'a> {
                 let (term, sequence) = (self.near(self.view().term), self.input.byte().into());
                 (PeerBody::NoSpace { term, nonce: 1, sequence }).encode()
             }
-            24 => (PeerBody::Room { bytes: u64::from(self.input.byte()) * 100 }).encode(),
+            24 => (PeerBody::FreeSpace { bytes: u64::from(self.input.byte()) * 100 }).encode(),
             _ => PeerBody::Raft(raft).encode(),
         };
         let peer = &mut self.peers[at];
