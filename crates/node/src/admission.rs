@@ -158,7 +158,7 @@ impl Admission {
     }
 
     /// Sets the free bytes for the log, which the host has reported.
-    pub(crate) fn set_room(&mut self, room: u64) {
+    pub(crate) fn set_free_bytes(&mut self, room: u64) {
         self.room = room;
     }
 

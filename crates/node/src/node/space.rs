@@ -31,7 +31,7 @@ impl Node {
         (self.space.room, self.space.log_low) = (Some(bytes), low);
         self.send_free_space();
         let Some(raft) = &mut self.raft else { return };
-        raft.admission().set_room(bytes);
+        raft.admission().set_free_bytes(bytes);
         let leads = raft.is_leader();
         match low {
             true if leads => self.hand_over(),

@@ -207,7 +207,7 @@ fn writes_forwarded_in_another_term_are_dropped() {
 fn a_write_that_does_not_fit_delays_no_other() {
     let mut raft = Raft::leading();
     let before = raft.node.last_index();
-    raft.node.admission().set_room(MIB as u64);
+    raft.node.admission().set_free_bytes(MIB as u64);
     raft.forward(MIB, true);
     raft.forward(MIB / 4, true);
     raft.propose_forwarded();
