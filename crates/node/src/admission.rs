@@ -163,7 +163,7 @@ impl Admission {
     }
 
     /// Sets the free bytes for the log of the fullest peer.
-    pub(crate) fn set_peers_room(&mut self, room: u64) {
+    pub(crate) fn set_peers_free_bytes(&mut self, room: u64) {
         self.min_peer_free_bytes = room;
     }
 

@@ -152,7 +152,7 @@ impl Node {
         let min_peer_free_bytes = self.space.min_peer_free_bytes(since);
         if let Some(raft) = self.raft.as_mut() {
             raft.admission().set_behind(behind);
-            raft.admission().set_peers_room(min_peer_free_bytes);
+            raft.admission().set_peers_free_bytes(min_peer_free_bytes);
         }
     }
 }

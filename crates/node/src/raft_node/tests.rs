@@ -222,11 +222,11 @@ fn a_write_that_does_not_fit_delays_no_other() {
     assert_eq!(raft.node.admits(all + 1, true), Admit::Never);
     assert_eq!(raft.node.admits(all + 1, false), Admit::Now);
     // The peer with the least free space counts.
-    raft.node.admission().set_peers_room((MIB / 2) as u64);
+    raft.node.admission().set_peers_free_bytes((MIB / 2) as u64);
     assert_eq!(raft.node.admits(all, true), Admit::Never);
     // A full peer does not block commands that free space.
     assert_eq!(raft.node.admits(all, false), Admit::Now);
-    raft.node.admission().set_peers_room(u64::MAX);
+    raft.node.admission().set_peers_free_bytes(u64::MAX);
     // The reported free space may not include the last proposal yet.
     assert!(raft.node.propose(vec![0; all], true));
     assert_eq!(raft.node.admits(10, true), Admit::Later);
