@@ -63,8 +63,8 @@ pub(crate) struct StoreScheduler {
     pub(crate) history_until: u64,
     /// The last revision that is in an archive. Without an archive, purges wait for nothing.
     pub(crate) archived: i64,
-    /// Jobs that need disk space are not tried before `room_at`, and copies not before `copy_at`.
-    pub(crate) room_at: u64,
+    /// Jobs that need disk space are not tried before `space_retry_at`, and copies not before `copy_at`.
+    pub(crate) space_retry_at: u64,
     copy_at: u64,
     /// The size of the last copy when it was new, or 0.
     pub(crate) copied_bytes: u64,
@@ -86,7 +86,7 @@ impl StoreScheduler {
             purges: 0,
             history_until: 0,
             archived: i64::MAX,
-            room_at: 0,
+            space_retry_at: 0,
             copy_at: 0,
             copied_bytes: 0,
             wanted: 0,

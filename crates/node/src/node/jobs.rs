@@ -64,7 +64,7 @@ impl Node {
 
     fn flush_job(&mut self) -> Option<(Kind, Job)> {
         if self.scheduler.again.is_some() {
-            let due = self.clock.now >= self.scheduler.room_at;
+            let due = self.clock.now >= self.scheduler.space_retry_at;
             let job = self.scheduler.again.take_if(|_| due)?;
             return Some((Kind::Flush, job));
         }
@@ -97,7 +97,8 @@ impl Node {
     }
 
     fn purge_job(&self) -> Option<(Kind, Job)> {
-        let idle = self.scheduler.next == Next::None && self.clock.now >= self.scheduler.room_at;
+        let idle =
+            self.scheduler.next == Next::None && self.clock.now >= self.scheduler.space_retry_at;
         // A purge makes followers that receive a snapshot start over. That is accepted only if an
         // alarm is raised, or a caller waits for the purge.
         let needed = !self.state.alarms.is_empty() || !self.waits.is_empty();
@@ -163,7 +164,7 @@ impl Node {
     }
 
     fn no_space_for(&mut self, kind: Kind, why: String) {
-        self.scheduler.room_at = self.clock.now + RETRY_MS;
+        self.scheduler.space_retry_at = self.clock.now + RETRY_MS;
         match kind {
             // The changes stay in memory until the flush succeeds.
             Kind::Flush => {
