@@ -65,7 +65,7 @@ pub(crate) enum Action {
     /// Propose a peer's directory as a member, if this member leads.
     Claim(Claim),
     /// Remove a guest that is not connected, because another member needs its place.
-    MakeRoom(RaftId),
+    RemoveGuest(RaftId),
     /// This member is refused, for this reason.
     Refused(String),
 }
@@ -281,7 +281,7 @@ impl Greeting<'_> {
             }
             Some(_) if self.members.iter().count() >= limits::MEMBERS => {
                 match self.longest_disconnected() {
-                    Some(guest) => return Some(Action::MakeRoom(guest)),
+                    Some(guest) => return Some(Action::RemoveGuest(guest)),
                     None => full(),
                 }
             }

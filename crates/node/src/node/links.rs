@@ -384,7 +384,7 @@ impl Node {
                 }
                 Action::Form(list) => self.form(list),
                 Action::Claim(claim) => self.propose_claim(claim),
-                Action::MakeRoom(guest) => self.remove_guest(guest),
+                Action::RemoveGuest(guest) => self.remove_guest(guest),
                 Action::Refused(reason) => self.refused(reason),
             }
         }
