@@ -68,7 +68,7 @@ pub(crate) enum Event {
     /// The disk has synced everything that was written before.
     Synced { machine: String, life: u64 },
     /// A host whose log has too little free space checks again.
-    LookForRoom { machine: String, life: u64 },
+    CheckFreeSpace { machine: String, life: u64 },
     /// A step of the job on a machine is due.
     Job { machine: String, life: u64 },
     /// The process on a machine has ended.
@@ -88,7 +88,7 @@ impl Event {
             | Self::WireDown { machine, .. }
             | Self::ByWire { machine, .. }
             | Self::Synced { machine, .. }
-            | Self::LookForRoom { machine, .. }
+            | Self::CheckFreeSpace { machine, .. }
             | Self::Job { machine, .. } => Some(machine),
             // `Dial` itself checks whether both machines can have a link.
             Self::Dial { .. }

@@ -349,7 +349,7 @@ impl Cluster {
         let Ok(number) = running.journal.sync() else { return self.disk_failed(name) };
         if running.journal.waits() && !std::mem::replace(&mut running.looks, true) {
             self.agenda
-                .after(FULL_DISK_RETRY_MS, Event::LookForRoom { machine: name.into(), life });
+                .after(FULL_DISK_RETRY_MS, Event::CheckFreeSpace { machine: name.into(), life });
         }
         if !self.settings.has_lying_disks() {
             machine.durable.synced(number);
