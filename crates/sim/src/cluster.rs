@@ -323,7 +323,7 @@ impl Cluster {
             Event::ByWire { machine, wire, bytes } => self.by_wire(&machine, wire, &bytes),
             Event::ToConsole { console, bytes } => self.at_console(&console, &bytes),
             Event::Synced { machine, life } => self.synced(&machine, life),
-            Event::CheckFreeSpace { machine, life } => self.look_for_room(&machine, life),
+            Event::CheckFreeSpace { machine, life } => self.check_free_space(&machine, life),
             Event::Job { machine, life } => self.step_job(&machine, life),
             Event::Ended { machine, life } => self.ended(&machine, life),
             Event::Saved { name } => self.hub_input(relay::Input::Saved { name }),

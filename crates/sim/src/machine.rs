@@ -358,7 +358,7 @@ impl Cluster {
         self.input(name, Input::Persisted { number });
     }
 
-    pub(crate) fn look_for_room(&mut self, name: &str, life: u64) {
+    pub(crate) fn check_free_space(&mut self, name: &str, life: u64) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         if let Some(running) = machine.in_life(life) {
             running.looks = false;

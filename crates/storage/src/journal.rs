@@ -68,7 +68,7 @@ impl<D: Directory> Journal<D> {
     /// If the log fails. It is then stopped.
     pub fn sync(&mut self) -> Result<u64, LogError> {
         self.write()?;
-        self.log.look_for_room()?;
+        self.log.check_free_space()?;
         self.log.sync()
     }
 

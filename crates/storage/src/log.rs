@@ -295,7 +295,7 @@ impl<D: Directory> Log<D> {
     ///
     /// # Errors
     /// If the log fails.
-    pub(crate) fn look_for_room(&mut self) -> Result<(), LogError> {
+    pub(crate) fn check_free_space(&mut self) -> Result<(), LogError> {
         match self.low {
             true => self.reserve(self.tail.position()),
             false => Ok(()),

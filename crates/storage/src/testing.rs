@@ -168,7 +168,7 @@ impl Runner for Script {
             "status" => return self.status(),
             "sync" => return Ok(format!("durable {}", self.log()?.sync()?)),
             "close" => self.log = None,
-            "look" => self.log()?.look_for_room()?,
+            "look" => self.log()?.check_free_space()?,
             "crash" => self.crash(&mut args)?,
             "fault" => self.fault(&mut args)?,
             "capacity" => {
