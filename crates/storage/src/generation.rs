@@ -107,7 +107,7 @@ impl Generation {
             for number in 0..count as u8 {
                 let insert = table.insert(&[number][..], zeros.as_slice());
                 drop(insert.map_err(|error| other(error.into()))?);
-                change.check_room()?;
+                change.check_space()?;
             }
         }
         change.commit(None, false)?;
@@ -229,7 +229,7 @@ impl Change {
         let mut writer = ChangeWriter { rows, versions, attached, changes, file_state };
         let done = work(&mut writer);
         drop(writer);
-        self.check_room()?;
+        self.check_space()?;
         done.map_err(|damage| match self.file_state.error() {
             Some(error) => error,
             None => FileError::other(damage.0),
@@ -269,7 +269,7 @@ impl Change {
             insert.map_err(|error| other(error.into()))?;
             about.remove(ABOUT_BALLAST).map_err(|error| other(error.into()))?;
         }
-        self.check_room()?;
+        self.check_space()?;
         match durable {
             true => self.transaction.set_quick_repair(true),
             false => {
@@ -294,7 +294,7 @@ impl Change {
         }
     }
 
-    fn check_room(&self) -> Result<(), FileError> {
+    fn check_space(&self) -> Result<(), FileError> {
         match self.file_state.take_full() {
             true => Err(FileError::no_space("the store's file cannot grow")),
             false => Ok(()),
