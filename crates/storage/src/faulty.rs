@@ -153,7 +153,7 @@ impl<D: Directory> Directory for FaultyDirectory<D> {
     }
 
     fn open(&self, name: &str) -> Result<Option<Self::File>, FileError> {
-        self.check_room_for(name)?;
+        self.check_space_for(name)?;
         let Some(file) = self.directory.open(name)? else { return Ok(None) };
         let (name, disk) = (name.to_string(), self.disk.clone());
         disk.state().lengths.insert(name.clone(), file.len()?);
@@ -168,7 +168,7 @@ impl<D: Directory> Directory for FaultyDirectory<D> {
 
 impl<D: Directory> FaultyDirectory<D> {
     /// Fails on a full disk, unless the file exists already.
-    fn check_room_for(&self, name: &str) -> Result<(), FileError> {
+    fn check_space_for(&self, name: &str) -> Result<(), FileError> {
         let state = self.disk.state();
         let is_full = state.faults.capacity.is_some_and(|capacity| state.used() >= capacity);
         match is_full && !self.directory.names()?.iter().any(|known| known == name) {
