@@ -21,17 +21,17 @@ impl Page {
         spawn_local(async move {
             // A browser that asks the user does not answer before the user does.
             storage::ask_to_keep().await;
-            self.look_at_room().await;
+            self.estimate_storage().await;
         });
         spawn_local(async move {
             loop {
-                self.look_at_room().await;
+                self.estimate_storage().await;
                 time::sleep(LOOK_MS).await;
             }
         });
     }
 
-    async fn look_at_room(self) {
+    async fn estimate_storage(self) {
         let forgets = room::forgets(&visit::browser());
         let room = StorageEstimate {
             bytes: storage::bytes().await,
