@@ -94,8 +94,8 @@ impl<E: Event> Link<E> {
         Some(self.pass_on(taken))
     }
 
-    fn pass_on(&self, Taken { next, room }: Taken) -> Outgoing {
-        if room {
+    fn pass_on(&self, Taken { next, became_writable }: Taken) -> Outgoing {
+        if became_writable {
             self.sender.notify(LinkEvent::Writable { link: self.sender.link });
         }
         next

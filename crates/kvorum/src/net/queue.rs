@@ -53,7 +53,7 @@ pub(super) struct QueueReceiver {
 pub(super) struct Taken {
     pub(super) next: Outgoing,
     /// Whether to notify the sender that the queue has space again.
-    pub(super) room: bool,
+    pub(super) became_writable: bool,
 }
 
 /// The number of bytes in the queue, which both ends share.
@@ -122,11 +122,11 @@ impl QueueReceiver {
     }
 
     fn taken(&self, next: Outgoing) -> Taken {
-        let room = match &next {
+        let became_writable = match &next {
             Outgoing::Frame(frame) => self.waiting.take(frame.len()),
             Outgoing::Close { .. } => false,
         };
-        Taken { next, room }
+        Taken { next, became_writable }
     }
 }
 
@@ -189,17 +189,17 @@ mod tests {
     #[test]
     fn a_full_queue_reports_when_it_has_space_again() {
         let (queue, mut queued) = queue(FULL);
-        let mut room = || queued.try_next().expect("a frame").room;
+        let mut became_writable = || queued.try_next().expect("a frame").became_writable;
         assert_eq!(queue.send(bytes(FULL / 2)), Fill::Unchanged);
         assert_eq!(queue.send(bytes(FULL / 2)), Fill::Unchanged, "at the edge");
         assert_eq!(queue.send(bytes(1)), Fill::Full);
-        assert!(!room(), "more than half is there");
-        assert!(room() && !room(), "told once");
+        assert!(!became_writable(), "more than half is there");
+        assert!(became_writable() && !became_writable(), "told once");
 
         // A frame that is added later makes the notification obsolete.
         assert_eq!(queue.send(bytes(FULL)), Fill::Unchanged, "nobody has looked yet");
         assert!(!queue.is_writable());
-        assert!(room() && queue.is_writable());
+        assert!(became_writable() && queue.is_writable());
         assert_eq!(queue.send(bytes(FULL + 1)), Fill::Full);
     }
 
