@@ -66,7 +66,7 @@ pub(crate) struct Admission {
     puts_bytes: usize,
     /// Free bytes for this member's log, from the host's last report. Batches that the host has
     /// received since may not be subtracted yet.
-    room: u64,
+    free_bytes: u64,
     /// Free bytes for the log of the peer whose disk is the fullest.
     min_peer_free_bytes: u64,
     /// Whether the store worker is behind, so that too many applied changes are only in memory.
@@ -78,14 +78,14 @@ pub(crate) struct Admission {
 }
 
 impl Admission {
-    pub(crate) fn new(limits: StorageLimits, room: u64) -> Self {
+    pub(crate) fn new(limits: StorageLimits, free_bytes: u64) -> Self {
         Self {
             limits,
             term: 0,
             uncommitted: VecDeque::new(),
             bytes: 0,
             puts_bytes: 0,
-            room,
+            free_bytes,
             min_peer_free_bytes: u64::MAX,
             behind: false,
             forwarded: Default::default(),
@@ -101,13 +101,17 @@ impl Admission {
     /// them without it.
     pub(crate) fn admits(&self, bytes: usize, needs_space: bool, unsynced: usize) -> Admit {
         let needed = (bytes + OVERHEAD_BYTES + self.limits.kept_bytes(needs_space)) as u64;
-        let room = if needs_space { self.room.min(self.min_peer_free_bytes) } else { self.room };
-        if needed > room && (needs_space || bytes > SMALL_BYTES) {
+        let free_bytes = if needs_space {
+            self.free_bytes.min(self.min_peer_free_bytes)
+        } else {
+            self.free_bytes
+        };
+        if needed > free_bytes && (needs_space || bytes > SMALL_BYTES) {
             return Admit::Never;
         }
         let full = needs_space && self.puts_bytes.max(unsynced) >= self.limits.log_bytes;
         let waits = (unsynced + self.bytes) as u64;
-        match full || self.behind || waits.saturating_add(needed) > room {
+        match full || self.behind || waits.saturating_add(needed) > free_bytes {
             true => Admit::Later,
             false => Admit::Now,
         }
@@ -117,7 +121,7 @@ impl Admission {
     /// the network had lost it, and the leader sends it again.
     pub(crate) fn takes_append(&self, bytes: usize, unsynced: usize) -> bool {
         let needed = (unsynced + bytes + self.limits.kept_bytes(false)) as u64;
-        !self.behind && needed <= self.room
+        !self.behind && needed <= self.free_bytes
     }
 
     /// Records that a command was appended to the log.
@@ -158,13 +162,13 @@ impl Admission {
     }
 
     /// Sets the free bytes for the log, which the host has reported.
-    pub(crate) fn set_free_bytes(&mut self, room: u64) {
-        self.room = room;
+    pub(crate) fn set_free_bytes(&mut self, free_bytes: u64) {
+        self.free_bytes = free_bytes;
     }
 
     /// Sets the free bytes for the log of the fullest peer.
-    pub(crate) fn set_peers_free_bytes(&mut self, room: u64) {
-        self.min_peer_free_bytes = room;
+    pub(crate) fn set_peers_free_bytes(&mut self, free_bytes: u64) {
+        self.min_peer_free_bytes = free_bytes;
     }
 
     /// Sets whether the store worker is behind.

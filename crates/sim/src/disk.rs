@@ -69,9 +69,9 @@ impl Disk {
     }
 
     /// Limits the free space to this many bytes.
-    pub fn fill(&self, room: u64) {
+    pub fn fill(&self, free_bytes: u64) {
         let used: usize = self.image().values().map(Vec::len).sum();
-        self.directory.set_capacity(Some(used as u64 + room));
+        self.directory.set_capacity(Some(used as u64 + free_bytes));
     }
 
     /// Sets whether the disk reports syncs that it has not done.

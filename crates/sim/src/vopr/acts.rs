@@ -387,8 +387,8 @@ impl Life {
             }
             _ => {
                 self.happened("full disk", machine);
-                let room = self.random.between(0, 30_000);
-                self.cluster.fill_disk(machine, room);
+                let free_bytes = self.random.between(0, 30_000);
+                self.cluster.fill_disk(machine, free_bytes);
             }
         }
     }
