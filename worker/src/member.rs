@@ -290,8 +290,11 @@ impl Member {
 
     /// Reports the free space of the log to the node, if it has changed.
     fn report_space(&mut self, now: f64) {
-        if let Some(room) = self.journal.room() {
-            self.node.handle(millis(now), Input::FreeSpace { bytes: room.bytes, low: room.low });
+        if let Some(free_space) = self.journal.free_space() {
+            self.node.handle(
+                millis(now),
+                Input::FreeSpace { bytes: free_space.bytes, low: free_space.low },
+            );
         }
     }
 

@@ -18,7 +18,7 @@ pub(crate) const ALARM_RETRY_MS: u64 = 2000;
 #[derive(Debug, Default)]
 pub(crate) struct Space {
     /// Free bytes for the log, once the host has reported them.
-    pub(crate) room: Option<u64>,
+    pub(crate) free_space: Option<u64>,
     /// Free bytes of the peers whose disks are nearly full, with the time of their last report.
     pub(crate) peers: LiteMap<RaftId, (u64, u64)>,
     /// Whether the log has only its reserve left.

@@ -242,9 +242,9 @@ impl Cluster {
     }
 
     /// Limits the free space on the disk of a machine.
-    pub fn fill_disk(&mut self, name: &str, room: u64) {
+    pub fn fill_disk(&mut self, name: &str, free_space: u64) {
         if let Some(machine) = self.machines.get(name) {
-            machine.disk.fill(room);
+            machine.disk.fill(free_space);
         }
     }
 
@@ -369,8 +369,8 @@ impl Cluster {
     /// Reports the free space of the log to a node, if it has changed.
     fn report_space(&mut self, name: &str) {
         let running = self.machines.get_mut(name).and_then(|machine| machine.running.as_mut());
-        if let Some(room) = running.and_then(|running| running.journal.room()) {
-            let (bytes, low) = (room.bytes, room.low);
+        if let Some(free_space) = running.and_then(|running| running.journal.free_space()) {
+            let (bytes, low) = (free_space.bytes, free_space.low);
             self.input(name, Input::FreeSpace { bytes, low });
         }
     }
@@ -467,7 +467,7 @@ impl Cluster {
                 if running.journal.append(batch).is_err() {
                     return self.disk_failed(name);
                 }
-                if let Some(FreeSpace { bytes, low }) = running.journal.room() {
+                if let Some(FreeSpace { bytes, low }) = running.journal.free_space() {
                     let now = machine.clock.local(self.agenda.now);
                     running.node.handle(now, Input::FreeSpace { bytes, low });
                 }

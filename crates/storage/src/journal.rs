@@ -81,15 +81,15 @@ impl<D: Directory> Journal<D> {
     }
 
     /// The free space of the log, if it has changed since the last call.
-    pub fn room(&mut self) -> Option<FreeSpace> {
-        let room = match (self.waiting.is_empty(), self.log.is_low()) {
+    pub fn free_space(&mut self) -> Option<FreeSpace> {
+        let free_space = match (self.waiting.is_empty(), self.log.is_low()) {
             (false, _) => FreeSpace { bytes: 0, low: true },
-            (true, true) => FreeSpace { bytes: self.log.room(), low: true },
+            (true, true) => FreeSpace { bytes: self.log.free_space(), low: true },
             (true, false) => PLENTY,
         };
-        let changed = room != self.reported;
-        self.reported = room;
-        changed.then_some(room)
+        let changed = free_space != self.reported;
+        self.reported = free_space;
+        changed.then_some(free_space)
     }
 
     /// The log.

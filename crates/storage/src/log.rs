@@ -281,7 +281,7 @@ impl<D: Directory> Log<D> {
 
     /// The number of bytes that can still be appended even if the disk is full.
     #[must_use]
-    pub fn room(&self) -> u64 {
+    pub fn free_space(&self) -> u64 {
         self.reserved - self.tail.position()
     }
 

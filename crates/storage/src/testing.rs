@@ -122,7 +122,13 @@ impl Script {
         let usage = log.usage();
         let mut out = format!("next {}, durable {}\n", log.next(), log.durable());
         let low = if log.is_low() { ", low" } else { "" };
-        writeln!(out, "end {}, reserved {}, room {}{low}", usage.end, usage.reserved, log.room())?;
+        writeln!(
+            out,
+            "end {}, reserved {}, room {}{low}",
+            usage.end,
+            usage.reserved,
+            log.free_space()
+        )?;
         writeln!(out, "file: {length} bytes, {unsynced} not synced, {syncs} syncs")?;
         if let Some(failure) = log.failure() {
             writeln!(out, "stopped: {failure}")?;

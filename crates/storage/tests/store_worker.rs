@@ -196,9 +196,9 @@ impl World {
                     self.step()?;
                 }
             }
-            Act::Full(room) => {
+            Act::Full(free_space) => {
                 let used = self.directory.used();
-                self.directory.set_capacity(Some(used + room));
+                self.directory.set_capacity(Some(used + free_space));
             }
             Act::Mend => self.directory.set_capacity(None),
             Act::Close(newer) => {

@@ -226,7 +226,7 @@ fn run_log<D: Directory>(
         }
         // Report the free space before the sync, because batches that arrive meanwhile need space,
         // too.
-        let appended = journal.room().map(DiskEvent::FreeSpace);
+        let appended = journal.free_space().map(DiskEvent::FreeSpace);
         if appended.is_some_and(|event| sender.send(Ok(event)).is_err()) {
             return Ok(());
         }
@@ -236,8 +236,8 @@ fn run_log<D: Directory>(
         if number > before {
             metrics.synced(since.elapsed());
         }
-        let room = journal.room().map(DiskEvent::FreeSpace);
-        for event in room.into_iter().chain([DiskEvent::Durable(number)]) {
+        let free_space = journal.free_space().map(DiskEvent::FreeSpace);
+        for event in free_space.into_iter().chain([DiskEvent::Durable(number)]) {
             if sender.send(Ok(event)).is_err() {
                 return Ok(());
             }

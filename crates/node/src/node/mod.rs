@@ -222,7 +222,7 @@ impl Node {
             Input::Persisted { number } => self.persisted(number),
             Input::Done(done) => self.done(done),
             Input::Hashed(hashing) => self.hashed(&hashing),
-            Input::FreeSpace { bytes, low } => self.room(bytes, low),
+            Input::FreeSpace { bytes, low } => self.free_space(bytes, low),
             Input::Sidecar(message) => self.handle_sidecar(message),
             Input::Leave => self.leave(),
         }

@@ -27,8 +27,8 @@ const NOBODY: Caller = Caller { session: 0, id: 0 };
 
 impl Node {
     /// The host reports how many bytes are free for the log, and whether only its reserve is left.
-    pub(super) fn room(&mut self, bytes: u64, low: bool) {
-        (self.space.room, self.space.log_low) = (Some(bytes), low);
+    pub(super) fn free_space(&mut self, bytes: u64, low: bool) {
+        (self.space.free_space, self.space.log_low) = (Some(bytes), low);
         self.send_free_space();
         let Some(raft) = &mut self.raft else { return };
         raft.admission().set_free_bytes(bytes);
@@ -58,7 +58,7 @@ impl Node {
 
     /// Sends the free space of this log to all peers, as any of them may lead.
     fn send_free_space(&mut self) {
-        let Some(bytes) = self.space.room.filter(|_| !self.is_refused()) else { return };
+        let Some(bytes) = self.space.free_space.filter(|_| !self.is_refused()) else { return };
         for peer in self.peers.up() {
             self.send_to(RaftId(peer), &PeerBody::FreeSpace { bytes });
         }
@@ -72,7 +72,7 @@ impl Node {
     /// The admission control with which raft starts. The host may have reported the free space
     /// before.
     pub(super) fn admission(&self) -> Admission {
-        Admission::new(self.config.limits, self.space.room.unwrap_or(u64::MAX))
+        Admission::new(self.config.limits, self.space.free_space.unwrap_or(u64::MAX))
     }
 
     /// Whether a client's write may be proposed.
