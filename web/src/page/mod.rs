@@ -34,9 +34,9 @@ mod login;
 mod members;
 mod pages;
 mod progress;
+mod quota;
 mod rebind;
 mod requests;
-mod room;
 mod rows;
 mod sessions;
 mod stage;
@@ -64,7 +64,7 @@ use crate::rules::native;
 use crate::rules::notice::{self, Notice, Situation};
 use crate::rules::plan::{self, Binding, Directories};
 use crate::rules::quorum::Quorum;
-use crate::rules::room::StorageEstimate;
+use crate::rules::quota::StorageEstimate;
 use crate::rules::source::Source;
 use crate::rules::title::Here;
 
@@ -127,7 +127,7 @@ pub(crate) struct Page {
     /// Whether the browser refuses files to the page.
     no_files: RwSignal<bool>,
     /// The space in this browser, once a member of this page stores something.
-    room: RwSignal<Option<StorageEstimate>>,
+    quota: RwSignal<Option<StorageEstimate>>,
     /// Why this page may not run members.
     cannot_host: RwSignal<Option<String>>,
     /// The alarms that a member reported last.
@@ -201,7 +201,7 @@ impl Page {
             locked: RwSignal::default(),
             directories: RwSignal::default(),
             no_files: RwSignal::default(),
-            room: RwSignal::default(),
+            quota: RwSignal::default(),
             cannot_host: RwSignal::default(),
             alarms: RwSignal::default(),
             status_lines: RwSignal::default(),
@@ -362,9 +362,9 @@ impl Page {
     }
 
     /// How this browser stores the data of this page's members, in words.
-    pub(crate) fn room(self) -> Option<String> {
-        self.room
-            .with(|room| room.as_ref().map(StorageEstimate::text))
+    pub(crate) fn quota(self) -> Option<String> {
+        self.quota
+            .with(|quota| quota.as_ref().map(StorageEstimate::text))
             .filter(|text| !text.is_empty())
     }
 

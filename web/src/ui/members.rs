@@ -78,8 +78,8 @@ pub(super) fn Members(live: Live, lessons: Lessons) -> impl IntoView {
                     <MemberCard name quorum/>
                 </For>
             </div>
-            <Show when=move || page.room().is_some()>
-                <p class="about after" data-field="room">{move || page.room()}</p>
+            <Show when=move || page.quota().is_some()>
+                <p class="about after" data-field="room">{move || page.quota()}</p>
             </Show>
         </section>
     }

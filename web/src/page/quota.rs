@@ -5,7 +5,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use super::Page;
 use crate::browser::{storage, time, visit};
-use crate::rules::room::{self, StorageEstimate};
+use crate::rules::quota::{self, StorageEstimate};
 
 /// How often the page asks for the space. The browser does not report changes.
 const LOOK_MS: u32 = 5000;
@@ -14,10 +14,10 @@ impl Page {
     /// A member of this page stores data in the browser. The page asks the browser, once, to keep
     /// the data, and then looks at the space regularly.
     pub(super) fn stores_here(self) {
-        if self.room.with_untracked(Option::is_some) {
+        if self.quota.with_untracked(Option::is_some) {
             return;
         }
-        self.room.set(Some(StorageEstimate::default()));
+        self.quota.set(Some(StorageEstimate::default()));
         spawn_local(async move {
             // A browser that asks the user does not answer before the user does.
             storage::ask_to_keep().await;
@@ -32,14 +32,14 @@ impl Page {
     }
 
     async fn estimate_storage(self) {
-        let forgets = room::forgets(&visit::browser());
-        let room = StorageEstimate {
+        let forgets = quota::forgets(&visit::browser());
+        let quota = StorageEstimate {
             bytes: storage::bytes().await,
             stays: storage::stays().await,
             forgets,
         };
-        if self.room.get_untracked() != Some(room) {
-            self.room.set(Some(room));
+        if self.quota.get_untracked() != Some(quota) {
+            self.quota.set(Some(quota));
         }
     }
 }
