@@ -21,7 +21,7 @@ pub(crate) struct Clock {
     /// The time at which this member last transferred leadership to a server.
     pub(crate) transferred_at: Option<u64>,
     /// The time of the last progress notifications to watches.
-    pub(crate) progress_told: u64,
+    pub(crate) progress_sent_at: u64,
     /// Whether watches may have more events than one turn sends.
     pub(crate) watches_wait: bool,
     /// Whether more entries are committed than one turn applies.
@@ -44,7 +44,7 @@ impl Clock {
             campaign_term: 0,
             campaign_pause: 0,
             transferred_at: None,
-            progress_told: now,
+            progress_sent_at: now,
             watches_wait: false,
             entries_wait: false,
             proposals_wait: false,

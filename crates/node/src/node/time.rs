@@ -113,10 +113,10 @@ impl Node {
         // Ticks are exact multiples of the interval, but the clock is not: after a late tick, the
         // next one could come too early and find nothing due.
         let now = self.clock.ticked;
-        if now - self.clock.progress_told < self.config.timing.progress_ms {
+        if now - self.clock.progress_sent_at < self.config.timing.progress_ms {
             return;
         }
-        self.clock.progress_told = now;
+        self.clock.progress_sent_at = now;
         self.clock.watches_wait = true;
         if let Err(error) = self.state.watchers.notify_progress(&self.state.store) {
             self.halt(error.to_string());
