@@ -217,7 +217,7 @@ impl Members {
     }
 
     /// Whether an unknown directory may become a member.
-    pub(crate) fn has_free_place(&self) -> bool {
+    pub(crate) fn expects_new_member(&self) -> bool {
         !self.invitations.is_empty() || self.list.iter().any(|member| !member.is_started())
     }
 
@@ -510,7 +510,7 @@ mod tests {
         members = Members::default();
         let one = invite(&mut members, 2, open(0, 5)).expect("there is room");
         members.lease_ended(6);
-        assert!(members.has_free_place());
+        assert!(members.expects_new_member());
         members.lease_ended(5);
         assert!(!follow(&mut members, one, "c", false), "its time is over");
         let one = invite(&mut members, 3, open(1, 0)).expect("there is room");

@@ -20,7 +20,7 @@ impl Greeting<'_> {
             return false;
         }
         let may_be_member = match (self.identity.formed(), identity.formed) {
-            (Some(_), None) => self.members.has_free_place(),
+            (Some(_), None) => self.members.expects_new_member(),
             (Some((ours, _)), Some((theirs, _))) => ours == theirs,
             (None, formed) => self.joins && formed.is_some(),
         };
