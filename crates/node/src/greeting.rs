@@ -235,7 +235,7 @@ impl Greeting<'_> {
         {
             return self.send_admission(link, name, place);
         }
-        if let Some(place) = self.members.place_for(name, &hello.peer_urls) {
+        if let Some(place) = self.members.find_unstarted(name, &hello.peer_urls) {
             let (name, incarnation) = (name.clone(), *incarnation);
             let claim = Claim { id: place.id, name, incarnation, ..Claim::default() };
             return Some(Action::Claim(claim));

@@ -233,7 +233,11 @@ impl Members {
     }
 
     /// The member that was added for a directory with this name and these peer URLs.
-    pub(crate) fn place_for(&self, name: &str, peer_urls: &[String]) -> Option<&ClusterMember> {
+    pub(crate) fn find_unstarted(
+        &self,
+        name: &str,
+        peer_urls: &[String],
+    ) -> Option<&ClusterMember> {
         let taken = self.list.iter().any(|member| member.is_started() && member.name == name);
         self.list.iter().find(|member| !taken && member.fits(name, peer_urls))
     }
@@ -457,8 +461,8 @@ mod tests {
         let id = add(&mut members, 1, "http://h:1", false).expect("there is room");
         assert_eq!(add(&mut members, 2, "http://h:1", false), Err(Error::PeerUrlExist));
         assert_eq!(members.conf().learners, [id.0]);
-        assert!(members.place_for("b", &["http://h:2".into()]).is_none());
-        assert!(members.place_for("b", &["http://h:1".into()]).is_some());
+        assert!(members.find_unstarted("b", &["http://h:2".into()]).is_none());
+        assert!(members.find_unstarted("b", &["http://h:1".into()]).is_some());
         let claim = |number| {
             let incarnation = Incarnation(number);
             Claim { id, name: "b".into(), incarnation, ..Claim::default() }
@@ -580,7 +584,7 @@ mod tests {
     fn members_that_cannot_be_dialed_are_matched_by_name() {
         let mut members = Members::default();
         add(&mut members, 1, "http://4.relay:2380", false).expect("there is room");
-        assert!(members.place_for("5", &[]).is_none());
-        assert!(members.place_for("4", &[]).is_some());
+        assert!(members.find_unstarted("5", &[]).is_none());
+        assert!(members.find_unstarted("4", &[]).is_some());
     }
 }
