@@ -244,8 +244,8 @@ impl Greeting<'_> {
             return self.invited(link, hello);
         }
         let absent = self.identity.formation().map_or(&[][..], |list| &list.absent);
-        let has_place = absent.iter().any(|initial| initial.name == *name);
-        if !hello.joins && !has_place {
+        let is_expected = absent.iter().any(|initial| initial.name == *name);
+        if !hello.joins && !is_expected {
             self.peers.forget(name, (*boot, link));
             return self.send_list(link, name);
         }
