@@ -230,14 +230,14 @@ impl Greeting<'_> {
         let MemberIdentity { name, incarnation, boot, .. } = &hello.me;
         let is_initial =
             |list: &Formation| list.members.iter().any(|m| m.incarnation == *incarnation);
-        if let Some(place) = self.members.of_directory(*incarnation).map(|place| place.id)
+        if let Some(entry) = self.members.of_directory(*incarnation).map(|entry| entry.id)
             && !self.identity.formation().is_some_and(is_initial)
         {
-            return self.send_admission(link, name, place);
+            return self.send_admission(link, name, entry);
         }
-        if let Some(place) = self.members.find_unstarted(name, &hello.peer_urls) {
+        if let Some(entry) = self.members.find_unstarted(name, &hello.peer_urls) {
             let (name, incarnation) = (name.clone(), *incarnation);
-            let claim = Claim { id: place.id, name, incarnation, ..Claim::default() };
+            let claim = Claim { id: entry.id, name, incarnation, ..Claim::default() };
             return Some(Action::Claim(claim));
         }
         if !hello.invitation.is_empty() {
