@@ -64,7 +64,7 @@ impl Truth {
 
     /// The entry in which a request was committed.
     #[must_use]
-    pub fn place_of(&self, request: &Request) -> Option<&Committed> {
+    pub fn entry_of(&self, request: &Request) -> Option<&Committed> {
         self.at(*self.indexes.get(&request.encode_to_vec())?)
     }
 

@@ -184,7 +184,7 @@ impl History {
         if !is_unique(request) || !is_promise(&error) {
             return Ok(());
         }
-        let done = truth.place_of(request).and_then(|entry| entry.command.as_ref());
+        let done = truth.entry_of(request).and_then(|entry| entry.command.as_ref());
         ensure(!done.is_some_and(|(_, result)| result.is_ok()), NAME, || {
             format!("{client} was refused {request:?}, which is done: {error}")
         })?;
@@ -218,7 +218,7 @@ fn wrote(client: &str, asked: &Asked, response: &Response, truth: &Truth) -> Che
     if !is_unique(request) {
         return Ok(());
     }
-    let right = truth.place_of(request).and_then(|entry| entry.command.as_ref());
+    let right = truth.entry_of(request).and_then(|entry| entry.command.as_ref());
     ensure(right.is_some(), NAME, || {
         format!("{client} was told of {request:?}, which is not committed: {response:?}")
     })?;
