@@ -110,7 +110,7 @@ fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
                 <span class="role" role="status">{move || card.with(|c| c.text.clone())}</span>
             </header>
             <p class="place">
-                {move || card.with(|c| place_text(c.place))}
+                {move || card.with(|c| location_text(c.place))}
                 <span data-field="storage">{storage}</span>
             </p>
             <Figures report=Signal::derive(shown)/>
@@ -126,7 +126,7 @@ fn storage_text(life: Option<&Lifecycle>) -> Option<String> {
     card::storage_word(life).map(|word| format!(" · {word}"))
 }
 
-fn place_text(place: Location) -> &'static str {
+fn location_text(place: Location) -> &'static str {
     match place {
         Location::Here => "in this tab",
         Location::OtherTab => "in another tab",
