@@ -80,7 +80,7 @@ pub struct Card {
     /// More details: a reason, or what can be done.
     pub note: Option<String>,
     /// Where the member runs.
-    pub place: Location,
+    pub location: Location,
     /// Whether the button `Stop` is shown.
     pub stop: bool,
     /// Whether the button `Restart` is shown.
@@ -138,8 +138,8 @@ pub fn card(facts: &Facts) -> Card {
         Some(life) => hosted(life, facts.report.as_ref()),
         None => unhosted(facts),
     };
-    let place = place(facts);
-    let nowhere = place == Location::Nowhere;
+    let location = location(facts);
+    let nowhere = location == Location::Nowhere;
     let startable = facts.may_host && !matches!(state, State::Away | State::Lost);
     Card {
         stop: facts.life.as_ref().is_some_and(Lifecycle::can_stop),
@@ -147,7 +147,7 @@ pub fn card(facts: &Facts) -> Card {
         run_here: nowhere && startable,
         // A member in memory cannot move, because the other tab would start an empty one.
         own_tab: startable
-            && place != Location::OtherBrowser
+            && location != Location::OtherBrowser
             && !facts.life.as_ref().is_some_and(Lifecycle::in_memory),
         new_cluster: matches!(state, State::Refused | State::Lost)
             || facts.life.as_ref().is_some_and(Lifecycle::broken),
@@ -156,7 +156,7 @@ pub fn card(facts: &Facts) -> Card {
         state,
         text,
         note,
-        place,
+        location,
     }
 }
 
@@ -240,7 +240,7 @@ fn not_here(no_files: bool) -> StateText {
     said(State::Away, "not here", Some("Its data is not in this browser.".into()))
 }
 
-fn place(facts: &Facts) -> Location {
+fn location(facts: &Facts) -> Location {
     if facts.life.is_some() {
         Location::Here
     } else if facts.lock_elsewhere {
@@ -308,7 +308,7 @@ mod tests {
             let card = card(&Facts { report: report(role), ..hosting(Phase::Running) });
             assert_eq!(attributes(&card), (name, None));
             assert!(card.stop && !card.restart && !card.run_here);
-            assert_eq!(card.place, Location::Here);
+            assert_eq!(card.location, Location::Here);
         }
     }
 
@@ -353,7 +353,7 @@ mod tests {
         let card = card(&facts());
         assert_eq!(attributes(&card), ("stopped", None));
         assert!(card.run_here && card.own_tab);
-        assert_eq!(card.place, Location::Nowhere);
+        assert_eq!(card.location, Location::Nowhere);
     }
 
     #[test]
@@ -375,13 +375,13 @@ mod tests {
     #[test]
     fn remote_members_show_the_reports_from_the_hub() {
         let far = card(&Facts { follows: true, ..facts() });
-        assert_eq!((far.state, far.place), (State::Follower, Location::OtherBrowser));
+        assert_eq!((far.state, far.location), (State::Follower, Location::OtherBrowser));
         assert!(!far.remove, "it runs");
         let elsewhere = Facts { present: true, report: report(Role::Follower), ..facts() };
-        assert_eq!(card(&elsewhere).place, Location::OtherBrowser);
+        assert_eq!(card(&elsewhere).location, Location::OtherBrowser);
         let tab = Facts { lock_elsewhere: true, ..elsewhere };
         let shown = card(&tab);
-        assert_eq!(shown.place, Location::OtherTab);
+        assert_eq!(shown.location, Location::OtherTab);
         assert_eq!(attributes(&shown), ("follower", None));
         assert!(shown.own_tab && !shown.stop && !shown.run_here);
     }

@@ -40,8 +40,8 @@ impl Step {
                 "A real etcd cluster, running in this tab. Put a key, and watch it travel.".into()
             }
             Self::Stored { key, in_memory } => {
-                let place = if *in_memory { "in the memory of" } else { "on disk on" };
-                format!("{key} is {place} a majority of the members. Now take the leader away.")
+                let location = if *in_memory { "in the memory of" } else { "on disk on" };
+                format!("{key} is {location} a majority of the members. Now take the leader away.")
             }
             Self::Joining => "A member is about to get its vote. Then the leader crashes.".into(),
             Self::Electing => "The leader is gone. The others vote for a new one.".into(),

@@ -25,7 +25,7 @@ pub fn card(name: &str, server: Option<&MemberReport>) -> Card {
         Some(report) => peer(name, report),
         None => said(State::Stopped, "unknown", Some("The server would know more.".into())),
     };
-    let place = match server {
+    let location = match server {
         Some(report) if report.name == name => Location::Server,
         Some(_) => Location::OtherServer,
         None => Location::SomeServer,
@@ -34,7 +34,7 @@ pub fn card(name: &str, server: Option<&MemberReport>) -> Card {
         state,
         text,
         note,
-        place,
+        location,
         stop: false,
         restart: false,
         run_here: false,
@@ -94,7 +94,7 @@ mod tests {
         let cards = ["a", "b", "c"].map(|name| card(name, Some(&report)));
         let states = cards.each_ref().map(|card| card.state);
         assert_eq!(states, [State::Follower, State::Leader, State::Follower]);
-        let places = cards.each_ref().map(|card| card.place);
+        let places = cards.each_ref().map(|card| card.location);
         assert_eq!(places, [Location::Server, Location::OtherServer, Location::OtherServer]);
     }
 
@@ -106,7 +106,7 @@ mod tests {
         assert_eq!(lost.note.as_deref(), Some("Member a does not reach it."));
         assert_eq!(card("b", Some(&report)).text, "in reach");
         let unknown = card("a", None);
-        assert_eq!((unknown.place, unknown.text.as_str()), (Location::SomeServer, "unknown"));
+        assert_eq!((unknown.location, unknown.text.as_str()), (Location::SomeServer, "unknown"));
     }
 
     #[test]

@@ -86,7 +86,7 @@ pub fn notices(now: &Situation) -> Vec<Notice> {
     if now.asks_for_hub {
         notices.push(Notice::AsksForHub);
     }
-    let here = |card: &Card| card.state.runs() && card.place == Location::Here;
+    let here = |card: &Card| card.state.runs() && card.location == Location::Here;
     let serves = now.cards.iter().filter(|(_, card)| here(card)).count() > now.cards.len() / 2;
     if now.hub_down && !now.old_build {
         notices.push(Notice::HubDown { serves });
@@ -109,7 +109,8 @@ fn about_members(now: &Situation) -> Option<Notice> {
     if running == 0 && all.iter().any(|(_, card)| card.state == State::Away) {
         return Some(Notice::Away { older: now.older });
     }
-    if now.alone && running == 0 && all.iter().any(|(_, card)| card.place == Location::OtherTab) {
+    if now.alone && running == 0 && all.iter().any(|(_, card)| card.location == Location::OtherTab)
+    {
         return Some(Notice::OtherTab);
     }
     let missing = |what: &dyn Fn(&Card) -> bool| -> Vec<String> {
@@ -234,7 +235,7 @@ mod tests {
             state,
             text: String::new(),
             note: None,
-            place: Location::Here,
+            location: Location::Here,
             stop: false,
             restart: false,
             run_here: false,
@@ -323,7 +324,7 @@ mod tests {
     fn a_tab_without_connections_shows_where_the_members_are() {
         let mut now = with([State::Stopped; 3]);
         now.alone = true;
-        now.cards[0].1.place = Location::OtherTab;
+        now.cards[0].1.location = Location::OtherTab;
         assert_eq!(notices(&now), [Notice::OtherTab]);
     }
 

@@ -34,7 +34,7 @@ impl Quorum {
 
     /// Explains the effect of a member that does not run, and the remedy.
     pub fn without(self, card: &Card, observes: bool) -> Option<String> {
-        let is_away = card.place == Location::Nowhere && !card.state.runs() && card.remove;
+        let is_away = card.location == Location::Nowhere && !card.state.runs() && card.remove;
         let spare = self.running.checked_sub(self.voters / 2 + 1).filter(|_| is_away)?;
         let others = match spare {
             _ if observes => "It has no vote, so nothing waits for it.".into(),

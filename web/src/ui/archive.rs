@@ -49,7 +49,7 @@ pub(super) fn FolderRow() -> impl IntoView {
             progress.set(result.map_or_else(Progress::Failed, |()| Progress::Idle));
         });
     };
-    let place = move || match &*page.folder.get() {
+    let location = move || match &*page.folder.get() {
         "" => "an empty folder of your choice".into(),
         name => format!("the folder “{name}”"),
     };
@@ -57,7 +57,7 @@ pub(super) fn FolderRow() -> impl IntoView {
         move || page.status_line("archived").is_some_and(|it| it.contains("permission"));
     view! {
         <div class="deed" data-deed="archive">
-            <p><strong>"Archive"</strong> " every change within seconds, into " {place} "."</p>
+            <p><strong>"Archive"</strong> " every change within seconds, into " {location} "."</p>
             <Show when=needs_permission>
                 <ProgressButton progress name="Allow again" start=move || change("allow")/>
             </Show>

@@ -55,9 +55,9 @@ fn ChangesPanel(branch: Branch) -> impl IntoView {
     let Branch { progress, changes, is_kept, is_open, .. } = branch;
     let about = move || {
         let copied = branch.record.with(Record::describe);
-        let place =
+        let location =
             if is_kept.get() { "kept in this browser" } else { "in the memory of this tab" };
-        format!("A copy of {copied}, {place}. The cluster changes only when you send back.")
+        format!("A copy of {copied}, {location}. The cluster changes only when you send back.")
     };
     let count = move || match changes.with(|changes| changes.iter().count()) {
         0 => "No changes. Edit the keys below, or use the terminal.".into(),

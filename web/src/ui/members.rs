@@ -110,7 +110,7 @@ fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
                 <span class="role" role="status">{move || card.with(|c| c.text.clone())}</span>
             </header>
             <p class="place">
-                {move || card.with(|c| location_text(c.place))}
+                {move || card.with(|c| location_text(c.location))}
                 <span data-field="storage">{storage}</span>
             </p>
             <Figures report=Signal::derive(shown)/>
@@ -126,8 +126,8 @@ fn storage_text(life: Option<&Lifecycle>) -> Option<String> {
     card::storage_word(life).map(|word| format!(" · {word}"))
 }
 
-fn location_text(place: Location) -> &'static str {
-    match place {
+fn location_text(location: Location) -> &'static str {
+    match location {
         Location::Here => "in this tab",
         Location::OtherTab => "in another tab",
         Location::OtherBrowser => "elsewhere",
@@ -306,7 +306,7 @@ fn StartStop(
             _ => None,
         })
     };
-    let between = move || card.with(|c| c.place == Location::Here && c.state == State::Waiting);
+    let between = move || card.with(|c| c.location == Location::Here && c.state == State::Waiting);
     let last = Memo::new(move |before: Option<&Option<Act>>| {
         act().or_else(|| before.copied().flatten().filter(|_| between()))
     });
