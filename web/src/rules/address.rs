@@ -78,12 +78,12 @@ impl Address {
         format!("?cluster={}{}#join={key}{from}", self.cluster, self.same_hub())
     }
 
-    /// Welcomes an invited user with the name of the cluster. `place` is the address of the page
+    /// Welcomes an invited user with the name of the cluster. `origin` is the address of the page
     /// without its query.
-    pub fn welcome(&self, place: &str) -> Option<String> {
+    pub fn welcome(&self, origin: &str) -> Option<String> {
         self.join.as_ref()?;
-        let place = self.hub.as_deref().unwrap_or(place);
-        let host = place.split_once("://").map_or(place, |(_, host)| host).trim_end_matches('/');
+        let origin = self.hub.as_deref().unwrap_or(origin);
+        let host = origin.split_once("://").map_or(origin, |(_, host)| host).trim_end_matches('/');
         let who = self
             .from
             .as_deref()
@@ -260,9 +260,9 @@ mod tests {
             parse(&link.replace("%20", " ").replace("%C3%85", "Å").replace("%2B", "+"))
         };
         let welcome = |from: &str| invited(from).welcome("https://a.example/kvorum/");
-        let place = "to the cluster “lab” at a.example/kvorum.";
-        assert_eq!(welcome(" Åsa & Bo "), Some(format!("Åsa + Bo invites you {place}")));
-        assert_eq!(welcome(""), Some(format!("You are invited {place}")));
+        let origin = "to the cluster “lab” at a.example/kvorum.";
+        assert_eq!(welcome(" Åsa & Bo "), Some(format!("Åsa + Bo invites you {origin}")));
+        assert_eq!(welcome(""), Some(format!("You are invited {origin}")));
         let long = "x".repeat(NAME_CHARS);
         assert_eq!(invited(&format!("{long}y\n")).from, Some(long));
         assert_eq!(parse("").welcome("https://a.example/"), None);
