@@ -137,8 +137,9 @@ impl Page {
             let address = self.address();
             let asked = address.member.as_ref() == Some(&name) && address.joins(&name);
             let invited = self.invited.with_value(|keys| keys.contains_key(&name));
-            let place = (address.member.as_ref() == Some(&name)).then(|| self.membership_of(&name));
-            match plan::verdict(&name, &address.initial, binding, &directories, place) {
+            let membership =
+                (address.member.as_ref() == Some(&name)).then(|| self.membership_of(&name));
+            match plan::verdict(&name, &address.initial, binding, &directories, membership) {
                 // A member that joins never forms a cluster: the cluster that runs admits it, or
                 // not.
                 _ if asked || invited => self.start_worker(&name),
