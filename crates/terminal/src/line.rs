@@ -53,7 +53,7 @@ fn variable(word: &str) -> Option<(&str, &str)> {
 
 /// Splits a line into its last word, which may be incomplete, and the text before it.
 pub(crate) fn split_last(line: &str) -> Option<(Line, String)> {
-    let start = line.rfind(char::is_whitespace).map_or(0, |place| place + 1);
+    let start = line.rfind(char::is_whitespace).map_or(0, |index| index + 1);
     let (before, last) = line.split_at(start);
     // Words in quotes are not completed.
     Some((Line::read(before).ok()?, shlex::split(last)?.pop().unwrap_or_default()))

@@ -169,9 +169,9 @@ pub fn pairs(count: usize) -> Vec<(usize, usize)> {
 
 /// The position of a member, on a circle around (0, 0) with radius 1. The first of `count` members
 /// is at the top, and others follow clockwise. Two members are side by side.
-pub fn position(place: usize, count: usize) -> (f64, f64) {
+pub fn position(index: usize, count: usize) -> (f64, f64) {
     let turn = if count == 2 { -0.25 } else { 0.0 };
-    let part = place as f64 / count.max(1) as f64 + turn;
+    let part = index as f64 / count.max(1) as f64 + turn;
     (sine(part), -sine(part + 0.25))
 }
 
@@ -211,7 +211,7 @@ mod tests {
         // The sizes of the drawing: an ellipse, and the members on it.
         let (width, height, radius) = (170.0, 96.0, 27.0);
         for count in 2..=40 {
-            let at = |place| position(place, count);
+            let at = |index| position(index, count);
             for (a, b) in pairs(count) {
                 let ((ax, ay), (bx, by)) = (at(a), at(b));
                 let apart = ((ax - bx) * width).hypot((ay - by) * height);

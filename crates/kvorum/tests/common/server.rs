@@ -123,14 +123,14 @@ pub(crate) async fn three() -> Vec<Server> {
 pub(crate) async fn leader(servers: &[Server]) -> usize {
     let since = Instant::now();
     loop {
-        for (place, server) in servers.iter().enumerate() {
+        for (index, server) in servers.iter().enumerate() {
             if server.child.is_none() {
                 continue;
             }
             if let Some(status) = server.status().await
                 && status.header.member_id == status.leader
             {
-                return place;
+                return index;
             }
         }
         assert!(since.elapsed() < WAIT, "no leader");

@@ -106,11 +106,11 @@ impl Pair {
         if !self.clear().await {
             *self = Self::start().await;
         }
-        for (place, step) in program.iter().enumerate() {
+        for (index, step) in program.iter().enumerate() {
             // The events that a watch has not sent yet depend on timing.
             let is_cancel = step.message.get("cancel_request").is_some();
             if is_cancel || step.path == "/v3/kv/compaction" {
-                self.compare_watches(place).await?;
+                self.compare_watches(index).await?;
             }
             let answers =
                 tokio::join!(self.etcd.ask(step, self.base), self.kvorum.ask(step, self.base));
@@ -118,7 +118,7 @@ impl Pair {
             let is_remembered = step.path == "/v3/maintenance/hashkv"
                 && answers.0["compact_revision"] != answers.1["compact_revision"];
             if !is_remembered {
-                self.compare(place, answers)?;
+                self.compare(index, answers)?;
             }
         }
         self.compare_watches(program.len()).await

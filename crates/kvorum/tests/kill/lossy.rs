@@ -118,11 +118,11 @@ impl LossyFile {
 fn parts(at: u64, count: usize) -> impl Iterator<Item = (u64, std::ops::Range<usize>)> {
     let mut done = 0;
     std::iter::from_fn(move || {
-        let place = at + done as u64;
-        let size = ((PAGE - place % PAGE) as usize).min(count - done);
+        let index = at + done as u64;
+        let size = ((PAGE - index % PAGE) as usize).min(count - done);
         let part = done..done + size;
         done = part.end;
-        (size > 0).then_some((place, part))
+        (size > 0).then_some((index, part))
     })
 }
 

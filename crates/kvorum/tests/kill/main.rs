@@ -125,13 +125,13 @@ async fn live(rounds: u64, syncs: u64, seed: u64) -> Result<Judged, String> {
         // Usually one member is killed, sometimes two or all.
         let (chosen, spared) = (random.below(3), random.below(3));
         let hit: Vec<usize> = match random.below(6) {
-            0 | 1 if rounds > 1 => (0..3).filter(|place| *place as u64 != spared).collect(),
+            0 | 1 if rounds > 1 => (0..3).filter(|index| *index as u64 != spared).collect(),
             2..5 if rounds > 1 => vec![chosen as usize],
             _ => vec![0, 1, 2],
         };
-        hit.iter().for_each(|&place| servers[place].kill());
+        hit.iter().for_each(|&index| servers[index].kill());
         sleep(Duration::from_millis(random.below(400))).await;
-        hit.iter().for_each(|&place| servers[place].start());
+        hit.iter().for_each(|&index| servers[index].start());
         let pause = callers.more(1).await.map_err(|error| with_said(&error, &servers))?;
         if pause > PAUSE_MAX {
             return Err(format!("round {round}: no write for {pause:?}"));

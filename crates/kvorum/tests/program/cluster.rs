@@ -267,8 +267,8 @@ async fn health_reports_problems_and_writes_nothing() {
 
     // Without a quorum the remaining member is alive, but the cluster is not healthy.
     let stays = leader(&members).await;
-    for (place, member) in members.iter_mut().enumerate() {
-        if place != stays {
+    for (index, member) in members.iter_mut().enumerate() {
+        if index != stays {
             member.kill();
         }
     }
@@ -311,8 +311,8 @@ async fn without_a_quorum_requests_time_out_as_in_etcd() {
     let mut kv = KvClient::new(channel.clone());
     kv.put(put("a", "1")).await.expect("puts");
     let stays = leader(&members).await;
-    for (place, member) in members.iter_mut().enumerate() {
-        if place != stays {
+    for (index, member) in members.iter_mut().enumerate() {
+        if index != stays {
             member.kill();
         }
     }
@@ -379,8 +379,8 @@ async fn a_cancelled_call_leaves_nothing_behind() {
     let channel = channel(&hub).await;
     let mut kv = KvClient::new(channel.clone());
     let stays = leader(&members).await;
-    for (place, member) in members.iter_mut().enumerate() {
-        if place != stays {
+    for (index, member) in members.iter_mut().enumerate() {
+        if index != stays {
             member.kill();
         }
     }
@@ -388,8 +388,8 @@ async fn a_cancelled_call_leaves_nothing_behind() {
         let call = kv.put(put("a", "2"));
         assert!(tokio::time::timeout(Duration::from_millis(50), call).await.is_err());
     }
-    for (place, member) in members.iter_mut().enumerate() {
-        if place != stays {
+    for (index, member) in members.iter_mut().enumerate() {
+        if index != stays {
             member.restart();
         }
     }

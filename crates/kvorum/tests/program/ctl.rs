@@ -332,17 +332,17 @@ fn without_lease(said: Said, id: &str) -> Said {
     let number = i64::from_str_radix(id, 16).expect("a hexadecimal number");
     // The varint of protobuf: seven bits in each byte, and one that marks more bytes.
     let seven =
-        |place: u32| (number >> (7 * place)) as u8 & 0x7f | if place < 8 { 0x80 } else { 0 };
-    let bytes: String = (0..9).map(|place| char::from(seven(place))).collect();
+        |index: u32| (number >> (7 * index)) as u8 & 0x7f | if index < 8 { 0x80 } else { 0 };
+    let bytes: String = (0..9).map(|index| char::from(seven(index))).collect();
     let number = number.to_string();
     let text = |text: String| {
         let mut text = text.replace(id, "LEASE").replace(&number, "LEASE").replace(&bytes, "LEASE");
         let digits = |text: &str| text.starts_with("499") || text.starts_with("5000");
         for before in ["remaining(", "\"ttl\":", "\"TTL\" : "] {
             let mut out = String::new();
-            for (place, part) in text.split(before).enumerate() {
-                out += if place == 0 { "" } else { before };
-                out += if place > 0 && digits(part) { &part[4..] } else { part };
+            for (index, part) in text.split(before).enumerate() {
+                out += if index == 0 { "" } else { before };
+                out += if index > 0 && digits(part) { &part[4..] } else { part };
             }
             text = out;
         }

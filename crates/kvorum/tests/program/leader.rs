@@ -137,8 +137,8 @@ async fn at_a_hub() {
     let leader = members::leader(&members).await;
     let mut callers = Callers::start(channel).await;
     // The leader serves the streams, and continues to run.
-    for (place, member) in members.iter_mut().enumerate() {
-        if place != leader {
+    for (index, member) in members.iter_mut().enumerate() {
+        if index != leader {
             member.kill();
         }
     }
