@@ -40,7 +40,7 @@ impl Node {
             // Only a cluster with a single initial member forms here. It registers at relays after
             // that.
             Some(list) => self.form(list),
-            None => self.attach_all(),
+            None => self.register_all(),
         }
     }
 
@@ -78,7 +78,7 @@ impl Node {
         }
         self.phase = Phase::Running;
         self.outbox.push(Output::Formed(cluster));
-        self.attach_all();
+        self.register_all();
         self.send_member_list();
     }
 

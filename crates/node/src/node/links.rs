@@ -40,7 +40,7 @@ impl Node {
     }
 
     /// Registers this member on all links, when it starts and when its cluster has formed.
-    pub(super) fn attach_all(&mut self) {
+    pub(super) fn register_all(&mut self) {
         let links: Vec<LinkId> = self.peers.links().collect();
         for link in links {
             self.register(link);
