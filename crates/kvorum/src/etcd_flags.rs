@@ -102,7 +102,7 @@ pub(crate) struct Line {
 /// A message to print instead of running, and the exit code that etcd uses then.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct End {
-    pub(crate) says: String,
+    pub(crate) message: String,
     pub(crate) code: u8,
 }
 
@@ -395,8 +395,8 @@ fn version() -> String {
 }
 
 impl End {
-    fn new(code: u8, says: String) -> Self {
-        Self { says, code }
+    fn new(code: u8, message: String) -> Self {
+        Self { message, code }
     }
 }
 
@@ -466,10 +466,13 @@ mod tests {
             ("junk", 1, "\"junk\" is not a valid flag"),
         ] {
             let end = line(&["etcd", flag], &[]).expect_err(flag);
-            assert!(end.code == code && end.says.contains(why), "{flag}: {end:?}");
+            assert!(end.code == code && end.message.contains(why), "{flag}: {end:?}");
         }
         let version = line(&["etcd", "--version"], &[]).expect_err("no server");
-        assert!(version.code == 0 && version.says.starts_with("etcd Version: 3."), "{version:?}");
+        assert!(
+            version.code == 0 && version.message.starts_with("etcd Version: 3."),
+            "{version:?}"
+        );
     }
 
     #[test]
@@ -522,7 +525,7 @@ mod tests {
             ("--peer-ca-file=x", "it is --peer-trusted-ca-file"),
         ] {
             let end = line(&["etcd", flag], &[]).expect_err(flag);
-            assert!(end.code == 1 && end.says.contains(why), "{flag}: {end:?}");
+            assert!(end.code == 1 && end.message.contains(why), "{flag}: {end:?}");
         }
     }
 
@@ -591,6 +594,6 @@ mod tests {
             "{given:?}"
         );
         let gone = line(&["etcd"], &[("ETCD_CONFIG_FILE", "/none")]).expect_err("no file");
-        assert!(gone.says.contains("cannot use --config-file /none"), "{gone:?}");
+        assert!(gone.message.contains("cannot use --config-file /none"), "{gone:?}");
     }
 }

@@ -44,10 +44,10 @@ where
     });
     let line = match etcd_flags::read(words, env) {
         Ok(line) => line,
-        Err(End { says, code }) => {
+        Err(End { message, code }) => {
             match code {
-                0 => println!("{says}"),
-                _ => eprintln!("{says}\n`kvorum server --help` lists the flags"),
+                0 => println!("{message}"),
+                _ => eprintln!("{message}\n`kvorum server --help` lists the flags"),
             }
             return ExitCode::from(code);
         }
