@@ -172,11 +172,11 @@ mod tests {
             ("{\"version\":1,\"bindings\":{\"a\":\"0\"}}", "no cluster id"),
             ("{\"version\":1,\"bindings\":{\"a\":7}}", "damaged"),
         ];
-        for (text, says) in wrong {
+        for (text, expected) in wrong {
             fs::write(dir.path().join(FILE), text).expect("writes");
             let error = Bindings::open(dir.path()).err().expect("refuses");
             let message = format!("{error:#}");
-            assert!(message.contains(says) && message.contains(FILE), "{text}: {message}");
+            assert!(message.contains(expected) && message.contains(FILE), "{text}: {message}");
             assert_eq!(fs::read_to_string(dir.path().join(FILE)).expect("is there"), text);
         }
     }

@@ -159,7 +159,7 @@ Press **Crash**.
 
     #[test]
     fn errors_name_their_line() {
-        for (from, to, says) in [
+        for (from, to, expected) in [
             ("stage: live", "stage: moon", "line 2: a lesson has `stage: live`"),
             ("until: leader != none", "until: leader", "line 13: `leader` is no condition"),
             ("keep: old = term", "kept: old", "line 14: a step has no `kept`"),
@@ -168,7 +168,7 @@ Press **Crash**.
             ("until: leader != before\nuntil: leader != none\n", "", "never ends"),
         ] {
             let error = Lesson::parse(&LESSON.replace(from, to)).unwrap_err();
-            assert!(error.contains(says), "{error}");
+            assert!(error.contains(expected), "{error}");
         }
     }
 }
