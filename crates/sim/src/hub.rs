@@ -139,7 +139,7 @@ impl Cluster {
         };
         let register = |who| Register { cluster: cluster.into(), build: String::new(), who };
         let route = Route::Names { from: report.name.clone(), to: report.name.clone() };
-        let says = match nth % 6 {
+        let invalid = match nth % 6 {
             0 => Frame::Rebind { hosted: reports.into_iter().map(|r| (r.name, r.boot)).collect() },
             1 => Frame::Register(register(ClientKind::Member(identity))),
             2 => Frame::Report(MemberReport { role: Role::Refused("wiped".into()), ..report }),
@@ -151,7 +151,7 @@ impl Cluster {
         let conn = u64::MAX - nth;
         self.hub.ends.insert(conn, End::Console("stranger".into()));
         self.hub_input(relay::Input::Opened { conn, policy: AccessPolicy::All });
-        for frame in [Frame::Register(register(ClientKind::Console)), says] {
+        for frame in [Frame::Register(register(ClientKind::Console)), invalid] {
             let bytes = frame.encode();
             self.agenda.after(self.settings.latency_ms, Event::ToHub { conn, bytes });
         }
