@@ -339,7 +339,7 @@ mod tests {
         table
     }
 
-    fn says(table: &KeyTable) -> Option<String> {
+    fn caption_of(table: &KeyTable) -> Option<String> {
         table.caption(IN_TOUCH).map(|caption| caption.text)
     }
 
@@ -347,13 +347,13 @@ mod tests {
     fn rows_keep_their_caption_until_new_ones_arrive() {
         let mut table = table(scope("", "4"));
         let past = "All keys as they were at revision 4. They do not change.";
-        assert_eq!((says(&table).as_deref(), table.may_delete()), (Some(past), false));
+        assert_eq!((caption_of(&table).as_deref(), table.may_delete()), (Some(past), false));
         table.ask(Ok(scope("key", "")));
-        assert_eq!((says(&table).as_deref(), table.may_delete()), (Some(past), false));
+        assert_eq!((caption_of(&table).as_deref(), table.may_delete()), (Some(past), false));
         assert!(table.is_late());
         table.read(scope("key", ""), page(&["key1"], false), answered());
         let live = "Keys that start with “key”, live since revision 9.";
-        assert_eq!((says(&table).as_deref(), table.may_delete()), (Some(live), true));
+        assert_eq!((caption_of(&table).as_deref(), table.may_delete()), (Some(live), true));
         assert!(table.fits() && !table.is_late());
     }
 
@@ -363,7 +363,7 @@ mod tests {
         table.ask(Ok(scope("", "99999")));
         table.failed("a future revision");
         let error = "Read all keys at revision 99999: a future revision";
-        assert_eq!((says(&table), table.error()), (None, Some(error)));
+        assert_eq!((caption_of(&table), table.error()), (None, Some(error)));
         assert_eq!((table.rows(), table.nothing()), (0, None));
         assert!(!table.is_late());
     }
@@ -373,7 +373,7 @@ mod tests {
         for wrong in ["abc", "-5", "0"] {
             let mut table = table(scope("", "4"));
             table.ask(Scope::parse("", wrong, false));
-            assert_eq!((says(&table), table.may_delete()), (None, false), "{wrong}");
+            assert_eq!((caption_of(&table), table.may_delete()), (None, false), "{wrong}");
             assert!(table.mistyped() && table.error().is_some());
         }
     }
