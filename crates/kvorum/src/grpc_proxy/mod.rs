@@ -187,7 +187,7 @@ impl Proxy {
                     }
                     self.callers.answer(id, result);
                 }
-                WatchAnswer { watch, answer } = self.watches.heard() => {
+                WatchAnswer { watch, answer } = self.watches.received() => {
                     self.watches.pass_on(watch, answer, &mut self.callers);
                 }
             }

@@ -33,7 +33,7 @@ pub(super) struct Watches {
     progress: BTreeMap<u64, (BTreeSet<u64>, i64)>,
     next: u64,
     hear: mpsc::Sender<WatchAnswer>,
-    heard: mpsc::Receiver<WatchAnswer>,
+    received: mpsc::Receiver<WatchAnswer>,
 }
 
 /// A watch of a member.
@@ -55,14 +55,14 @@ pub(super) struct WatchAnswer {
 
 impl Watches {
     pub(super) fn new(members: Members) -> Self {
-        let (hear, heard) = mpsc::channel(ANSWERS);
+        let (hear, received) = mpsc::channel(ANSWERS);
         let (watches, shared, clients, progress) = <_>::default();
-        Self { members, watches, shared, clients, progress, next: 0, hear, heard }
+        Self { members, watches, shared, clients, progress, next: 0, hear, received }
     }
 
     /// The next answer of a member.
-    pub(super) async fn heard(&mut self) -> WatchAnswer {
-        self.heard.recv().await.expect("this holds a sender")
+    pub(super) async fn received(&mut self) -> WatchAnswer {
+        self.received.recv().await.expect("this holds a sender")
     }
 
     /// Handles a request of a client's stream.

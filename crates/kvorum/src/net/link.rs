@@ -174,9 +174,9 @@ mod tests {
         queue.send(Bytes::from_static(b"xyz"));
         link.next().await.expect("a frame");
         drop(link);
-        let mut heard = async || events.recv().await.and_then(|heard| heard.0);
-        assert!(matches!(heard().await, Some(LinkEvent::Frame { .. })));
-        assert!(matches!(heard().await, Some(LinkEvent::Writable { link: 0 })));
-        assert!(matches!(heard().await, Some(LinkEvent::Down { link: 0 })));
+        let mut received = async || events.recv().await.and_then(|received| received.0);
+        assert!(matches!(received().await, Some(LinkEvent::Frame { .. })));
+        assert!(matches!(received().await, Some(LinkEvent::Writable { link: 0 })));
+        assert!(matches!(received().await, Some(LinkEvent::Down { link: 0 })));
     }
 }

@@ -120,8 +120,8 @@ impl Seen {
 
     fn hear(&mut self, model: &Model, events: Vec<Event>) -> Checked {
         let expected = self.expected(model);
-        let heard = self.events.len();
-        let news = &expected[heard..];
+        let received = self.events.len();
+        let news = &expected[received..];
         prop_assert!(events.len() <= news.len(), "more events than there were: {:?}", events);
         for (event, expected) in events.iter().zip(news) {
             prop_assert_eq!(event.kind, expected.kind);
