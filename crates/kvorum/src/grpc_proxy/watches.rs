@@ -32,7 +32,7 @@ pub(super) struct Watches {
     /// revision of the others.
     progress: BTreeMap<u64, (BTreeSet<u64>, i64)>,
     next: u64,
-    hear: mpsc::Sender<WatchAnswer>,
+    sender: mpsc::Sender<WatchAnswer>,
     received: mpsc::Receiver<WatchAnswer>,
 }
 
@@ -55,9 +55,9 @@ pub(super) struct WatchAnswer {
 
 impl Watches {
     pub(super) fn new(members: Members) -> Self {
-        let (hear, received) = mpsc::channel(ANSWERS);
+        let (sender, received) = mpsc::channel(ANSWERS);
         let (watches, shared, clients, progress) = <_>::default();
-        Self { members, watches, shared, clients, progress, next: 0, hear, received }
+        Self { members, watches, shared, clients, progress, next: 0, sender, received }
     }
 
     /// The next answer of a member.
@@ -153,7 +153,7 @@ impl Watches {
         client: Client,
     ) {
         self.next += 1;
-        let (number, hear) = (self.next, self.hear.clone());
+        let (number, sender) = (self.next, self.sender.clone());
         let (ask, mut asked) = mpsc::unbounded_channel();
         let mut answers = members.open::<methods::Watch>(WatchRequest::Create(create));
         let task = tokio::spawn(async move {
@@ -168,7 +168,7 @@ impl Watches {
                 let lost = || Err(Error::Unavailable("the member has ended the watch".into()));
                 let answer = answer.unwrap_or_else(lost);
                 let is_last = answer.is_err();
-                if hear.send(WatchAnswer { watch: number, answer }).await.is_err() || is_last {
+                if sender.send(WatchAnswer { watch: number, answer }).await.is_err() || is_last {
                     return;
                 }
             }
