@@ -113,18 +113,18 @@ fn one_revision_of_a_stream(client: &mut Client, bytes: usize) -> Vec<Output> {
 fn hear_pieces(client: &mut Client, watch_id: i64, bytes: usize) -> Vec<Output> {
     drain(client);
     let created = WatchResponse { watch_id, created: true, ..WatchResponse::default() };
-    hear(client, created);
+    receive(client, created);
     let piece = 4_000_000;
     for _ in 0..bytes / piece {
         let value = Bytes::from(vec![0; piece]);
         let kv = KeyValue { mod_revision: 2, value, ..KeyValue::default() };
         let events = vec![Event { kind: EventType::Put.into(), kv, prev_kv: None }];
-        hear(client, WatchResponse { watch_id, events, fragment: true, ..Default::default() });
+        receive(client, WatchResponse { watch_id, events, fragment: true, ..Default::default() });
     }
     drain(client)
 }
 
-fn hear(client: &mut Client, response: WatchResponse) {
+fn receive(client: &mut Client, response: WatchResponse) {
     let body = ServerMessage::Watch(response).encode_to_vec();
     client.handle(0, Input::Message { session: 1, body: &body });
 }

@@ -118,7 +118,7 @@ impl Seen {
             .collect()
     }
 
-    fn hear(&mut self, model: &Model, events: Vec<Event>) -> Checked {
+    fn receive(&mut self, model: &Model, events: Vec<Event>) -> Checked {
         let expected = self.expected(model);
         let received = self.events.len();
         let news = &expected[received..];
@@ -156,7 +156,7 @@ impl Seen {
 }
 
 impl Clients {
-    fn hear(&mut self, model: &Model, session: u64, response: WatchResponse) -> Checked {
+    fn receive(&mut self, model: &Model, session: u64, response: WatchResponse) -> Checked {
         let id = response.watch_id;
         let revision = response.header.revision;
         if response.created {
@@ -191,7 +191,7 @@ impl Clients {
             let last = response.events.last().map_or(0, |event| event.kv.mod_revision);
             prop_assert!(revision >= last);
             let seen = self.watches.get_mut(&(session, id));
-            seen.expect("a watch that is there").hear(model, response.events)?;
+            seen.expect("a watch that is there").receive(model, response.events)?;
         }
         Ok(())
     }
@@ -217,7 +217,7 @@ impl World {
     fn step(&mut self) -> Result<bool, TestCaseError> {
         let step = self.watchers.step(&self.store).unwrap();
         for (session, response) in step.messages {
-            self.clients.hear(&self.model, session, response)?;
+            self.clients.receive(&self.model, session, response)?;
         }
         Ok(step.more)
     }
