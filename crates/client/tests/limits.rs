@@ -100,17 +100,17 @@ fn streams() {
 /// Sends fragments of one revision, of nearly 4 MiB each, up to `bytes` bytes of values.
 fn one_revision(client: &mut Client, bytes: usize) -> Vec<Output> {
     let watch_id = client.watch(0, WatchCreateRequest::default()).0;
-    hear_pieces(client, watch_id, bytes)
+    receive_fragments(client, watch_id, bytes)
 }
 
 /// Does the same on a raw stream whose client did not ask for fragments.
 fn one_revision_of_a_stream(client: &mut Client, bytes: usize) -> Vec<Output> {
     let stream = client.open();
     client.send_on(stream, WatchRequest::Create(WatchCreateRequest::default()).into());
-    hear_pieces(client, 0, bytes)
+    receive_fragments(client, 0, bytes)
 }
 
-fn hear_pieces(client: &mut Client, watch_id: i64, bytes: usize) -> Vec<Output> {
+fn receive_fragments(client: &mut Client, watch_id: i64, bytes: usize) -> Vec<Output> {
     drain(client);
     let created = WatchResponse { watch_id, created: true, ..WatchResponse::default() };
     receive(client, created);
