@@ -530,9 +530,9 @@ struct Invited {
 }
 
 fn parse_invitation(link: &str) -> Result<Invited, String> {
-    let (page, said) = link.split_once(['?', '#']).ok_or("this is no link of an invitation")?;
+    let (page, params) = link.split_once(['?', '#']).ok_or("this is no link of an invitation")?;
     let value = |name: &str| {
-        let mut pairs = said.split(['&', '#']).filter_map(|pair| pair.split_once('='));
+        let mut pairs = params.split(['&', '#']).filter_map(|pair| pair.split_once('='));
         pairs.find_map(|(known, value)| (known == name).then_some(value))
     };
     let keys = value("join").and_then(Invitation::read);
