@@ -81,7 +81,7 @@ impl BulkUndo {
                 error => format!("It stopped: {}. Undo once more to go on.", error.text()),
             })?;
             self.change.set(None);
-            Ok(said(count))
+            Ok(describe_count(count))
         };
         spawn_local(progress::follow(self.progress, "Reading what was there…", Box::pin(action)));
     }
@@ -111,7 +111,7 @@ impl BulkUndo {
             };
             while !steps.is_empty() {
                 self.step(undo::next(&mut steps), &mut count).await?;
-                self.progress.set(Progress::Busy(said(count)));
+                self.progress.set(Progress::Busy(describe_count(count)));
             }
         }
         Ok(count)
@@ -167,7 +167,7 @@ impl BulkUndo {
     }
 }
 
-fn said(Count { back, stay }: Count) -> String {
+fn describe_count(Count { back, stay }: Count) -> String {
     let stay = match stay {
         0 => String::new(),
         stay => format!(" {} changed since, or of an ended lease: left alone.", text::keys(stay)),
