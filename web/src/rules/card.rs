@@ -128,7 +128,7 @@ impl State {
 /// A state, its text, and a note.
 pub(super) type StateText = (State, String, Option<String>);
 
-pub(super) fn said(state: State, text: &str, note: Option<String>) -> StateText {
+pub(super) fn state_text(state: State, text: &str, note: Option<String>) -> StateText {
     (state, text.into(), note)
 }
 
@@ -163,29 +163,31 @@ pub fn card(facts: &Facts) -> Card {
 /// The state of a member whose lock this page holds.
 fn hosted(life: &Lifecycle, report: Option<&MemberReport>) -> StateText {
     match &life.phase {
-        Phase::Held => said(State::Waiting, "waiting", Some("Waits for the hub.".into())),
-        Phase::Starting => said(State::Waiting, "starting", None),
+        Phase::Held => state_text(State::Waiting, "waiting", Some("Waits for the hub.".into())),
+        Phase::Starting => state_text(State::Waiting, "starting", None),
         Phase::Running => match report {
             Some(report) => reported(report),
-            None => said(State::Waiting, "starting", None),
+            None => state_text(State::Waiting, "starting", None),
         },
-        Phase::Leaving => said(State::Waiting, "stopping", None),
-        Phase::Stopped => said(State::Stopped, "stopped", None),
+        Phase::Leaving => state_text(State::Waiting, "stopping", None),
+        Phase::Stopped => state_text(State::Stopped, "stopped", None),
         Phase::Killed => {
             let note = "Its Worker was ended. What it had synced is in this browser’s files.";
-            said(State::Stopped, "crashed", Some(note.into()))
+            state_text(State::Stopped, "crashed", Some(note.into()))
         }
         Phase::Paused => {
             let note = "Paused: its data is in this page's memory.";
-            said(State::Stopped, "stopped", Some(note.into()))
+            state_text(State::Stopped, "stopped", Some(note.into()))
         }
         Phase::Crashed { reason } => {
             let note = format!("{} It is started again in a moment.", full_stop(reason));
-            said(State::Waiting, "crashed", Some(note))
+            state_text(State::Waiting, "crashed", Some(note))
         }
-        Phase::Halted(reason) => said(State::Stopped, "halted", Some(full_stop(reason))),
-        Phase::Failed(reason) => said(State::Stopped, "cannot start", Some(full_stop(reason))),
-        Phase::Lost => said(State::Lost, "lost", Some(LOST.into())),
+        Phase::Halted(reason) => state_text(State::Stopped, "halted", Some(full_stop(reason))),
+        Phase::Failed(reason) => {
+            state_text(State::Stopped, "cannot start", Some(full_stop(reason)))
+        }
+        Phase::Lost => state_text(State::Lost, "lost", Some(LOST.into())),
     }
 }
 
@@ -194,18 +196,18 @@ const LOST: &str = "Its data was in memory, because this browser refused files, 
 /// The state of a member according to its report.
 pub(super) fn reported(report: &MemberReport) -> StateText {
     match &report.role {
-        Role::Leader => said(State::Leader, "leader", None),
-        Role::Follower => said(State::Follower, "follower", None),
-        Role::Candidate => said(State::Candidate, "candidate", None),
+        Role::Leader => state_text(State::Leader, "leader", None),
+        Role::Follower => state_text(State::Follower, "follower", None),
+        Role::Candidate => state_text(State::Candidate, "candidate", None),
         Role::Waiting { awaited } if awaited.is_empty() => {
-            said(State::Waiting, "waiting", Some("The cluster is forming.".into()))
+            state_text(State::Waiting, "waiting", Some("The cluster is forming.".into()))
         }
         Role::Waiting { awaited } => {
             let note = format!("Waits for {}.", text::members(awaited));
-            said(State::Waiting, "waiting", Some(note))
+            state_text(State::Waiting, "waiting", Some(note))
         }
-        Role::Refused(reason) => said(State::Refused, "refused", Some(full_stop(reason))),
-        Role::Halted(reason) => said(State::Stopped, "halted", Some(full_stop(reason))),
+        Role::Refused(reason) => state_text(State::Refused, "refused", Some(full_stop(reason))),
+        Role::Halted(reason) => state_text(State::Stopped, "halted", Some(full_stop(reason))),
     }
 }
 
@@ -214,30 +216,30 @@ fn unhosted(facts: &Facts) -> StateText {
     if facts.present {
         return match &facts.report {
             Some(report) => reported(report),
-            None => said(State::Waiting, "connected", None),
+            None => state_text(State::Waiting, "connected", None),
         };
     }
     if facts.follows {
-        return said(State::Follower, "follower", None);
+        return state_text(State::Follower, "follower", None);
     }
     if facts.lock_elsewhere {
         return if facts.binding == Binding::Unknown {
-            said(State::Stopped, "unknown", Some("The hub would know more.".into()))
+            state_text(State::Stopped, "unknown", Some("The hub would know more.".into()))
         } else {
-            said(State::Stopped, "stopped", None)
+            state_text(State::Stopped, "stopped", None)
         };
     }
     match facts.binding {
         Binding::Bound(_) if !facts.is_home => not_here(facts.no_files),
-        _ => said(State::Stopped, "not running", None),
+        _ => state_text(State::Stopped, "not running", None),
     }
 }
 
 fn not_here(no_files: bool) -> StateText {
     if no_files {
-        return said(State::Lost, "lost", Some(LOST.into()));
+        return state_text(State::Lost, "lost", Some(LOST.into()));
     }
-    said(State::Away, "not here", Some("Its data is not in this browser.".into()))
+    state_text(State::Away, "not here", Some("Its data is not in this browser.".into()))
 }
 
 fn location(facts: &Facts) -> Location {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use api::report::{LinkState, MemberReport, Role};
 
-use crate::rules::card::{Card, Location, State, StateText, reported, said};
+use crate::rules::card::{Card, Location, State, StateText, reported, state_text};
 
 /// The names of all members in these reports, sorted.
 pub fn names<'a>(reports: impl Iterator<Item = &'a MemberReport>) -> Vec<String> {
@@ -23,7 +23,7 @@ pub fn card(name: &str, server: Option<&MemberReport>) -> Card {
     let (state, text, note) = match server {
         Some(report) if report.name == name => reported(report),
         Some(report) => peer(name, report),
-        None => said(State::Stopped, "unknown", Some("The server would know more.".into())),
+        None => state_text(State::Stopped, "unknown", Some("The server would know more.".into())),
     };
     let location = match server {
         Some(report) if report.name == name => Location::Server,
@@ -53,17 +53,17 @@ fn peer(name: &str, report: &MemberReport) -> StateText {
         _ => false,
     };
     match link.unwrap_or(LinkState::Down) {
-        _ if awaited => said(State::Stopped, "awaited", None),
+        _ if awaited => state_text(State::Stopped, "awaited", None),
         LinkState::Up if report.leader.as_deref() == Some(name) => {
-            said(State::Leader, "leader", None)
+            state_text(State::Leader, "leader", None)
         }
-        LinkState::Up if report.leader.is_some() => said(State::Follower, "follower", None),
+        LinkState::Up if report.leader.is_some() => state_text(State::Follower, "follower", None),
         // The member may also be a candidate, but only its own report would show that.
-        LinkState::Up => said(State::Follower, "in reach", None),
-        LinkState::Greeting => said(State::Waiting, "greeting", None),
+        LinkState::Up => state_text(State::Follower, "in reach", None),
+        LinkState::Greeting => state_text(State::Waiting, "greeting", None),
         LinkState::Down => {
             let note = format!("Member {} does not reach it.", report.name);
-            said(State::Stopped, "out of reach", Some(note))
+            state_text(State::Stopped, "out of reach", Some(note))
         }
     }
 }
