@@ -65,14 +65,14 @@ mod tests {
 
     #[test]
     fn the_number_of_members_that_may_fail_is_shown() {
-        let said = |running, away| {
+        let warning_for = |running, away| {
             let cards = cards(running, away);
             Quorum::of(&cards, &[]).without(&cards[running].1, false)
         };
-        assert!(said(2, 1).expect("one is away").contains("If one more goes"));
-        assert!(said(4, 1).expect("one is away").contains("one more may go"));
-        assert!(said(5, 2).expect("two are away").contains("one more may go"));
-        assert_eq!(said(1, 2), None, "another notice says that there is no majority");
+        assert!(warning_for(2, 1).expect("one is away").contains("If one more goes"));
+        assert!(warning_for(4, 1).expect("one is away").contains("one more may go"));
+        assert!(warning_for(5, 2).expect("two are away").contains("one more may go"));
+        assert_eq!(warning_for(1, 2), None, "another notice says that there is no majority");
     }
 
     #[test]
