@@ -24,7 +24,7 @@ const PEER: &str = "http://127.0.0.1:1";
 
 /// The output of a command.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Said {
+pub(crate) struct Printed {
     pub(crate) code: Option<i32>,
     pub(crate) out: String,
     pub(crate) err: String,
@@ -116,12 +116,12 @@ fn command(etcdctl: &Path, address: &str, args: &[&str]) -> Command {
 }
 
 /// Runs a command to its end.
-pub(crate) fn run(etcdctl: &Path, address: &str, args: &[&str], input: &[u8]) -> Said {
+pub(crate) fn run(etcdctl: &Path, address: &str, args: &[&str], input: &[u8]) -> Printed {
     let mut child = command(etcdctl, address, args).spawn().expect("etcdctl starts");
     // The write fails if the command has ended without reading; its output says why.
     let _ = child.stdin.take().expect("it is piped").write_all(input);
     let output = child.wait_with_output().expect("it ends");
-    Said {
+    Printed {
         code: output.status.code(),
         out: String::from_utf8_lossy(&output.stdout).replace(address, "ENDPOINT"),
         err: errors(&String::from_utf8_lossy(&output.stderr), address),

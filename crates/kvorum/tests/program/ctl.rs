@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use crate::common::etcd::{Etcd, Said, lines_of, program};
+use crate::common::etcd::{Etcd, Printed, lines_of, program};
 
 const FORMATS: [&str; 5] = ["simple", "fields", "json", "protobuf", "table"];
 
@@ -31,7 +31,7 @@ fn command(program: &Path, address: &str, args: &[&str]) -> Command {
 }
 
 /// Runs a command to its end.
-fn run(program: &Path, address: &str, args: &[&str], input: &str) -> Said {
+fn run(program: &Path, address: &str, args: &[&str], input: &str) -> Printed {
     let mut child = command(program, address, args).spawn().expect("it starts");
     // The write fails if the command has ended without reading; its output says why.
     let _ = child.stdin.take().expect("it is piped").write_all(input.as_bytes());
@@ -48,7 +48,7 @@ fn run(program: &Path, address: &str, args: &[&str], input: &str) -> Said {
     if err.iter().any(|line| line.starts_with("Usage:")) {
         err.truncate(1);
     }
-    Said {
+    Printed {
         code: output.status.code(),
         out: without_times(&out).replace(address, "ENDPOINT"),
         err: without_times(&err.join("\n")).replace(address, "ENDPOINT"),
@@ -64,7 +64,7 @@ fn without_times(text: &str) -> String {
 }
 
 /// The difference between the two outputs, if any.
-fn difference(args: &[&str], input: &str, [theirs, ours]: [Said; 2]) -> Option<String> {
+fn difference(args: &[&str], input: &str, [theirs, ours]: [Printed; 2]) -> Option<String> {
     let shown = format!("{args:?} < {input:?}\n etcdctl: {theirs:?}\n ours:    {ours:?}");
     (theirs != ours).then_some(shown)
 }
@@ -328,7 +328,7 @@ fn await_next_second() {
 }
 
 /// Removes the id of a lease and the time that it has left.
-fn without_lease(said: Said, id: &str) -> Said {
+fn without_lease(said: Printed, id: &str) -> Printed {
     let number = i64::from_str_radix(id, 16).expect("a hexadecimal number");
     // The varint of protobuf: seven bits in each byte, and one that marks more bytes.
     let seven =
@@ -348,7 +348,7 @@ fn without_lease(said: Said, id: &str) -> Said {
         }
         text
     };
-    Said { out: text(said.out), err: text(said.err), ..said }
+    Printed { out: text(said.out), err: text(said.err), ..said }
 }
 
 #[test]

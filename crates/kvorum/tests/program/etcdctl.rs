@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::common::Hub;
-use crate::common::etcd::{Etcd, Said, lines, program, run};
+use crate::common::etcd::{Etcd, Printed, lines, program, run};
 use crate::common::members::cluster;
 use crate::common::server;
 
@@ -139,7 +139,7 @@ const COMMANDS: &[&[&str]] = &[
 ];
 
 /// Removes ids, terms, and message sizes, which depend on them.
-fn without_ids(said: Said) -> Said {
+fn without_ids(said: Printed) -> Printed {
     let mut out = String::new();
     for line in said.out.lines() {
         let line = match line.split_once(" : ") {
@@ -151,7 +151,7 @@ fn without_ids(said: Said) -> Said {
         out += &line;
         out.push('\n');
     }
-    Said { out, ..said }
+    Printed { out, ..said }
 }
 
 fn without_json_ids(line: &str) -> String {
@@ -254,7 +254,7 @@ fn see_the_same(etcdctl: &Path, both: [String; 2]) {
 
 fn without_ids_of_watch(line: &str) -> String {
     let Ok(mut json) = serde_json::from_str::<serde_json::Value>(line) else {
-        return without_ids(Said { code: None, out: line.into(), err: String::new() }).out;
+        return without_ids(Printed { code: None, out: line.into(), err: String::new() }).out;
     };
     if let Some(header) = json.get_mut("Header").and_then(|header| header.as_object_mut()) {
         for name in ["cluster_id", "member_id", "raft_term"] {
@@ -299,7 +299,7 @@ async fn commands_on_leases_print_the_same() {
 }
 
 /// The outputs of commands about one lease, whose id is replaced by `ID`.
-fn of_leases(etcdctl: &Path, address: &str) -> Vec<(String, Said)> {
+fn of_leases(etcdctl: &Path, address: &str) -> Vec<(String, Printed)> {
     let granted = run(etcdctl, address, &["lease", "grant", "500"], b"");
     let id = granted.out.split(' ').nth(1).expect("lease ID granted").to_owned();
     let number = i64::from_str_radix(&id, 16).expect("a hexadecimal number").to_string();
@@ -328,7 +328,7 @@ fn of_leases(etcdctl: &Path, address: &str) -> Vec<(String, Said)> {
     ];
     let said = steps.map(|step| {
         let args = step.replace("ID", &id);
-        let Said { code, out, err } =
+        let Printed { code, out, err } =
             without_ids(run(etcdctl, address, &args.split(' ').collect::<Vec<_>>(), b""));
         let mut out = out.replace(&id, "ID").replace(&number, "ID");
         // Some seconds may have passed.
@@ -342,7 +342,7 @@ fn of_leases(etcdctl: &Path, address: &str) -> Vec<(String, Said)> {
             // For another lease, only the time is compared.
             out = out.split(' ').skip(2).collect();
         }
-        (step.to_owned(), Said { code, out, err: err.replace(&id, "ID") })
+        (step.to_owned(), Printed { code, out, err: err.replace(&id, "ID") })
     });
     said.into()
 }
@@ -412,7 +412,7 @@ async fn members_and_status_are_formatted_as_by_etcd() {
     let ours = run(&etcdctl, &hub.address(), &["endpoint", "status"], b"");
     let theirs = run(&etcdctl, &etcd.address, &["endpoint", "status"], b"");
     assert_eq!((ours.code, ours.err.as_str()), (Some(0), ""));
-    let columns = |said: &Said| said.out.split(", ").count();
+    let columns = |said: &Printed| said.out.split(", ").count();
     assert_eq!(columns(&ours), columns(&theirs), "{ours:?} {theirs:?}");
 
     let table = ["endpoint", "status", "-w", "json"];
@@ -433,7 +433,7 @@ async fn a_server_lists_itself_as_etcd_does() {
         let ours = run(&etcdctl, &server.address(), &args, b"");
         let theirs = run(&etcdctl, &etcd.address, &args, b"");
         assert_eq!((ours.code, ours.err.is_empty()), (theirs.code, theirs.err.is_empty()));
-        let columns = |said: &Said| said.out.split(", ").count();
+        let columns = |said: &Printed| said.out.split(", ").count();
         assert_eq!(columns(&ours), columns(&theirs), "{ours:?} {theirs:?}");
     }
     let list = run(&etcdctl, &server.address(), &["member", "list"], b"");

@@ -11,7 +11,7 @@ use rcgen::{
 };
 
 use crate::common::WAIT;
-use crate::common::etcd::{Said, program};
+use crate::common::etcd::{Printed, program};
 use crate::common::server::{Server, free_port, members};
 
 /// A certificate authority, and the directory for its files.
@@ -87,7 +87,7 @@ fn cluster(servers: &[Server]) -> String {
 
 /// Runs etcdctl, optionally with the certificate of `name`. `kvorum ctl` must be accepted or
 /// refused in the same way.
-fn ctl(server: &Server, dir: &Path, authority: &str, name: &str, words: &[&str]) -> Said {
+fn ctl(server: &Server, dir: &Path, authority: &str, name: &str, words: &[&str]) -> Printed {
     let file = |name: &str| dir.join(name).to_string_lossy().into_owned();
     let (authority, certificate, key) =
         (file(authority), file(&format!("{name}.pem")), file(&format!("{name}.key")));

@@ -2,7 +2,7 @@
 //! etcd.
 
 use crate::common::Hub;
-use crate::common::etcd::{Etcd, Said, program, run};
+use crate::common::etcd::{Etcd, Printed, program, run};
 use crate::common::members::cluster;
 use crate::common::server;
 
@@ -116,7 +116,7 @@ user delete root
 ";
 
 /// Runs all commands.
-fn said(etcdctl: &std::path::Path, address: &str) -> Vec<(String, Said)> {
+fn said(etcdctl: &std::path::Path, address: &str) -> Vec<(String, Printed)> {
     let lines = COMMANDS.lines().filter(|line| !line.is_empty());
     let said = lines.map(|line| {
         let (first, rest) = line.split_once(' ').expect("a command has two words");
