@@ -37,7 +37,7 @@ enum Event<'a> {
 }
 
 /// What a member says.
-enum Said {
+enum Effect {
     Frame(u32, Vec<u8>),
     Answer(Vec<u8>),
     Halt(String),
@@ -45,7 +45,7 @@ enum Said {
 
 trait Member {
     fn handle(&mut self, now: u64, event: Event<'_>);
-    fn poll(&mut self, now: u64) -> Option<Said>;
+    fn poll(&mut self, now: u64) -> Option<Effect>;
     fn level(&self) -> u32;
     fn files(&self) -> Files;
 }
@@ -105,9 +105,9 @@ impl Cluster {
             member.handle(self.now, Event::Tick);
             while let Some(said) = member.poll(self.now) {
                 match said {
-                    Said::Frame(to, frame) => self.frames.push_back((number, to, frame)),
-                    Said::Halt(reason) => halted = Some((number, reason)),
-                    Said::Answer(bytes) => {
+                    Effect::Frame(to, frame) => self.frames.push_back((number, to, frame)),
+                    Effect::Halt(reason) => halted = Some((number, reason)),
+                    Effect::Answer(bytes) => {
                         let message = ServerMessage::decode(&*bytes).expect("a message");
                         if let ServerMessage::Response(Answer { id, result }) = message {
                             self.answers.push((id, result));

@@ -9,7 +9,7 @@ use self::node::{Config, Input, LinkKind, Logins, Node, Output, StorageLimits, T
 use self::storage::{
     Journal, LogOptions, MemDirectory, Opened, Progress, StoreWorker, StoreWorkerOptions,
 };
-use super::{Event, Files, Said};
+use super::{Effect, Event, Files};
 
 /// Small, so that logs are cut and stores are moved often.
 const LIMITS: StorageLimits =
@@ -75,12 +75,12 @@ impl super::Member for Member {
         self.node.handle(now, input);
     }
 
-    fn poll(&mut self, now: u64) -> Option<Said> {
+    fn poll(&mut self, now: u64) -> Option<Effect> {
         while let Some(output) = self.node.poll() {
             match output {
                 Output::Send { link, frame } => {
                     Frame::decode(&frame).expect("what it sends it can read");
-                    return Some(Said::Frame(link, frame));
+                    return Some(Effect::Frame(link, frame));
                 }
                 Output::Persist(batch) => {
                     self.journal.append(batch).expect("memory takes it");
@@ -99,10 +99,10 @@ impl super::Member for Member {
                     self.node.handle(now, Input::Done(done));
                 }
                 Output::Reply { message, .. } => {
-                    return Some(Said::Answer(message.encode_to_vec()));
+                    return Some(Effect::Answer(message.encode_to_vec()));
                 }
                 Output::Report(report) => self.level = report.level,
-                Output::Halt(reason) => return Some(Said::Halt(reason)),
+                Output::Halt(reason) => return Some(Effect::Halt(reason)),
                 _ => {}
             }
         }
