@@ -119,7 +119,7 @@ fn Fields() -> impl IntoView {
                     <span title=r"\xff is a byte">"Escapes"</span>
                 </label>
             </div>
-            <Said waits/>
+            <Feedback waits/>
         </form>
     }
 }
@@ -207,7 +207,7 @@ fn Delete() -> impl IntoView {
 
 /// The outcome of the put, or instructions before the first one.
 #[component]
-fn Said(waits: Signal<Option<Waits>>) -> impl IntoView {
+fn Feedback(waits: Signal<Option<Waits>>) -> impl IntoView {
     let editor = expect_context::<Editor>();
     let done = move || editor.outcome.with(|outcome| outcome.as_ref().and_then(Outcome::done));
     let error = move || {
