@@ -60,13 +60,13 @@ async fn leadership_is_transferred_to_the_requested_member() {
         let mut client = care(server);
         async move { client.move_leader(pb::MoveLeaderRequest { target_id }).await }
     };
-    let said = |error: Status| (error.code(), error.message().to_owned());
+    let code_and_text = |error: Status| (error.code(), error.message().to_owned());
 
     let error = ask(&servers[next], target_id).await.expect_err("it does not lead");
-    assert_eq!(said(error), (Code::FailedPrecondition, "etcdserver: not leader".into()));
+    assert_eq!(code_and_text(error), (Code::FailedPrecondition, "etcdserver: not leader".into()));
     let error = ask(&servers[old], 1).await.expect_err("it is no member");
     let words = "etcdserver: bad leader transferee";
-    assert_eq!(said(error), (Code::FailedPrecondition, words.into()));
+    assert_eq!(code_and_text(error), (Code::FailedPrecondition, words.into()));
 
     ask(&servers[old], target_id).await.expect("it hands over");
     assert_eq!(servers[old].status().await.expect("it answers").leader, target_id);

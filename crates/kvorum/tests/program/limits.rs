@@ -14,7 +14,7 @@ use crate::common::server::{Server, get, joiner, leader, members, one, put};
 
 const MIB: usize = 1024 * 1024;
 
-fn said<T: std::fmt::Debug>(answer: Result<T, Status>) -> (Code, String) {
+fn code_and_text<T: std::fmt::Debug>(answer: Result<T, Status>) -> (Code, String) {
     let status = answer.expect_err("it is refused");
     (status.code(), status.message().to_owned())
 }
@@ -54,9 +54,12 @@ async fn a_value_of_ten_megabytes_works_everywhere() {
     assert_eq!(told.expect("a message").events[0].kv.value.len(), value.len());
 
     let too_large = (Code::InvalidArgument, "etcdserver: request is too large".to_owned());
-    assert_eq!(said(kv.put(put("k", &"v".repeat(10 * MIB))).await), too_large);
-    assert_eq!(said(servers[2].kv().put(put("k", &value[..1536 * 1024])).await), too_large);
-    let refused = said(servers[2].kv().put(put("k", &value)).await);
+    assert_eq!(code_and_text(kv.put(put("k", &"v".repeat(10 * MIB))).await), too_large);
+    assert_eq!(
+        code_and_text(servers[2].kv().put(put("k", &value[..1536 * 1024])).await),
+        too_large
+    );
+    let refused = code_and_text(servers[2].kv().put(put("k", &value)).await);
     assert_eq!(refused.0, Code::ResourceExhausted, "{}", refused.1);
     assert!(refused.1.ends_with("vs. 2097152)"), "{}", refused.1);
 
@@ -89,7 +92,7 @@ async fn a_transaction_has_as_many_operations_as_the_flag_allows() {
         sleep(Duration::from_millis(50)).await;
     }
     let words = "etcdserver: too many operations in txn request".to_owned();
-    assert_eq!(said(server.kv().txn(txn(501)).await), (Code::InvalidArgument, words));
+    assert_eq!(code_and_text(server.kv().txn(txn(501)).await), (Code::InvalidArgument, words));
 }
 
 /// As in etcd, a learner only answers requests for its status and serializable reads.
@@ -115,10 +118,10 @@ async fn a_learner_serves_the_same_requests_as_in_etcd() {
     }
     let words = "etcdserver: rpc not supported for learner".to_owned();
     let refused = (Code::FailedPrecondition, words);
-    assert_eq!(said(learner.kv().range(get("a")).await), refused);
-    assert_eq!(said(learner.kv().put(put("a", "2")).await), refused);
+    assert_eq!(code_and_text(learner.kv().range(get("a")).await), refused);
+    assert_eq!(code_and_text(learner.kv().put(put("a", "2")).await), refused);
     let watch = WatchClient::new(learner.channel()).watch(tokio_stream::pending()).await;
-    assert_eq!(said(watch), refused);
+    assert_eq!(code_and_text(watch), refused);
     let health = learner.get("/health").await;
     assert!(health.contains(r#""health":"true""#), "{health}");
 }
@@ -154,7 +157,7 @@ async fn a_token_ends_with_its_servers_run() {
                 assert!(since.elapsed() < WAIT, "it never starts: {status}");
                 sleep(Duration::from_millis(20)).await;
             }
-            answer => break said(answer),
+            answer => break code_and_text(answer),
         }
     };
     assert_eq!(refused, (Code::Unauthenticated, "etcdserver: invalid auth token".into()));
