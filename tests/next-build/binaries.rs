@@ -44,7 +44,7 @@ async fn members_of_both_builds_work_together() {
     for server in &servers {
         let since = Instant::now();
         while level(server).await < node::LEVEL {
-            assert!(since.elapsed() < WAIT, "all members know more: {}", server.said());
+            assert!(since.elapsed() < WAIT, "all members know more: {}", server.printed());
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
@@ -64,10 +64,10 @@ async fn members_of_both_builds_work_together() {
     assert!(servers[2].terminate().success());
     let mut old = servers.remove(2).run_by(&this, Vec::new());
     old.start();
-    let (status, said) = old.ends();
+    let (status, printed) = old.ends();
     assert!(!status.success());
     let reached = format!("this cluster has reached level {}, and this version knows", node::LEVEL);
-    assert!(said.contains(&reached), "{said}");
+    assert!(printed.contains(&reached), "{printed}");
     let mut server = old.run_by(&next, Vec::new());
     server.start();
     server.ready().await;

@@ -103,8 +103,8 @@ impl Cluster {
         let mut halted = None;
         for (&number, member) in &mut self.members {
             member.handle(self.now, Event::Tick);
-            while let Some(said) = member.poll(self.now) {
-                match said {
+            while let Some(printed) = member.poll(self.now) {
+                match printed {
                     Effect::Frame(to, frame) => self.frames.push_back((number, to, frame)),
                     Effect::Halt(reason) => halted = Some((number, reason)),
                     Effect::Answer(bytes) => {

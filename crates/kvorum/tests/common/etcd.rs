@@ -137,7 +137,7 @@ pub(crate) fn lines(etcdctl: &Path, address: &str, args: &[&str], count: usize) 
 pub(crate) fn lines_of(mut child: Child, count: usize) -> Vec<String> {
     use std::io::{BufRead, BufReader};
     let out = BufReader::new(child.stdout.take().expect("it is piped"));
-    let (say, said) = std::sync::mpsc::channel();
+    let (say, printed) = std::sync::mpsc::channel();
     let reader = std::thread::spawn(move || {
         for line in out.lines().map_while(Result::ok) {
             if say.send(line).is_err() {
@@ -145,10 +145,10 @@ pub(crate) fn lines_of(mut child: Child, count: usize) -> Vec<String> {
             }
         }
     });
-    let lines = (0..count).map_while(|_| said.recv_timeout(WAIT / 2).ok()).collect();
+    let lines = (0..count).map_while(|_| printed.recv_timeout(WAIT / 2).ok()).collect();
     child.kill().expect("it is ours");
     child.wait().expect("it is ours");
-    drop(said);
+    drop(printed);
     reader.join().expect("no panic");
     lines
 }

@@ -144,7 +144,7 @@ pub(crate) fn spawn(dir: &Path, url: &str, data: &Path) -> Child {
 }
 
 /// The output of a hub that has ended.
-pub(crate) fn said(dir: &Path) -> String {
+pub(crate) fn printed(dir: &Path) -> String {
     std::fs::read_to_string(dir.join("stderr")).expect("a file")
 }
 
@@ -165,14 +165,14 @@ async fn spawn_ready(dir: &Path, port: u16) -> (Child, u16) {
     let mut child = spawn(dir, &url, &dir.join("data"));
     let since = Instant::now();
     loop {
-        let said = said(dir);
-        if let Some((_, rest)) = said.split_once("kvorum hub: http://127.0.0.1:")
+        let printed = printed(dir);
+        if let Some((_, rest)) = printed.split_once("kvorum hub: http://127.0.0.1:")
             && let Some((port, _)) = rest.split_once('/')
         {
             return (child, port.parse().expect("a port"));
         }
         let ended = child.try_wait().expect("it is ours");
-        assert!(ended.is_none() && since.elapsed() < WAIT, "it does not start: {said}");
+        assert!(ended.is_none() && since.elapsed() < WAIT, "it does not start: {printed}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }

@@ -30,11 +30,11 @@ impl Mount {
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn();
-        let mut said = String::new();
+        let mut printed = String::new();
         let mut mount = Self { holder: holder.ok()?, dir };
         let out = mount.holder.stdout.take().expect("it is piped");
-        BufReader::new(out).read_line(&mut said).expect("it can be read");
-        if said != "mounted\n" {
+        BufReader::new(out).read_line(&mut printed).expect("it can be read");
+        if printed != "mounted\n" {
             return None;
         }
         Some(mount)

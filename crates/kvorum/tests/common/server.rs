@@ -240,7 +240,7 @@ impl Server {
     pub(crate) async fn ready(&self) {
         let since = Instant::now();
         while self.status().await.is_none_or(|status| status.leader == 0) {
-            assert!(since.elapsed() < WAIT, "it is not ready: {}", self.said());
+            assert!(since.elapsed() < WAIT, "it is not ready: {}", self.printed());
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
@@ -270,7 +270,7 @@ impl Server {
     /// Waits until the process ends by itself. Returns its status and output.
     pub(crate) fn ends(&mut self) -> (ExitStatus, String) {
         let status = wait_for_end(&mut self.child.take().expect("it runs"));
-        (status, self.said())
+        (status, self.printed())
     }
 
     /// Whether the process has ended.
@@ -284,7 +284,7 @@ impl Server {
     }
 
     /// The output of all runs; empty if the member was never started.
-    pub(crate) fn said(&self) -> String {
+    pub(crate) fn printed(&self) -> String {
         std::fs::read_to_string(self.dir.path().join("stderr")).unwrap_or_default()
     }
 

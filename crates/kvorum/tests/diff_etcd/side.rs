@@ -37,7 +37,7 @@ struct Watches {
     requests: mpsc::UnboundedSender<Vec<u8>>,
     answers: mpsc::UnboundedReceiver<Result<Bytes, Status>>,
     /// The events of each watch since the last comparison.
-    said: BTreeMap<String, Vec<Value>>,
+    printed: BTreeMap<String, Vec<Value>>,
     live: Vec<String>,
     /// The start revision of the latest watch.
     starts: i64,
@@ -139,8 +139,8 @@ impl Side {
                 answer["watch_id"] == "-1" && number(&answer["header"]["revision"]) >= revision
             };
             if timeout(ASK_AGAIN, stream.until(passed)).await.is_ok() {
-                stream.said.retain(|_, said| !said.is_empty());
-                return json!(std::mem::take(&mut stream.said));
+                stream.printed.retain(|_, printed| !printed.is_empty());
+                return json!(std::mem::take(&mut stream.printed));
             }
         }
         json!("watches do not catch up")
@@ -170,7 +170,7 @@ impl Watches {
                 }
             }
         });
-        Self { requests, answers, said: BTreeMap::new(), live: Vec::new(), starts: 0 }
+        Self { requests, answers, printed: BTreeMap::new(), live: Vec::new(), starts: 0 }
     }
 
     /// Handles answers until one is `wanted`, and returns it.
@@ -197,10 +197,10 @@ impl Watches {
         if answer["created"] == true && !is_canceled {
             self.live.push(id.clone());
         }
-        let said = self.said.entry(id.clone()).or_default();
-        said.extend(answer["events"].as_array().into_iter().flatten().cloned());
+        let printed = self.printed.entry(id.clone()).or_default();
+        printed.extend(answer["events"].as_array().into_iter().flatten().cloned());
         if is_canceled && self.live.contains(&id) {
-            said.push(json!({"ends": [answer["compact_revision"], answer["cancel_reason"]]}));
+            printed.push(json!({"ends": [answer["compact_revision"], answer["cancel_reason"]]}));
             self.live.retain(|live| *live != id);
             // Cancel the watch, as etcd's clients do. Until then the stream gets no progress
             // reports.

@@ -161,12 +161,12 @@ async fn live(rounds: u64, syncs: u64, seed: u64) -> Result<Judged, String> {
 }
 
 fn with_said(error: &str, servers: &[Server]) -> String {
-    let said = servers.iter().map(|server| {
-        let said = server.said();
-        let lines: Vec<&str> = said.lines().rev().take(8).collect();
+    let printed = servers.iter().map(|server| {
+        let printed = server.printed();
+        let lines: Vec<&str> = printed.lines().rev().take(8).collect();
         format!("\n{}: {}", server.name, lines.into_iter().rev().collect::<Vec<_>>().join("\n   "))
     });
-    format!("{error}{}", said.collect::<String>())
+    format!("{error}{}", printed.collect::<String>())
 }
 
 /// Compacts history that the watch has received. The member may be down.

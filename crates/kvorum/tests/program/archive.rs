@@ -23,9 +23,9 @@ fn ours() -> &'static Path {
 
 /// Runs etcdctl's command, and returns what it prints.
 fn ctl(server: &Server, args: &[&str]) -> String {
-    let said = run(ours(), &server.address(), args, b"");
-    assert_eq!(said.code, Some(0), "{args:?}: {said:?}");
-    said.out
+    let printed = run(ours(), &server.address(), args, b"");
+    assert_eq!(printed.code, Some(0), "{args:?}: {printed:?}");
+    printed.out
 }
 
 fn archive(env: &[(&'static str, String)], words: &[&str]) -> Output {
@@ -57,8 +57,8 @@ async fn archived(servers: &[&Server]) {
                 return;
             }
         }
-        let said: Vec<String> = servers.iter().map(|server| server.said()).collect();
-        assert!(since.elapsed() < WAIT, "nothing is archived: {}", said.join("\n"));
+        let printed: Vec<String> = servers.iter().map(|server| server.printed()).collect();
+        assert!(since.elapsed() < WAIT, "nothing is archived: {}", printed.join("\n"));
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -101,8 +101,8 @@ async fn a_moment_before_a_wrong_deletion_comes_back_from_a_bucket() {
         text(&done)
     };
     // The last revision before the deletion is 22: the first put made revision 2.
-    let said = restore("time", &["--at", &before]);
-    assert!(said.contains("restored revision 22, of "), "{said}");
+    let printed = restore("time", &["--at", &before]);
+    assert!(printed.contains("restored revision 22, of "), "{printed}");
     restore("revision", &["--at", "22", "--bump-revision", "1000", "--mark-compacted"]);
     restore("newest", &[]);
 
@@ -127,7 +127,7 @@ async fn a_moment_before_a_wrong_deletion_comes_back_from_a_bucket() {
     assert!(text(&list).lines().count() == 2, "one span without a gap: {}", text(&list));
     let late = archive(&bucket.env(), &["restore", url, "--at", "999", "never"]);
     assert!(text(&late).contains("ends at revision 24"), "{}", text(&late));
-    assert!(!first.said().contains(SECRET));
+    assert!(!first.printed().contains(SECRET));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -165,12 +165,12 @@ async fn what_was_acknowledged_comes_back_when_all_disks_are_lost() {
     let mut at = String::from("0s");
     for server in &mut servers {
         let data = server.data().display().to_string();
-        let said =
+        let printed =
             text(&archive(&bucket.env(), &["restore", url, "--at", &at, "--data-dir", &data]));
         // All members begin with the same revision.
         let revision =
-            said.strip_prefix("restored revision ").and_then(|rest| rest.split_once(','));
-        at = revision.expect(&said).0.to_owned();
+            printed.strip_prefix("restored revision ").and_then(|rest| rest.split_once(','));
+        at = revision.expect(&printed).0.to_owned();
         server.start();
     }
     for server in &servers {
@@ -188,8 +188,8 @@ async fn a_member_that_stops_archives_its_last_changes() {
     server.start();
     server.ready().await;
     let since = Instant::now();
-    while !server.said().contains("the archive has a full state") {
-        assert!(since.elapsed() < WAIT, "{}", server.said());
+    while !server.printed().contains("the archive has a full state") {
+        assert!(since.elapsed() < WAIT, "{}", server.printed());
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     ctl(&server, &["put", "k", "last"]);
@@ -216,8 +216,8 @@ async fn a_member_that_stops_archives_its_last_changes() {
         ctl(&older, &["put", "k", "other"]);
     }
     let since = Instant::now();
-    while !older.said().contains("goes on from older data") {
-        assert!(since.elapsed() < WAIT, "{}", older.said());
+    while !older.printed().contains("goes on from older data") {
+        assert!(since.elapsed() < WAIT, "{}", older.printed());
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -286,8 +286,8 @@ async fn an_empty_member_begins_with_the_archive_only_if_it_is_told() {
     std::fs::remove_dir_all(server.data()).expect("it is there");
 
     server.start();
-    let (status, said) = server.ends();
-    assert!(!status.success() && said.contains("--archive-restore"), "{said}");
+    let (status, printed) = server.ends();
+    assert!(!status.success() && printed.contains("--archive-restore"), "{printed}");
     let mut server = server.with(&["--archive-restore"]);
     server.start();
     server.ready().await;
@@ -304,8 +304,8 @@ async fn an_empty_member_begins_with_the_archive_only_if_it_is_told() {
     let mut other = other.with(&flags);
     other.start();
     let since = Instant::now();
-    while !other.said().contains("has the history of another cluster") {
-        assert!(since.elapsed() < WAIT, "{}", other.said());
+    while !other.printed().contains("has the history of another cluster") {
+        assert!(since.elapsed() < WAIT, "{}", other.printed());
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

@@ -28,9 +28,9 @@ pub(crate) fn state(etcdctl: &Path, address: &str) -> String {
 
 fn write(etcdctl: &Path, address: &str, round: &str, compacted: &str) {
     let ok = |args: &[&str], input: &[u8]| {
-        let said = run(etcdctl, address, args, input);
-        assert_eq!(said.code, Some(0), "{args:?}: {said:?}");
-        said.out
+        let printed = run(etcdctl, address, args, input);
+        assert_eq!(printed.code, Some(0), "{args:?}: {printed:?}");
+        printed.out
     };
     for i in 0..4 {
         ok(&["put", &format!("{round}{i}"), "--"], &vec![b'x'; 300_000]);
@@ -57,8 +57,8 @@ fn utl(program: &Path, words: &[&str]) -> Output {
 fn restore(by: &Path, etcdctl: &Path, address: &str, name: &str, cluster: &str, data: &Path) {
     let file = data.with_extension("backup");
     let path = file.to_str().expect("a name");
-    let said = run(etcdctl, address, &["snapshot", "save", path], b"");
-    assert_eq!(said.code, Some(0), "{said:?}");
+    let printed = run(etcdctl, address, &["snapshot", "save", path], b"");
+    assert_eq!(printed.code, Some(0), "{printed:?}");
     let url = cluster.split(',').find_map(|member| member.strip_prefix(&format!("{name}=")));
     let data = data.to_str().expect("a name");
     let restored = utl(
@@ -75,9 +75,10 @@ fn restore(by: &Path, etcdctl: &Path, address: &str, name: &str, cluster: &str, 
             [&["snapshot", "status", path][..], &["hashkv", path], &["hashkv", path, "--rev=5"]]
         {
             let words = [words, &["-w", format]].concat();
-            let said = utls().map(|program| utl(&program, &words));
-            let said = said.map(|said| (said.status.code(), String::from_utf8(said.stdout)));
-            assert_eq!(said[0], said[1], "{words:?}");
+            let printed = utls().map(|program| utl(&program, &words));
+            let printed =
+                printed.map(|printed| (printed.status.code(), String::from_utf8(printed.stdout)));
+            assert_eq!(printed[0], printed[1], "{words:?}");
         }
     }
 }
@@ -161,9 +162,9 @@ fn with_pages_of(size: usize, backup: &[u8]) -> Vec<u8> {
 async fn backups_of_machines_with_larger_pages_are_read() {
     let ours = Path::new(env!("CARGO_BIN_EXE_kvorum"));
     let ctl = |server: &Server, args: &[&str]| {
-        let said = run(ours, &server.address(), args, b"");
-        assert_eq!(said.code, Some(0), "{args:?}: {said:?}");
-        said.out
+        let printed = run(ours, &server.address(), args, b"");
+        assert_eq!(printed.code, Some(0), "{args:?}: {printed:?}");
+        printed.out
     };
     let first = server::one().await;
     // The keys fill more than a page, and one value is longer than any page.
@@ -177,9 +178,9 @@ async fn backups_of_machines_with_larger_pages_are_read() {
     let backup = fs::read(path("4096")).expect("there is a backup");
 
     let status = |name: &str| {
-        let said = utl(ours, &["snapshot", "status", &path(name), "-w", "json"]);
-        assert!(said.status.success(), "{name}: {said:?}");
-        serde_json::from_slice::<Value>(&said.stdout).expect("JSON")
+        let printed = utl(ours, &["snapshot", "status", &path(name), "-w", "json"]);
+        assert!(printed.status.success(), "{name}: {printed:?}");
+        serde_json::from_slice::<Value>(&printed.stdout).expect("JSON")
     };
     for size in [16 << 10, 64 << 10] {
         let (name, mut larger) = (size.to_string(), with_pages_of(size, &backup));
@@ -247,13 +248,13 @@ async fn a_backup_has_no_key_that_was_deleted_before_it() {
     fs::write(&path, file).expect("a file");
     let data = dir.path().join("data");
     let (path, to) = (path.to_string_lossy(), data.to_string_lossy());
-    let said = run(
+    let printed = run(
         Path::new(env!("CARGO_BIN_EXE_kvorum")),
         "",
         &["snapshot", "restore", &path, "--data-dir", &to],
         b"",
     );
-    assert_eq!(said.code, Some(0), "{said:?}");
+    assert_eq!(printed.code, Some(0), "{printed:?}");
     let mut restored = server::members(&["default"]).remove(0).at(data);
     restored.start();
     restored.ready().await;

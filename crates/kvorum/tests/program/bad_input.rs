@@ -136,5 +136,5 @@ async fn only_the_sender_of_bad_input_gets_an_error() {
     let mut watch = WatchClient::new(server.channel()).watch(requests).await.expect("one more");
     let created = watch.get_mut().message().await.expect("answers").expect("a word");
     assert!(created.created && !created.canceled);
-    assert!(!server.said().contains("panicked"), "{}", server.said());
+    assert!(!server.printed().contains("panicked"), "{}", server.printed());
 }

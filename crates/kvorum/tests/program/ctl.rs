@@ -205,8 +205,8 @@ fn reading_commands_print_the_same_as_etcdctl() {
             args.splice(0..0, ["-w", format]);
             args.splice(0..0, hex.then_some("--hex"));
             let ask = || {
-                let said = programs.each_ref().map(|p| run(p, &etcd.address, &args, ""));
-                difference(&args, "", said)
+                let printed = programs.each_ref().map(|p| run(p, &etcd.address, &args, ""));
+                difference(&args, "", printed)
             };
             // etcd's sizes change for a while after a write.
             let found = ask().and_then(|_| ask()).and_then(|_| ask());
@@ -301,20 +301,20 @@ fn writing_commands_print_the_same_as_etcdctl() {
         // Both servers have the same ids, except for those of leases.
         let servers = [etcd(), etcd()];
         let leases = servers.each_ref().map(|etcd| {
-            let said = run(&programs[0], &etcd.address, &["lease", "grant", "5000"], "");
-            said.out.split(' ').nth(1).expect("lease ID granted").to_owned()
+            let printed = run(&programs[0], &etcd.address, &["lease", "grant", "5000"], "");
+            printed.out.split(' ').nth(1).expect("lease ID granted").to_owned()
         });
         for (line, input) in WRITES {
             if line.starts_with("member add") {
                 await_next_second();
             }
-            let said = [0, 1].map(|n| {
+            let printed = [0, 1].map(|n| {
                 let line = line.replace("LEASE", &leases[n]);
                 let mut args = vec!["-w", format];
                 args.extend(line.split(' '));
                 without_lease(run(&programs[n], &servers[n].address, &args, input), &leases[n])
             });
-            wrong.extend(difference(&["-w", format, line], input, said));
+            wrong.extend(difference(&["-w", format, line], input, printed));
         }
     }
     assert!(wrong.is_empty(), "{} differ:\n{}", wrong.len(), wrong.join("\n"));
@@ -328,7 +328,7 @@ fn await_next_second() {
 }
 
 /// Removes the id of a lease and the time that it has left.
-fn without_lease(said: Printed, id: &str) -> Printed {
+fn without_lease(printed: Printed, id: &str) -> Printed {
     let number = i64::from_str_radix(id, 16).expect("a hexadecimal number");
     // The varint of protobuf: seven bits in each byte, and one that marks more bytes.
     let seven =
@@ -348,7 +348,7 @@ fn without_lease(said: Printed, id: &str) -> Printed {
         }
         text
     };
-    Printed { out: text(said.out), err: text(said.err), ..said }
+    Printed { out: text(printed.out), err: text(printed.err), ..printed }
 }
 
 #[test]
@@ -382,7 +382,7 @@ fn watches_and_queues_print_the_same_as_etcdctl() {
     ];
     let mut wrong = Vec::new();
     for (line, input, count) in watches {
-        let said = [0, 1].map(|n| {
+        let printed = [0, 1].map(|n| {
             // A killed client keeps its position in the queue for a while, so each has its own
             // queue.
             let line =
@@ -401,8 +401,8 @@ fn watches_and_queues_print_the_same_as_etcdctl() {
             }
             lines
         });
-        if said[0] != said[1] {
-            wrong.push(format!("{line}\n etcdctl: {:?}\n ours:    {:?}", said[0], said[1]));
+        if printed[0] != printed[1] {
+            wrong.push(format!("{line}\n etcdctl: {:?}\n ours:    {:?}", printed[0], printed[1]));
         }
     }
     assert!(wrong.is_empty(), "{} differ:\n{}", wrong.len(), wrong.join("\n"));
@@ -414,14 +414,14 @@ fn a_backup_is_complete() {
     let (programs, etcd) = (both(), etcd());
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("backup").display().to_string();
-    let said = programs.each_ref().map(|program| {
-        let said = run(program, &etcd.address, &["snapshot", "save", &path], "");
+    let printed = programs.each_ref().map(|program| {
+        let printed = run(program, &etcd.address, &["snapshot", "save", &path], "");
         let bytes = std::fs::read(&path).expect("there is a backup");
         std::fs::remove_file(&path).expect("it is ours");
         // A hash follows the database.
         assert_eq!(bytes.len() % 512, 32);
-        said
+        printed
     });
-    assert_eq!(said[0], said[1]);
+    assert_eq!(printed[0], printed[1]);
     assert_eq!(std::fs::read_dir(dir.path()).expect("it is there").count(), 0);
 }

@@ -62,7 +62,7 @@ async fn bring_back(server: &Server) {
         alarm(server, AlarmAction::Deactivate).await;
         match server.kv().put(put("again", "1")).await {
             Ok(_) => return,
-            Err(error) => assert!(since.elapsed() < WAIT, "{error}: {}", server.said()),
+            Err(error) => assert!(since.elapsed() < WAIT, "{error}: {}", server.printed()),
         }
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
@@ -80,11 +80,11 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     assert_eq!((error.code(), error.message()), (Code::ResourceExhausted, NO_SPACE));
     let since = Instant::now();
     while alarms(&server).await.is_empty() {
-        assert!(since.elapsed() < WAIT, "no alarm: {}", server.said());
+        assert!(since.elapsed() < WAIT, "no alarm: {}", server.printed());
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert_eq!(alarms(&server).await[0].alarm, pb::AlarmType::NoSpace as i32);
-    assert!(server.said().contains("etcdctl alarm disarm"), "{}", server.said());
+    assert!(server.printed().contains("etcdctl alarm disarm"), "{}", server.printed());
     assert!(!server.has_ended(), "raft's own records had room: the alarm is one");
     assert_eq!(count(&server, "k", "l").await, acknowledged as i64);
 
@@ -221,11 +221,11 @@ async fn a_read_only_directory_is_reported() {
     mount.set_read_only(true);
     let probe = fs::write(mount.data().join("probe"), "").expect_err("nobody can write");
     server.start();
-    let (status, said) = server.ends();
-    assert_eq!(status.code(), Some(1), "{said}");
+    let (status, printed) = server.ends();
+    assert_eq!(status.code(), Some(1), "{printed}");
     let data = server.data().display().to_string();
     for words in [data.as_str(), &probe.to_string(), "must be able to write"] {
-        assert!(said.contains(words), "{words:?} is not in {said}");
+        assert!(printed.contains(words), "{words:?} is not in {printed}");
     }
     mount.set_read_only(false);
     server.start();
@@ -238,9 +238,9 @@ async fn a_read_only_directory_is_reported() {
 fn refused(server: &mut Server, file: &Path) -> String {
     let before = fs::read(file).expect("is there");
     server.start();
-    let (status, said) = server.ends();
-    assert_eq!(status.code(), Some(1), "{said}");
-    let last = said.lines().rfind(|line| line.starts_with("kvorum: ")).expect("says why");
+    let (status, printed) = server.ends();
+    assert_eq!(status.code(), Some(1), "{printed}");
+    let last = printed.lines().rfind(|line| line.starts_with("kvorum: ")).expect("says why");
     assert!(fs::read(file).expect("is there") == before, "nothing is overwritten");
     assert!(last.contains(&server.data().display().to_string()), "{last}");
     last.to_owned()
@@ -292,9 +292,9 @@ async fn a_damaged_log_is_reported_and_the_others_continue() {
     // ones were synced.
     for at in [20, end / 2] {
         flip(&log, at);
-        let said = refused(&mut servers[2], &log);
-        assert!(said.contains("log-00000001") && said.contains("damaged"), "{said}");
-        assert!(said.contains("replace this member"), "{said}");
+        let printed = refused(&mut servers[2], &log);
+        assert!(printed.contains("log-00000001") && printed.contains("damaged"), "{printed}");
+        assert!(printed.contains("replace this member"), "{printed}");
         fs::write(&log, &good).expect("writes");
     }
     // A log of a later format version, with a valid checksum.
@@ -303,9 +303,9 @@ async fn a_damaged_log_is_reported_and_the_others_continue() {
     let checksum = crc32c(&newer[..44]).to_le_bytes();
     newer[44..48].copy_from_slice(&checksum);
     fs::write(&log, &newer).expect("writes");
-    let said = refused(&mut servers[2], &log);
-    assert!(said.contains("it has format 2, this program knows up to 1"), "{said}");
-    assert!(said.contains("or a newer one; nothing was changed"), "{said}");
+    let printed = refused(&mut servers[2], &log);
+    assert!(printed.contains("it has format 2, this program knows up to 1"), "{printed}");
+    assert!(printed.contains("or a newer one; nothing was changed"), "{printed}");
 
     servers[0].kv().put(put("a", "1")).await.expect("the others go on");
     all_there(&servers[0], &keys).await;
@@ -322,8 +322,8 @@ async fn an_incomplete_end_of_the_log_is_reported_and_cut() {
     file.write_all_at(&[7; 100], last.expect("it holds something") as u64 + 4096).expect("writes");
     servers[0].start();
     servers[0].ready().await;
-    let said = servers[0].said();
-    assert!(said.contains("the end of the log was not complete: cut "), "{said}");
+    let printed = servers[0].printed();
+    assert!(printed.contains("the end of the log was not complete: cut "), "{printed}");
     all_there(&servers[0], &keys).await;
 }
 
@@ -335,9 +335,9 @@ async fn one_copy_of_the_stores_header_is_enough() {
     let good = fs::read(&store).expect("is there");
     flip(&store, 100);
     flip(&store, 8192 + 100);
-    let said = refused(&mut servers[2], &store);
-    assert!(said.contains("no header that holds"), "{said}");
-    assert!(said.contains("replace this member"), "{said}");
+    let printed = refused(&mut servers[2], &store);
+    assert!(printed.contains("no header that holds"), "{printed}");
+    assert!(printed.contains("replace this member"), "{printed}");
     for at in [100, 8192 + 100] {
         fs::write(&store, &good).expect("writes");
         flip(&store, at);
@@ -360,9 +360,12 @@ async fn a_store_of_a_later_version_is_refused() {
         copy[4116..4120].copy_from_slice(&checksum);
     }
     fs::write(&store, &newer).expect("writes");
-    let said = refused(&mut servers[0], &store);
-    assert!(said.contains("the store's file has format 2, this program knows up to 1"), "{said}");
-    assert!(said.contains("or a newer one; nothing was changed"), "{said}");
+    let printed = refused(&mut servers[0], &store);
+    assert!(
+        printed.contains("the store's file has format 2, this program knows up to 1"),
+        "{printed}"
+    );
+    assert!(printed.contains("or a newer one; nothing was changed"), "{printed}");
     serves_again(&mut servers[0], &store, &good, &keys).await;
 }
 
@@ -388,14 +391,17 @@ async fn damaged_rows_are_never_returned() {
         assert!(!places.is_empty(), "the row is in the file");
         places.iter().for_each(|at| flip(&store, *at));
         server.start();
-        let said = damage_shows(&mut server, &keys).await.expect("it is noticed");
-        assert!(said.contains("damaged") && said.contains("replace this member"), "{said}");
+        let printed = damage_shows(&mut server, &keys).await.expect("it is noticed");
+        assert!(
+            printed.contains("damaged") && printed.contains("replace this member"),
+            "{printed}"
+        );
     }
 }
 
 /// Reads all keys. Returns the member's report of the damage, or `None` if all keys were correct.
 async fn damage_shows(server: &mut Server, keys: &[String]) -> Option<String> {
-    let before = server.said().len();
+    let before = server.printed().len();
     let since = Instant::now();
     let range = pb::RangeRequest { range_end: "load0".into(), serializable: true, ..get("load/") };
     loop {
@@ -417,10 +423,10 @@ async fn damage_shows(server: &mut Server, keys: &[String]) -> Option<String> {
             Err(_) => {}
         }
         if server.has_ended() {
-            let (_, said) = server.ends();
-            return Some(said[before..].to_owned());
+            let (_, printed) = server.ends();
+            return Some(printed[before..].to_owned());
         }
-        assert!(since.elapsed() < WAIT, "neither: {}", &server.said()[before..]);
+        assert!(since.elapsed() < WAIT, "neither: {}", &server.printed()[before..]);
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }

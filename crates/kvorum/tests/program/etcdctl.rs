@@ -139,9 +139,9 @@ const COMMANDS: &[&[&str]] = &[
 ];
 
 /// Removes ids, terms, and message sizes, which depend on them.
-fn without_ids(said: Printed) -> Printed {
+fn without_ids(printed: Printed) -> Printed {
     let mut out = String::new();
-    for line in said.out.lines() {
+    for line in printed.out.lines() {
         let line = match line.split_once(" : ") {
             Some((name @ ("\"ClusterID\"" | "\"MemberID\"" | "\"RaftTerm\""), _)) => {
                 format!("{name} : N")
@@ -151,7 +151,7 @@ fn without_ids(said: Printed) -> Printed {
         out += &line;
         out.push('\n');
     }
-    Printed { out, ..said }
+    Printed { out, ..printed }
 }
 
 fn without_json_ids(line: &str) -> String {
@@ -276,8 +276,8 @@ fn write_history(etcdctl: &Path, address: &str) {
         (&["put", "w1", "3"], ""),
     ];
     for (args, input) in steps {
-        let said = run(etcdctl, address, args, input.as_bytes());
-        assert_eq!(said.code, Some(0), "{args:?}: {said:?}");
+        let printed = run(etcdctl, address, args, input.as_bytes());
+        assert_eq!(printed.code, Some(0), "{args:?}: {printed:?}");
     }
 }
 
@@ -326,7 +326,7 @@ fn of_leases(etcdctl: &Path, address: &str) -> Vec<(String, Printed)> {
         "get l --prefix",
         "lock l /bin/echo held",
     ];
-    let said = steps.map(|step| {
+    let printed = steps.map(|step| {
         let args = step.replace("ID", &id);
         let Printed { code, out, err } =
             without_ids(run(etcdctl, address, &args.split(' ').collect::<Vec<_>>(), b""));
@@ -344,7 +344,7 @@ fn of_leases(etcdctl: &Path, address: &str) -> Vec<(String, Printed)> {
         }
         (step.to_owned(), Printed { code, out, err: err.replace(&id, "ID") })
     });
-    said.into()
+    printed.into()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -354,8 +354,11 @@ async fn etcdctl_runs_elections() {
     let servers = server::three().await;
     // A killed `elect` remains the leader until its lease expires, so each has its own election.
     for (server, name) in servers.iter().zip(["e1", "e2", "e3"]) {
-        let said = lines(&etcdctl, &server.address(), &["elect", name, "me"], 2);
-        assert!(said.len() == 2 && said[0].starts_with(name) && said[1] == "me", "{said:?}");
+        let printed = lines(&etcdctl, &server.address(), &["elect", name, "me"], 2);
+        assert!(
+            printed.len() == 2 && printed[0].starts_with(name) && printed[1] == "me",
+            "{printed:?}"
+        );
     }
 }
 
@@ -366,13 +369,17 @@ async fn maintenance_commands_work() {
     let servers = server::three().await;
     let [a, b, c] = [0, 1, 2].map(|n| servers[n].address());
     let all = format!("{a},{b},{c}");
-    let said = run(&etcdctl, &all, &["defrag"], b"");
-    assert_eq!(said.out.matches("Finished defragmenting etcd member[").count(), 3, "{said:?}");
+    let printed = run(&etcdctl, &all, &["defrag"], b"");
+    assert_eq!(
+        printed.out.matches("Finished defragmenting etcd member[").count(),
+        3,
+        "{printed:?}"
+    );
 
     let next = (server::leader(&servers).await + 1) % 3;
     let id = servers[next].status().await.expect("it answers").header.member_id;
-    let said = run(&etcdctl, &all, &["move-leader", &format!("{id:x}")], b"");
-    assert!(said.out.starts_with("Leadership transferred from "), "{said:?}");
+    let printed = run(&etcdctl, &all, &["move-leader", &format!("{id:x}")], b"");
+    assert!(printed.out.starts_with("Leadership transferred from "), "{printed:?}");
     assert_eq!(server::leader(&servers).await, next);
 }
 
@@ -384,8 +391,8 @@ async fn endpoint_health_works() {
     let _members = cluster(&hub).await;
     let server = server::one().await;
     for address in [hub.address(), server.address()] {
-        let said = run(&etcdctl, &address, &["endpoint", "health"], b"");
-        assert!(said.out.starts_with("ENDPOINT is healthy"), "{said:?}");
+        let printed = run(&etcdctl, &address, &["endpoint", "health"], b"");
+        assert!(printed.out.starts_with("ENDPOINT is healthy"), "{printed:?}");
     }
 }
 
@@ -412,15 +419,15 @@ async fn members_and_status_are_formatted_as_by_etcd() {
     let ours = run(&etcdctl, &hub.address(), &["endpoint", "status"], b"");
     let theirs = run(&etcdctl, &etcd.address, &["endpoint", "status"], b"");
     assert_eq!((ours.code, ours.err.as_str()), (Some(0), ""));
-    let columns = |said: &Printed| said.out.split(", ").count();
+    let columns = |printed: &Printed| printed.out.split(", ").count();
     assert_eq!(columns(&ours), columns(&theirs), "{ours:?} {theirs:?}");
 
     let table = ["endpoint", "status", "-w", "json"];
-    let said = run(&etcdctl, &hub.address(), &table, b"");
-    let json: serde_json::Value = serde_json::from_str(&said.out).expect("JSON");
+    let printed = run(&etcdctl, &hub.address(), &table, b"");
+    let json: serde_json::Value = serde_json::from_str(&printed.out).expect("JSON");
     let leader = json[0]["Status"]["leader"].as_u64().expect("a leader");
     let ids = members.iter().map(|m| m.report().expect("it runs").raft.expect("formed").0);
-    assert!(ids.into_iter().any(|id| id == leader), "{said:?}");
+    assert!(ids.into_iter().any(|id| id == leader), "{printed:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -433,7 +440,7 @@ async fn a_server_lists_itself_as_etcd_does() {
         let ours = run(&etcdctl, &server.address(), &args, b"");
         let theirs = run(&etcdctl, &etcd.address, &args, b"");
         assert_eq!((ours.code, ours.err.is_empty()), (theirs.code, theirs.err.is_empty()));
-        let columns = |said: &Printed| said.out.split(", ").count();
+        let columns = |printed: &Printed| printed.out.split(", ").count();
         assert_eq!(columns(&ours), columns(&theirs), "{ours:?} {theirs:?}");
     }
     let list = run(&etcdctl, &server.address(), &["member", "list"], b"");

@@ -36,7 +36,7 @@ async fn until_same(etcdctl: &Path, one: &Server, other: &Server) {
         if states[0] == states[1] {
             return;
         }
-        assert!(since.elapsed() < WAIT, "they differ: {states:?}\n{}", other.said());
+        assert!(since.elapsed() < WAIT, "they differ: {states:?}\n{}", other.printed());
         sleep(Duration::from_millis(100)).await;
     }
 }
@@ -45,7 +45,7 @@ async fn until_same(etcdctl: &Path, one: &Server, other: &Server) {
 async fn until_whole(server: &Server) {
     let since = Instant::now();
     while let Err(error) = server.kv().range(get("a")).await {
-        assert!(since.elapsed() < WAIT, "{error}\n{}", server.said());
+        assert!(since.elapsed() < WAIT, "{error}\n{}", server.printed());
         sleep(Duration::from_millis(20)).await;
     }
 }
@@ -78,7 +78,7 @@ async fn a_replica_has_the_history_of_etcd_and_takes_its_place() {
     // The distance is measured once a second.
     let since = Instant::now();
     while !ask(&etcdctl, &ours.address(), "endpoint status").contains(" 0 revisions behind") {
-        assert!(since.elapsed() < WAIT, "{}", ours.said());
+        assert!(since.elapsed() < WAIT, "{}", ours.printed());
         sleep(Duration::from_millis(50)).await;
     }
 
@@ -113,9 +113,12 @@ async fn a_replica_has_the_history_of_etcd_and_takes_its_place() {
     let watch = watch.stdout(std::process::Stdio::piped()).spawn().expect("etcdctl starts");
     let load = Load::start(std::slice::from_ref(&ours), 3);
     load.more(50).await;
-    let said =
+    let printed =
         run(Path::new(env!("CARGO_BIN_EXE_kvorum")), &ours.address(), &["follow", "finish"], b"");
-    assert!(said.code == Some(0) && said.out.contains("takes writes from now on"), "{said:?}");
+    assert!(
+        printed.code == Some(0) && printed.out.contains("takes writes from now on"),
+        "{printed:?}"
+    );
     let refused = etcd.kv().put(put("late", "x")).await.expect_err("etcd takes no more");
     assert_eq!(refused.message(), "etcdserver: corrupt cluster");
     load.more(50).await;
@@ -165,7 +168,7 @@ async fn a_replica_lets_etcd_check_logins() {
     };
     let since = Instant::now();
     while as_ann(&["get", "a"]).code != Some(0) {
-        assert!(since.elapsed() < WAIT, "{:?}\n{}", as_ann(&["get", "a"]), ours.said());
+        assert!(since.elapsed() < WAIT, "{:?}\n{}", as_ann(&["get", "a"]), ours.printed());
     }
     for consistency in ["--consistency=l", "--consistency=s"] {
         assert_eq!(as_ann(&["get", "a", consistency]).out, "a\n1\n");
@@ -184,8 +187,8 @@ async fn a_replica_lets_etcd_check_logins() {
     assert_eq!(run(&etcdctl, &etcd.address(), &revoke, b"").code, Some(0));
     assert!(as_ann(&["get", "a"]).err.contains("permission denied"));
     let finish = [&root[..], &["follow", "finish"]].concat();
-    let said = run(Path::new(env!("CARGO_BIN_EXE_kvorum")), &ours.address(), &finish, b"");
-    assert_eq!(said.code, Some(0), "{said:?}");
+    let printed = run(Path::new(env!("CARGO_BIN_EXE_kvorum")), &ours.address(), &finish, b"");
+    assert_eq!(printed.code, Some(0), "{printed:?}");
     assert!(as_ann(&["get", "a"]).err.contains("permission denied"), "with its own password");
     let read = [&root[..], &["get", "a"]].concat();
     assert_eq!(run(&etcdctl, &ours.address(), &read, b"").out, "a\n1\n");
@@ -210,8 +213,8 @@ async fn a_replica_refuses_another_history() {
     second.ready().await;
     second.kv().put(put("a", "x")).await.expect("it writes");
     ours.start();
-    let (status, said) = ours.ends();
-    assert!(!status.success() && said.contains("is not the one that was followed"), "{said}");
+    let (status, printed) = ours.ends();
+    assert!(!status.success() && printed.contains("is not the one that was followed"), "{printed}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -251,7 +254,7 @@ async fn a_replica_may_follow_only_some_keys() {
     let read = ["get", "a/3", "--consistency=s", "--print-value-only"];
     let since = Instant::now();
     while run(&etcdctl, &ours.address(), &read, b"").out != "x\n" {
-        assert!(since.elapsed() < WAIT, "{}", ours.said());
+        assert!(since.elapsed() < WAIT, "{}", ours.printed());
     }
 }
 
@@ -266,7 +269,7 @@ async fn a_replica_that_cannot_load_its_data_still_forwards_writes_and_shows_its
     ours.start();
     let since = Instant::now();
     while !run(&etcdctl, &ours.address(), &["alarm", "list"], b"").out.contains("NOSPACE") {
-        assert!(since.elapsed() < WAIT, "{}", ours.said());
+        assert!(since.elapsed() < WAIT, "{}", ours.printed());
     }
     ask(&etcdctl, &ours.address(), "put a 1");
     assert_eq!(value(&etcd, "a").await, "1");

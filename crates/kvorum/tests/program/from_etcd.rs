@@ -31,9 +31,9 @@ const WRITES: &[&str] = &[
 
 pub(crate) fn ask(etcdctl: &Path, address: &str, line: &str) -> String {
     let args: Vec<&str> = line.split(' ').collect();
-    let said = run(etcdctl, address, &args, b"");
-    assert_eq!(said.code, Some(0), "{line}: {said:?}");
-    said.out
+    let printed = run(etcdctl, address, &args, b"");
+    assert_eq!(printed.code, Some(0), "{line}: {printed:?}");
+    printed.out
 }
 
 /// All keys, history, leases, users and roles.
@@ -62,8 +62,8 @@ async fn a_server_continues_where_etcd_was_killed() {
     let server = || server::members(&["default"]).remove(0);
     let mut early = server().at(first.data());
     early.start();
-    let (status, said) = early.ends();
-    assert!(!status.success() && said.contains("stop the etcd that runs there"), "{said}");
+    let (status, printed) = early.ends();
+    assert!(!status.success() && printed.contains("stop the etcd that runs there"), "{printed}");
 
     WRITES.iter().for_each(|line| drop(ask(&etcdctl, &first.address, line)));
     let url = format!("http://{}", first.address);
@@ -81,7 +81,7 @@ async fn a_server_continues_where_etcd_was_killed() {
     let mut ours = server().at(dir.path().join("data"));
     ours.start();
     ours.ready().await;
-    assert!(ours.said().contains("Do not start etcd here again"), "{}", ours.said());
+    assert!(ours.printed().contains("Do not start etcd here again"), "{}", ours.printed());
     let theirs = Etcd::start_in(copied, &etcd, &etcdctl);
     let kept = all(&etcdctl, &ours.address());
     assert_eq!(kept, all(&etcdctl, &theirs.address));
@@ -129,8 +129,8 @@ async fn three_servers_keep_what_three_etcds_had_acknowledged() {
 fn assert_diff_reads(member: &Server) {
     let (dir, before) = (member.data().display().to_string(), files(&member.data()));
     let args = ["diff", "--data-dir", &dir, "--rev", "1"];
-    let said = run(env!("CARGO_BIN_EXE_kvorum").as_ref(), &member.address(), &args, b"");
-    assert!(said.out.starts_with("+ "), "{said:?}");
+    let printed = run(env!("CARGO_BIN_EXE_kvorum").as_ref(), &member.address(), &args, b"");
+    assert!(printed.out.starts_with("+ "), "{printed:?}");
     assert_eq!(files(&member.data()), before);
 }
 

@@ -471,8 +471,8 @@ async fn streams_are_answered_as_by_etcd() {
     let (theirs, ours) = (etcd.address.as_str(), server.address());
     for (path, body) in BEFORE_STREAMS {
         for address in [theirs, &ours] {
-            let (status, said) = ask(address, path, body).await;
-            assert_eq!(status, 200, "{path} {body}: {said}");
+            let (status, printed) = ask(address, path, body).await;
+            assert_eq!(status, 200, "{path} {body}: {printed}");
         }
     }
     let mut differ = Vec::new();

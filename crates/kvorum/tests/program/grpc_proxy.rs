@@ -20,9 +20,9 @@ type Stream =
     (tokio::sync::mpsc::UnboundedSender<pb::WatchRequest>, tonic::Streaming<pb::WatchResponse>);
 
 async fn watch(channel: &Channel, create: pb::WatchCreateRequest) -> Stream {
-    let (say, said) = tokio::sync::mpsc::unbounded_channel();
+    let (say, printed) = tokio::sync::mpsc::unbounded_channel();
     say.send(create.into()).expect("the other end is here");
-    let stream = UnboundedReceiverStream::new(said);
+    let stream = UnboundedReceiverStream::new(printed);
     let answers = WatchClient::new(channel.clone()).watch(stream).await.expect("it watches");
     (say, answers.into_inner())
 }

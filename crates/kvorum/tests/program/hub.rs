@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use tokio_tungstenite::tungstenite::Error;
 
-use crate::common::{Hub, said, spawn, wait_for_end};
+use crate::common::{Hub, printed, spawn, wait_for_end};
 
 fn status(answer: &str) -> &str {
     answer.split(' ').nth(1).expect("an HTTP answer")
@@ -93,9 +93,9 @@ async fn a_port_in_use_is_reported() {
     let url = format!("http://{}", hub.address());
     let mut child = spawn(other.path(), &url, &other.path().join("data"));
     assert!(!wait_for_end(&mut child).success());
-    let said = said(other.path());
-    assert!(said.contains(&format!("port {}", hub.port)), "{said}");
-    assert!(said.contains("--listen-client-urls"), "{said}");
+    let printed = printed(other.path());
+    assert!(printed.contains(&format!("port {}", hub.port)), "{printed}");
+    assert!(printed.contains("--listen-client-urls"), "{printed}");
     assert!(!other.path().join("data").exists(), "nothing is left behind");
 }
 
@@ -107,9 +107,9 @@ async fn two_hubs_do_not_share_a_directory() {
     std::fs::write(other.path().join("site/build.json"), "{\"build\":\"\"}").expect("writes");
     let mut child = spawn(other.path(), "http://127.0.0.1:0", &hub.data());
     assert!(!wait_for_end(&mut child).success());
-    let said = said(other.path());
-    assert!(said.contains("another hub uses the data directory"), "{said}");
-    assert!(said.contains("--data-dir"), "{said}");
+    let printed = printed(other.path());
+    assert!(printed.contains("another hub uses the data directory"), "{printed}");
+    assert!(printed.contains("--data-dir"), "{printed}");
 }
 
 #[tokio::test]

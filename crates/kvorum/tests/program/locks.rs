@@ -39,8 +39,8 @@ async fn any_member_keeps_a_lease_alive() {
     let put = pb::PutRequest { key: "k".into(), lease, ..Default::default() };
     servers[leader].kv().put(put).await.expect("it is put");
     // A stream at a follower renews the lease for three times its TTL.
-    let (say, said) = tokio::sync::mpsc::channel(1);
-    let requests = tokio_stream::wrappers::ReceiverStream::new(said);
+    let (say, printed) = tokio::sync::mpsc::channel(1);
+    let requests = tokio_stream::wrappers::ReceiverStream::new(printed);
     let mut client = LeaseClient::new(servers[(leader + 1) % 3].channel());
     let answers = client.lease_keep_alive(requests);
     let (answers, sent) = tokio::join!(answers, say.send(pb::LeaseKeepAliveRequest { id: lease }));

@@ -71,7 +71,7 @@ async fn same_hash(servers: &[&Server]) {
                     hashes.push(answer.into_inner().hash);
                     break;
                 }
-                Err(status) => assert!(since.elapsed() < WAIT, "{status}: {}", server.said()),
+                Err(status) => assert!(since.elapsed() < WAIT, "{status}: {}", server.printed()),
             }
             sleep(Duration::from_millis(20)).await;
         }
@@ -108,9 +108,9 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
     second.ready().await;
 
     remove(&first, id).await.expect("it is removed");
-    let (status, said) = second.ends();
+    let (status, printed) = second.ends();
     assert!(!status.success());
-    assert!(said.contains("permanently removed"), "{said}");
+    assert!(printed.contains("permanently removed"), "{printed}");
     load.more(100).await;
     let keys = load.stop().await;
 
@@ -147,13 +147,13 @@ async fn a_surviving_member_forms_a_new_cluster() {
     assert_eq!(read.kvs[0].value, "1");
     let since = Instant::now();
     while list(&survivor).await.len() > 1 {
-        assert!(since.elapsed() < WAIT, "{}", survivor.said());
+        assert!(since.elapsed() < WAIT, "{}", survivor.printed());
         sleep(Duration::from_millis(20)).await;
     }
     // A removed member that returns is told so.
     lost.start();
-    let (_, said) = lost.ends();
-    assert!(said.contains("permanently removed"), "{said}");
+    let (_, printed) = lost.ends();
+    assert!(printed.contains("permanently removed"), "{printed}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -163,8 +163,8 @@ async fn initial_members_find_each_other_by_discovery() {
     let mut found =
         ["a", "b", "c"].map(|name| members(&[name]).remove(0).that_finds(&registry, "t"));
     found[0].start();
-    let (status, said) = found[0].ends();
-    assert!(!status.success() && said.contains("discovery: size key not found"), "{said}");
+    let (status, printed) = found[0].ends();
+    assert!(!status.success() && printed.contains("discovery: size key not found"), "{printed}");
     registry.kv().put(put(size, "2")).await.expect("puts");
     found[0].start();
     found[1].start();
@@ -172,8 +172,8 @@ async fn initial_members_find_each_other_by_discovery() {
     found[1].ready().await;
     found[0].kv().put(put("a", "1")).await.expect("puts");
     found[2].start();
-    let (status, said) = found[2].ends();
-    assert!(!status.success() && said.contains("discovery: cluster is full"), "{said}");
+    let (status, printed) = found[2].ends();
+    assert!(!status.success() && printed.contains("discovery: cluster is full"), "{printed}");
     // After its first start, a member does not need the discovery service.
     drop(registry);
     for member in &mut found[..2] {
@@ -197,7 +197,7 @@ async fn servers_that_joined_by_invitation_outlive_their_inviter() {
     let since = Instant::now();
     for guest in &guests {
         while guest.status().await.is_none_or(|status| status.leader == 0 || status.is_learner) {
-            assert!(since.elapsed() < WAIT, "it has no vote: {}", guest.said());
+            assert!(since.elapsed() < WAIT, "it has no vote: {}", guest.printed());
             sleep(Duration::from_millis(50)).await;
         }
     }

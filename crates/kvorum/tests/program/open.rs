@@ -38,8 +38,9 @@ fn a_build_without_a_page_gives_advice() {
     let home = tempfile::tempdir().expect("a directory");
     let mut child = kvorum(home.path(), &["--port", &free_port().to_string()]);
     assert!(!wait_for_end(&mut child).success());
-    let said = std::io::read_to_string(child.stderr.take().expect("it is piped")).expect("a text");
-    assert!(said.contains("--site DIR") && said.contains("--release"), "{said}");
+    let printed =
+        std::io::read_to_string(child.stderr.take().expect("it is piped")).expect("a text");
+    assert!(printed.contains("--site DIR") && printed.contains("--release"), "{printed}");
 }
 
 #[test]
@@ -49,7 +50,8 @@ fn a_port_in_use_names_the_flag() {
     let port = held.local_addr().expect("it listens").port().to_string();
     let mut child = kvorum(home.path(), &["--port", &port, "--site", "page"]);
     assert!(!wait_for_end(&mut child).success());
-    let said = std::io::read_to_string(child.stderr.take().expect("it is piped")).expect("a text");
-    assert!(said.contains(&port) && said.contains("--port"), "{said}");
-    assert!(!said.contains("--listen-client-urls"), "{said}");
+    let printed =
+        std::io::read_to_string(child.stderr.take().expect("it is piped")).expect("a text");
+    assert!(printed.contains(&port) && printed.contains("--port"), "{printed}");
+    assert!(!printed.contains("--listen-client-urls"), "{printed}");
 }

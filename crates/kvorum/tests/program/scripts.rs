@@ -28,8 +28,8 @@ fn text(bytes: &[u8]) -> String {
 async fn a_password_can_come_from_a_pipe() {
     let server = one().await;
     let ctl = |args: &[&str], input: &str| {
-        let said = run(ETCDCTL.as_ref(), &server.address(), args, input.as_bytes());
-        (said.code, said.out, said.err)
+        let printed = run(ETCDCTL.as_ref(), &server.address(), args, input.as_bytes());
+        (printed.code, printed.out, printed.err)
     };
     let (code, out, err) = ctl(&["user", "add", "root"], "pw\npx\n");
     assert_eq!((code, err.as_str()), (Some(128), "Error: given passwords are different"), "{out}");
@@ -80,8 +80,8 @@ fn an_unknown_command_is_reported() {
 async fn diff_shows_what_has_changed() {
     let (server, mut other) = (one().await, one().await);
     let ctl = |args: &[&str]| {
-        let said = run(ETCDCTL.as_ref(), &server.address(), args, b"");
-        (said.code, said.out)
+        let printed = run(ETCDCTL.as_ref(), &server.address(), args, b"");
+        (printed.code, printed.out)
     };
     for args in
         [["put", "a", "1"], ["put", "b", "1"], ["put", "c", "1"], ["put", "b", "two\nlines"]]

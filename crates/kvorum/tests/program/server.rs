@@ -106,7 +106,7 @@ async fn a_stopping_leader_transfers_leadership() {
     let keys = load.stop().await;
     all_there(&servers[next], &keys).await;
     // The new leader was asked to lead, and did not wait for an election timeout.
-    let handed_over = servers.iter().any(|server| server.said().contains("is Leader term=2"));
+    let handed_over = servers.iter().any(|server| server.printed().contains("is Leader term=2"));
     assert!(handed_over, "a second term right after the first");
 }
 
@@ -192,7 +192,7 @@ fn copy(from: &Path, to: &Path) {
 
 /// Starts a member that must be refused: it runs, logs `words`, and does not serve.
 async fn is_refused(server: &mut Server, words: &str) {
-    let before = server.said().len();
+    let before = server.printed().len();
     server.start();
     let since = Instant::now();
     let error = loop {
@@ -201,12 +201,12 @@ async fn is_refused(server: &mut Server, words: &str) {
         if error.message().contains("refused") {
             break error;
         }
-        assert!(since.elapsed() < WAIT, "{error}: {}", server.said());
+        assert!(since.elapsed() < WAIT, "{error}: {}", server.printed());
         tokio::time::sleep(Duration::from_millis(20)).await;
     };
     assert!(error.message().contains(words), "{error}");
-    let said = server.said();
-    assert!(said[before..].contains(words), "{said}");
+    let printed = server.printed();
+    assert!(printed[before..].contains(words), "{printed}");
     assert!(server.runs());
 }
 
@@ -256,20 +256,20 @@ async fn a_member_with_an_unexpected_name_is_reported() {
     other[1].start();
     let words = "member \"x\" is none of the initial members of member \"a\"";
     let since = Instant::now();
-    while !known[0].said().contains(words) {
-        let said = [known[0].said(), other[1].said()];
-        assert!(since.elapsed() < WAIT, "{said:?}");
+    while !known[0].printed().contains(words) {
+        let printed = [known[0].printed(), other[1].printed()];
+        assert!(since.elapsed() < WAIT, "{printed:?}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    assert!(known[0].said().contains("WARN"), "{}", known[0].said());
+    assert!(known[0].printed().contains("WARN"), "{}", known[0].printed());
 }
 
 /// Starts a member that must refuse its directory.
 fn refused(server: &mut Server) -> String {
     server.start();
-    let (status, said) = server.ends();
-    assert_eq!(status.code(), Some(1), "{said}");
-    said
+    let (status, printed) = server.ends();
+    assert_eq!(status.code(), Some(1), "{printed}");
+    printed
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -278,8 +278,11 @@ async fn a_directory_of_another_member_is_refused() {
     server.kv().put(put("a", "1")).await.expect("puts");
     let data = server.data().display().to_string();
     let mut second = members(&["default"]).remove(0).in_directory(&server);
-    let said = refused(&mut second);
-    assert!(said.contains("is in use by another process") && said.contains(&data), "{said}");
+    let printed = refused(&mut second);
+    assert!(
+        printed.contains("is in use by another process") && printed.contains(&data),
+        "{printed}"
+    );
 
     server.kill();
     let path = server.data().join("log-00000001");
@@ -288,13 +291,13 @@ async fn a_directory_of_another_member_is_refused() {
     // The damage is in the first batch. Later ones prove that it was synced.
     damaged[40 + 50] ^= 1;
     fs::write(&path, &damaged).expect("writes");
-    let said = refused(&mut server);
-    assert!(said.contains("damaged") && said.contains("replace this member"), "{said}");
+    let printed = refused(&mut server);
+    assert!(printed.contains("damaged") && printed.contains("replace this member"), "{printed}");
     assert_eq!(fs::read(&path).expect("is there"), damaged, "nothing is overwritten");
 
     fs::write(&path, b"something else, by somebody else, which is longer").expect("writes");
-    let said = refused(&mut server);
-    assert!(said.contains("not a Kvorum log"), "{said}");
+    let printed = refused(&mut server);
+    assert!(printed.contains("not a Kvorum log"), "{printed}");
 
     fs::write(&path, &good).expect("writes");
     server.start();
@@ -307,22 +310,22 @@ async fn a_directory_of_another_member_is_refused() {
 async fn invalid_directories_are_refused() {
     let mut etcd = members(&["a"]).remove(0);
     fs::create_dir_all(etcd.data().join("member/wal")).expect("makes");
-    let said = refused(&mut etcd);
-    assert!(said.contains("the data of etcd are not whole"), "{said}");
+    let printed = refused(&mut etcd);
+    assert!(printed.contains("the data of etcd are not whole"), "{printed}");
 
     let mut file = members(&["a"]).remove(0);
     fs::write(file.data(), "").expect("writes");
-    let said = refused(&mut file);
-    assert!(said.contains("cannot make the data directory"), "{said}");
+    let printed = refused(&mut file);
+    assert!(printed.contains("cannot make the data directory"), "{printed}");
 
     let mut server = one().await;
     let mut other = members(&["a"]).remove(0);
     other.client = server.client;
-    let said = refused(&mut other);
-    assert!(said.contains("is in use") && said.contains("--listen-client-urls"), "{said}");
+    let printed = refused(&mut other);
+    assert!(printed.contains("is in use") && printed.contains("--listen-client-urls"), "{printed}");
     let mut other = members(&["a"]).remove(0).with(&["--election-timeout", "100"]);
-    let said = refused(&mut other);
-    assert!(said.contains("should be at least as 5 times as"), "{said}");
+    let printed = refused(&mut other);
+    assert!(printed.contains("should be at least as 5 times as"), "{printed}");
     server.kill();
 }
 
@@ -340,9 +343,12 @@ async fn a_log_that_cannot_be_written_stops_the_member() {
         acknowledged += 1;
         assert!(acknowledged < 100, "the limit is not there");
     }
-    let (status, said) = server.ends();
-    assert_eq!(status.code(), Some(1), "{said}");
-    assert!(said.contains("the log stopped") && said.contains("cannot be written"), "{said}");
+    let (status, printed) = server.ends();
+    assert_eq!(status.code(), Some(1), "{printed}");
+    assert!(
+        printed.contains("the log stopped") && printed.contains("cannot be written"),
+        "{printed}"
+    );
 
     server.file_blocks = None;
     server.start();
@@ -380,9 +386,11 @@ async fn the_benchmark_sends_the_requests_of_kubernetes() {
         .output()
         .expect("it runs");
     assert!(bench.status.success(), "{}", String::from_utf8_lossy(&bench.stderr));
-    let said: serde_json::Value = serde_json::from_slice(&bench.stdout).expect("it is JSON");
-    assert_eq!(said[0]["requests"], 60);
-    assert!(said[0]["list_p50_ms"].as_f64() > Some(0.0) && said[0]["update_p99_ms"].is_number());
+    let printed: serde_json::Value = serde_json::from_slice(&bench.stdout).expect("it is JSON");
+    assert_eq!(printed[0]["requests"], 60);
+    assert!(
+        printed[0]["list_p50_ms"].as_f64() > Some(0.0) && printed[0]["update_p99_ms"].is_number()
+    );
     let all = pb::RangeRequest {
         key: "/registry/pods/".into(),
         range_end: "/registry/pods0".into(),

@@ -16,9 +16,9 @@ const READY: &str = "\"msg\":\"ready to serve client requests\"";
 fn runs(dir: &Path, command: &mut Command) -> String {
     let log = File::create(dir.join("log")).expect("a file");
     let mut child = command.stderr(log).spawn().expect("it starts");
-    let said = logged(dir, READY);
+    let printed = logged(dir, READY);
     end(&mut child);
-    said
+    printed
 }
 
 #[test]

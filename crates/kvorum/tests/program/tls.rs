@@ -105,7 +105,7 @@ fn ctl(server: &Server, dir: &Path, authority: &str, name: &str, words: &[&str])
                 move || crate::common::etcd::run(&program, address, words, b"")
             })
         };
-        programs.map(run).map(|said| said.join().expect("no panic"))
+        programs.map(run).map(|printed| printed.join().expect("no panic"))
     });
     assert_eq!((theirs.code, &theirs.out), (ours.code, &ours.out), "{theirs:?} {ours:?}");
     theirs
@@ -144,7 +144,7 @@ async fn clients_and_peers_need_valid_certificates() {
     }
     assert_eq!(put("ca").out, "OK\n", "the very certificate that is trusted");
     assert_ne!(put("").code, Some(0), "without a certificate");
-    assert!(servers[1].said().contains("rejected connection on client endpoint"));
+    assert!(servers[1].printed().contains("rejected connection on client endpoint"));
     authority.revoke(&[3]);
     assert_ne!(put("bob").code, Some(0), "his is revoked");
     assert_eq!(put("alice").out, "OK\n");
@@ -219,11 +219,11 @@ fn servers_join_by_invitation_through_a_hub_with_tls() {
         loop {
             let authority = path("ca.pem");
             let all = [&["ctl", "--endpoints", &hub, "--cacert", &authority], words].concat();
-            let said = kvorum(&all).output().expect("it runs");
-            if said.status.success() {
-                return String::from_utf8(said.stdout).expect("a text");
+            let printed = kvorum(&all).output().expect("it runs");
+            if printed.status.success() {
+                return String::from_utf8(printed.stdout).expect("a text");
             }
-            assert!(since.elapsed() < WAIT, "{words:?}: {said:?}");
+            assert!(since.elapsed() < WAIT, "{words:?}: {printed:?}");
         }
     };
     let _first = server("a", &["--initial-cluster=a=relay", "--relay", &hub]);
@@ -262,8 +262,8 @@ async fn problems_with_certificates_are_reported_at_the_start() {
         let mut server = server.with(&[&url]).with(&flags);
         server.start();
         let since = Instant::now();
-        let (status, said) = server.ends();
+        let (status, printed) = server.ends();
         assert!(since.elapsed() < WAIT && status.code() == Some(1), "{flags:?}");
-        assert!(said.contains(why), "{flags:?}: {said}");
+        assert!(printed.contains(why), "{flags:?}: {printed}");
     }
 }

@@ -116,9 +116,9 @@ user delete root
 ";
 
 /// Runs all commands.
-fn said(etcdctl: &std::path::Path, address: &str) -> Vec<(String, Printed)> {
+fn printed(etcdctl: &std::path::Path, address: &str) -> Vec<(String, Printed)> {
     let lines = COMMANDS.lines().filter(|line| !line.is_empty());
-    let said = lines.map(|line| {
+    let printed = lines.map(|line| {
         let (first, rest) = line.split_once(' ').expect("a command has two words");
         let (user, command) = match first {
             "ann" => (Some("ann:annpw"), rest),
@@ -128,14 +128,14 @@ fn said(etcdctl: &std::path::Path, address: &str) -> Vec<(String, Printed)> {
         };
         let user = user.iter().flat_map(|user| ["--user", user]);
         let args: Vec<&str> = user.chain(command.split(' ')).collect();
-        let mut said = run(etcdctl, address, &args, b"");
+        let mut printed = run(etcdctl, address, &args, b"");
         // Ids differ between clusters.
         if command.starts_with("member list") {
-            said.out.clear();
+            printed.out.clear();
         }
-        (line.to_owned(), said)
+        (line.to_owned(), printed)
     });
-    said.collect()
+    printed.collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -146,10 +146,10 @@ async fn commands_on_users_print_the_same_as_with_etcd() {
     let _members = cluster(&hub).await;
     let servers = server::three().await;
     let etcd = Etcd::start(&etcd, &etcdctl);
-    let theirs = said(&etcdctl, &etcd.address);
+    let theirs = printed(&etcdctl, &etcd.address);
     let mut wrong = Vec::new();
     for address in [servers[1].address(), hub.address()] {
-        for ((line, ours), (_, theirs)) in said(&etcdctl, &address).iter().zip(&theirs) {
+        for ((line, ours), (_, theirs)) in printed(&etcdctl, &address).iter().zip(&theirs) {
             if ours != theirs {
                 wrong.push(format!("{line}\n ours:   {ours:?}\n theirs: {theirs:?}"));
             }
