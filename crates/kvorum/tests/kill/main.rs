@@ -132,7 +132,7 @@ async fn live(rounds: u64, syncs: u64, seed: u64) -> Result<Judged, String> {
         hit.iter().for_each(|&index| servers[index].kill());
         sleep(Duration::from_millis(random.below(400))).await;
         hit.iter().for_each(|&index| servers[index].start());
-        let pause = callers.more(1).await.map_err(|error| with_said(&error, &servers))?;
+        let pause = callers.more(1).await.map_err(|error| with_logs(&error, &servers))?;
         if pause > PAUSE_MAX {
             return Err(format!("round {round}: no write for {pause:?}"));
         }
@@ -141,7 +141,7 @@ async fn live(rounds: u64, syncs: u64, seed: u64) -> Result<Judged, String> {
         }
     }
     callers.quiet().await;
-    let settled = settle(&servers).await.map_err(|error| with_said(&error, &servers));
+    let settled = settle(&servers).await.map_err(|error| with_logs(&error, &servers));
     let (record, seen) = callers.stop(*settled.as_ref().unwrap_or(&0)).await?;
     let judged = record.check(seen)?;
     settled?;
@@ -160,7 +160,7 @@ async fn live(rounds: u64, syncs: u64, seed: u64) -> Result<Judged, String> {
     Ok(judged)
 }
 
-fn with_said(error: &str, servers: &[Server]) -> String {
+fn with_logs(error: &str, servers: &[Server]) -> String {
     let printed = servers.iter().map(|server| {
         let printed = server.printed();
         let lines: Vec<&str> = printed.lines().rev().take(8).collect();
