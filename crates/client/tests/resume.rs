@@ -187,12 +187,12 @@ impl World {
             let Some(member) = &mut self.member else { return };
             let Some(response) = member.under_way.pop_front() else { return };
             let session = member.session;
-            self.say(session, &ServerMessage::Watch(response));
+            self.send_message(session, &ServerMessage::Watch(response));
             self.drain();
         }
     }
 
-    fn say(&mut self, session: u64, message: &ServerMessage) {
+    fn send_message(&mut self, session: u64, message: &ServerMessage) {
         let body = message.encode_to_vec();
         self.client.handle(self.now, Input::Message { session, body: &body });
     }
@@ -201,7 +201,7 @@ impl World {
         self.behind = behind;
         if let Some(member) = self.member.take() {
             let lost = ServerMessage::Lost(Error::Unavailable("gone".into()));
-            self.say(member.session, &lost);
+            self.send_message(member.session, &lost);
         }
     }
 

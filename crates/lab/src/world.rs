@@ -223,7 +223,7 @@ impl World {
         };
         self.history.ask(name, request.clone(), &self.invariants.truth);
         self.story.ask(self.cluster.now(), member, ask, id);
-        if !self.cluster.say(name, &ClientMessage::Request(Call::new(id, request))) {
+        if !self.cluster.send_message(name, &ClientMessage::Request(Call::new(id, request))) {
             self.story.unheard(self.cluster.now(), member, id);
             self.history.lost(name);
         }

@@ -202,7 +202,7 @@ impl Cluster {
 
     /// Sends a message from the client on a machine or from a console. Returns false if there is
     /// neither.
-    pub fn say(&mut self, client: &str, message: &ClientMessage) -> bool {
+    pub fn send_message(&mut self, client: &str, message: &ClientMessage) -> bool {
         let mut message = message.clone();
         if let Some(fault) = self.settings.host_fault {
             fault.alter(&mut message);

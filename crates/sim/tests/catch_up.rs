@@ -30,7 +30,7 @@ const PUTS_A_SECOND: u64 = 10_000 / SCALE as u64;
 fn put(cluster: &mut Cluster, id: u64, bytes: usize) {
     let (key, value) = (format!("k{id}").into(), vec![b'x'; bytes].into());
     let request = Request::Put(PutRequest { key, value, ..PutRequest::default() });
-    assert!(cluster.say("1", &ClientMessage::Request(Call::new(id, request))));
+    assert!(cluster.send_message("1", &ClientMessage::Request(Call::new(id, request))));
 }
 
 /// The number of entries that a member has not applied.

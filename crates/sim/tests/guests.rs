@@ -55,7 +55,7 @@ impl Party {
             self.asked += 1;
             let call = Call::new(self.asked, request.clone());
             self.cluster.replies.clear();
-            self.cluster.say(machine, &ClientMessage::Request(call));
+            self.cluster.send_message(machine, &ClientMessage::Request(call));
             let soon = self.cluster.now() + 500;
             while self.cluster.now() < soon && self.cluster.step(soon) {
                 let done = |(_, message): &(String, ServerMessage)| match message {

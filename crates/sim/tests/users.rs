@@ -26,7 +26,7 @@ fn no_directory_holds_a_password() {
         AuthenticateRequest { name, password, ..<_>::default() }.into(),
     ];
     for (id, request) in requests.into_iter().enumerate() {
-        assert!(cluster.say("2", &ClientMessage::Request(Call::new(id as u64, request))));
+        assert!(cluster.send_message("2", &ClientMessage::Request(Call::new(id as u64, request))));
         let until = cluster.now() + 10_000;
         assert!(cluster.run_to(until, |cluster| cluster.replies.len() > id));
     }

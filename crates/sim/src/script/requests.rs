@@ -30,7 +30,7 @@ impl Runner {
         {
             self.logins.insert(*id, login.name.clone());
         }
-        self.say(client, &message)?;
+        self.send_message(client, &message)?;
         Ok(String::new())
     }
 
@@ -40,17 +40,20 @@ impl Runner {
         for n in 0..count {
             let (key, value) = (format!("k{n}").into(), vec![b'x'; size].into());
             let request = Request::Put(PutRequest { key, value, ..PutRequest::default() });
-            self.say(client, &ClientMessage::Request(Call::new(self.requests + 1, request)))?;
+            self.send_message(
+                client,
+                &ClientMessage::Request(Call::new(self.requests + 1, request)),
+            )?;
         }
         Ok(())
     }
 
-    fn say(&mut self, client: &str, message: &ClientMessage) -> Result<()> {
+    fn send_message(&mut self, client: &str, message: &ClientMessage) -> Result<()> {
         if matches!(message, ClientMessage::Request(_)) {
             self.requests += 1;
             self.open += 1;
         }
-        match self.cluster.say(client, message) {
+        match self.cluster.send_message(client, message) {
             true => Ok(()),
             false => Err(format!("there is no client {client:?}").into()),
         }

@@ -25,14 +25,14 @@ impl Life {
             return self.ask_with_lease(&client);
         }
         match self.random.between(0, 100) {
-            0..40 => self.say(&client, Self::put),
-            40..50 => self.say(&client, Self::delete),
-            50..65 => self.say(&client, Self::txn),
-            65..80 => self.say(&client, |life, _| life.range(false)),
-            80..88 => self.say(&client, |life, _| life.range(true)),
-            88..92 => self.say(&client, |life, _| life.old_range()),
-            92..94 => self.say(&client, |life, _| life.compact()),
-            94..96 => self.say(&client, |life, _| life.read_txn()),
+            0..40 => self.send_message(&client, Self::put),
+            40..50 => self.send_message(&client, Self::delete),
+            50..65 => self.send_message(&client, Self::txn),
+            65..80 => self.send_message(&client, |life, _| life.range(false)),
+            80..88 => self.send_message(&client, |life, _| life.range(true)),
+            88..92 => self.send_message(&client, |life, _| life.old_range()),
+            92..94 => self.send_message(&client, |life, _| life.compact()),
+            94..96 => self.send_message(&client, |life, _| life.read_txn()),
             _ => self.watch(&client),
         }
     }
@@ -46,7 +46,7 @@ impl Life {
         }
     }
 
-    fn say(&mut self, client: &str, make: impl FnOnce(&mut Self, u64) -> Request) {
+    fn send_message(&mut self, client: &str, make: impl FnOnce(&mut Self, u64) -> Request) {
         let request = make(self, self.history.next());
         self.request(client, request);
     }
@@ -54,7 +54,7 @@ impl Life {
     /// Sends a request of a client. Returns its number.
     pub(super) fn request(&mut self, client: &str, request: Request) -> u64 {
         let id = self.history.ask(client, request.clone(), &self.invariants.truth);
-        if !self.cluster.say(client, &ClientMessage::Request(Call::new(id, request))) {
+        if !self.cluster.send_message(client, &ClientMessage::Request(Call::new(id, request))) {
             // The request could not be sent. The session is treated as lost once earlier answers
             // were checked.
             self.unheard.push(client.into());
@@ -188,7 +188,10 @@ impl Life {
     /// Creates a watch of a client.
     pub(super) fn begin_watch(&mut self, client: &str, watch: Watch) {
         let request = self.watches.create(client, watch);
-        if !self.cluster.say(client, &ClientMessage::Watch(WatchRequest::Create(request).into())) {
+        if !self
+            .cluster
+            .send_message(client, &ClientMessage::Watch(WatchRequest::Create(request).into()))
+        {
             self.unheard.push(client.into());
         }
     }

@@ -176,7 +176,8 @@ impl<'a> Forger<'a> {
         let machine = machine.expect("there is one").clone();
         for id in 0..4 {
             let put = PutRequest { key: format!("k{id}").into(), ..PutRequest::default() };
-            cluster.say(&machine, &ClientMessage::Request(Call::new(id, Request::Put(put))));
+            cluster
+                .send_message(&machine, &ClientMessage::Request(Call::new(id, Request::Put(put))));
         }
         cluster.run_until(cluster.now() + 300);
         let names: Vec<String> = names.into_iter().filter(|name| *name != machine).collect();
@@ -240,7 +241,8 @@ impl<'a> Forger<'a> {
                 let key = vec![self.input.byte() % 4 + b'a'].into();
                 let request = Request::Put(PutRequest { key, ..PutRequest::default() });
                 let machine = self.machine.clone();
-                self.cluster.say(&machine, &ClientMessage::Request(Call::new(99, request)));
+                self.cluster
+                    .send_message(&machine, &ClientMessage::Request(Call::new(99, request)));
             }
             15 => {
                 let hold = self.input.byte().is_multiple_of(2);
