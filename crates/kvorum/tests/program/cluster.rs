@@ -36,25 +36,25 @@ fn get(key: &str) -> pb::RangeRequest {
 }
 
 struct Watch {
-    say: mpsc::Sender<pb::WatchRequest>,
+    send: mpsc::Sender<pb::WatchRequest>,
     answers: Streaming<pb::WatchResponse>,
 }
 
 impl Watch {
     async fn open(channel: Channel) -> Self {
-        let (say, requests) = mpsc::channel(8);
+        let (send, requests) = mpsc::channel(8);
         let requests = ReceiverStream::new(requests);
         let mut client = WatchClient::new(channel).max_decoding_message_size(usize::MAX);
         let answers = client.watch(requests).await.expect("a stream");
-        Self { say, answers: answers.into_inner() }
+        Self { send, answers: answers.into_inner() }
     }
 
-    async fn say(&self, request: impl Into<pb::WatchRequest>) {
-        self.say.send(request.into()).await.expect("the stream is open");
+    async fn send(&self, request: impl Into<pb::WatchRequest>) {
+        self.send.send(request.into()).await.expect("the stream is open");
     }
 
     async fn create(&self, create: pb::WatchCreateRequest) {
-        self.say(create).await;
+        self.send(create).await;
     }
 
     async fn next(&mut self) -> pb::WatchResponse {
@@ -145,7 +145,7 @@ async fn many_watches_share_a_stream() {
     kv.put(put("a/1", "x")).await.expect("puts");
     let seen = watch.next().await;
     assert_eq!((seen.watch_id, keys(&seen)), (0, vec!["a/1".into()]));
-    watch.say(pb::WatchProgressRequest {}).await;
+    watch.send(pb::WatchProgressRequest {}).await;
     let progress = watch.next().await;
     let revision = progress.header.revision;
     assert_eq!((progress.watch_id, revision, progress.events.len()), (-1, 3, 0));
@@ -153,7 +153,7 @@ async fn many_watches_share_a_stream() {
     watch.create(pb::WatchCreateRequest { watch_id: 1, ..prefix("c", "d") }).await;
     let doubled = watch.next().await;
     assert!(doubled.created && doubled.canceled && doubled.watch_id == -1, "{doubled:?}");
-    watch.say(pb::WatchCancelRequest { watch_id: 0 }).await;
+    watch.send(pb::WatchCancelRequest { watch_id: 0 }).await;
     let canceled = watch.next().await;
     assert_eq!((canceled.canceled, canceled.watch_id), (true, 0));
 
