@@ -137,10 +137,10 @@ pub(crate) fn lines(etcdctl: &Path, address: &str, args: &[&str], count: usize) 
 pub(crate) fn lines_of(mut child: Child, count: usize) -> Vec<String> {
     use std::io::{BufRead, BufReader};
     let out = BufReader::new(child.stdout.take().expect("it is piped"));
-    let (say, printed) = std::sync::mpsc::channel();
+    let (sender, printed) = std::sync::mpsc::channel();
     let reader = std::thread::spawn(move || {
         for line in out.lines().map_while(Result::ok) {
-            if say.send(line).is_err() {
+            if sender.send(line).is_err() {
                 break;
             }
         }

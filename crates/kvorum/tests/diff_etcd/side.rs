@@ -150,7 +150,7 @@ impl Side {
 impl Watches {
     fn open(channel: Channel) -> Self {
         let (requests, to_send) = mpsc::unbounded_channel();
-        let (say, answers) = mpsc::unbounded_channel();
+        let (sender, answers) = mpsc::unbounded_channel();
         tokio::spawn(async move {
             let mut grpc = Grpc::new(channel).max_decoding_message_size(usize::MAX);
             let path = PathAndQuery::from_static("/etcdserverpb.Watch/Watch");
@@ -161,11 +161,11 @@ impl Watches {
             };
             let mut stream = match opened {
                 Ok(stream) => stream.into_inner(),
-                Err(status) => return drop(say.send(Err(status))),
+                Err(status) => return drop(sender.send(Err(status))),
             };
             while let Some(answer) = stream.message().await.transpose() {
                 let is_last = answer.is_err();
-                if say.send(answer).is_err() || is_last {
+                if sender.send(answer).is_err() || is_last {
                     return;
                 }
             }

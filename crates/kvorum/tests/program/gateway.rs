@@ -394,15 +394,15 @@ async fn errors_of_a_stream_are_part_of_it() {
 async fn a_watch_by_websocket_takes_more_requests() {
     let server = server::one().await;
     let mut watch = socket(&server.address(), "/v3/watch").await;
-    let mut say = async |text: &str| {
+    let mut sender = async |text: &str| {
         watch.send(Message::text(text)).await.expect("it is open");
         next(&mut watch).await.expect("an answer")["result"].take()
     };
-    let created = say(r#"{"create_request":{"key":"Zm9v"}}"#).await;
+    let created = sender(r#"{"create_request":{"key":"Zm9v"}}"#).await;
     assert_eq!(created["created"], json!(true));
-    let progress = say(r#"{"progress_request":{}}"#).await;
+    let progress = sender(r#"{"progress_request":{}}"#).await;
     assert_eq!(progress["watch_id"], json!("-1"));
-    let canceled = say(r#"{"cancel_request":{"watch_id":"0"}}"#).await;
+    let canceled = sender(r#"{"cancel_request":{"watch_id":"0"}}"#).await;
     assert_eq!(canceled["canceled"], json!(true));
 
     // Any other call also works by WebSocket, and ends with its answer.

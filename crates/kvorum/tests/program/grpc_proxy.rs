@@ -20,11 +20,11 @@ type Stream =
     (tokio::sync::mpsc::UnboundedSender<pb::WatchRequest>, tonic::Streaming<pb::WatchResponse>);
 
 async fn watch(channel: &Channel, create: pb::WatchCreateRequest) -> Stream {
-    let (say, printed) = tokio::sync::mpsc::unbounded_channel();
-    say.send(create.into()).expect("the other end is here");
+    let (sender, printed) = tokio::sync::mpsc::unbounded_channel();
+    sender.send(create.into()).expect("the other end is here");
     let stream = UnboundedReceiverStream::new(printed);
     let answers = WatchClient::new(channel.clone()).watch(stream).await.expect("it watches");
-    (say, answers.into_inner())
+    (sender, answers.into_inner())
 }
 
 async fn next(stream: &mut Stream) -> pb::WatchResponse {
@@ -85,8 +85,8 @@ async fn a_proxy_shares_watches_and_caches_reads() {
         }
         assert_eq!(values, ["2", "3"]);
     }
-    let (say, _) = &streams[0];
-    say.send(pb::WatchRequest::Progress(pb::WatchProgressRequest {})).expect("it is open");
+    let (sender, _) = &streams[0];
+    sender.send(pb::WatchRequest::Progress(pb::WatchProgressRequest {})).expect("it is open");
     let progress = next(&mut streams[0]).await;
     assert_eq!((progress.watch_id, progress.header.revision), (-1, 4));
     // The others go on when one ends.

@@ -39,18 +39,19 @@ async fn any_member_keeps_a_lease_alive() {
     let put = pb::PutRequest { key: "k".into(), lease, ..Default::default() };
     servers[leader].kv().put(put).await.expect("it is put");
     // A stream at a follower renews the lease for three times its TTL.
-    let (say, printed) = tokio::sync::mpsc::channel(1);
+    let (sender, printed) = tokio::sync::mpsc::channel(1);
     let requests = tokio_stream::wrappers::ReceiverStream::new(printed);
     let mut client = LeaseClient::new(servers[(leader + 1) % 3].channel());
     let answers = client.lease_keep_alive(requests);
-    let (answers, sent) = tokio::join!(answers, say.send(pb::LeaseKeepAliveRequest { id: lease }));
+    let (answers, sent) =
+        tokio::join!(answers, sender.send(pb::LeaseKeepAliveRequest { id: lease }));
     sent.expect("it listens");
     let mut answers = answers.expect("a stream").into_inner();
     for _ in 0..6 {
         let answer = answers.message().await.expect("it lives").expect("the stream goes on");
         assert_eq!((answer.id, answer.ttl), (lease, 2));
         tokio::time::sleep(Duration::from_secs(1)).await;
-        say.send(pb::LeaseKeepAliveRequest { id: lease }).await.expect("it listens");
+        sender.send(pb::LeaseKeepAliveRequest { id: lease }).await.expect("it listens");
     }
     // Without renewals the lease expires.
     let get = || pb::RangeRequest { key: "k".into(), ..Default::default() };
