@@ -58,7 +58,7 @@ impl Member {
     pub(crate) fn restart(&mut self) {
         assert!(self.thread.is_none(), "it runs");
         let (end, ended) = mpsc::channel(1);
-        let (tell, report) = watch::channel(None);
+        let (sender, report) = watch::channel(None);
         let (directory, log) = (self.directory.clone(), LogOptions::new(random(), 0));
         let opened = Opened::open(directory, log, STORE_WORKER, node::generation);
         let Opened { journal, store_worker, recovered, base } =
@@ -66,7 +66,7 @@ impl Member {
         let node = Node::new(self.config(), 0, &recovered, base).expect("of this cluster");
         let port = self.port;
         (self.end, self.report) = (Some(end), report);
-        let run = Run { node, journal, store_worker, tell, started: Instant::now() };
+        let run = Run { node, journal, store_worker, sender, started: Instant::now() };
         self.thread = Some(std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             runtime.expect("a runtime").block_on(run.until(port, ended));
@@ -154,7 +154,7 @@ struct Run {
     node: Node,
     journal: Journal<MemDirectory>,
     store_worker: StoreWorker<MemDirectory>,
-    tell: watch::Sender<Option<MemberReport>>,
+    sender: watch::Sender<Option<MemberReport>>,
     started: Instant,
 }
 
@@ -231,7 +231,7 @@ impl Run {
                         self.node.handle(self.now(), Input::Hashed(hashing));
                     }
                     Output::Report(report) => {
-                        self.tell.send_replace(Some(report));
+                        self.sender.send_replace(Some(report));
                     }
                     Output::Halt(reason) => panic!("the member halted: {reason}"),
                     Output::Reply { .. }
