@@ -71,7 +71,12 @@ impl Watches {
     ///
     /// # Errors
     /// If it does not contain the next events.
-    pub fn told(&mut self, client: &str, response: &WatchResponse, truth: &Truth) -> Check {
+    pub fn check_response(
+        &mut self,
+        client: &str,
+        response: &WatchResponse,
+        truth: &Truth,
+    ) -> Check {
         let id = response.watch_id;
         let Some(watch) = self.watches.get_mut(&(client.to_string(), id)) else {
             return ensure(false, NAME, || format!("{client} knows no watch {id}: {response:?}"));

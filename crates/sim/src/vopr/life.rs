@@ -405,7 +405,7 @@ impl Life {
                 self.history.answered(client, id, result, truth)
             }
             ServerMessage::Watch(response) => {
-                let check = self.watches.told(client, &response, truth);
+                let check = self.watches.check_response(client, &response, truth);
                 self.orphans.extend(self.watches.take_ended());
                 check
             }
