@@ -254,7 +254,7 @@ impl KeyTable {
         let Shown { scope, listing, answered } = self.shown.as_ref()?;
         let copy = scope.serializable.then(|| format!(" in member {}’s own copy", answered.by));
         let keys = text::sentence(&scope.keys()) + &copy.unwrap_or_default();
-        let newest = listing.told();
+        let newest = listing.newest_revision();
         let behind = |why| (Kind::Behind, format!("{keys} as of revision {newest}. {why}"));
         let (kind, text) = match scope.revision {
             Some(then) => {

@@ -258,7 +258,7 @@ impl Listing {
     }
 
     /// The newest known revision.
-    pub fn told(&self) -> i64 {
+    pub fn newest_revision(&self) -> i64 {
         self.newest
     }
 }
