@@ -10,10 +10,10 @@ fn vopr(words: &[&str]) -> (Option<i32>, String) {
 
 #[test]
 fn a_successful_run() {
-    let (code, told) = vopr(&["one", "0"]);
+    let (code, message) = vopr(&["one", "0"]);
     assert_eq!(code, Some(0));
-    assert!(told.starts_with("seed 0: Plan {") && told.contains("trace hash "), "{told}");
-    assert!(!told.contains("FAILED"), "{told}");
+    assert!(message.starts_with("seed 0: Plan {") && message.contains("trace hash "), "{message}");
+    assert!(!message.contains("FAILED"), "{message}");
 }
 
 /// If an invariant is violated, the output names it, shows the last events, and how to repeat the
@@ -21,13 +21,14 @@ fn a_successful_run() {
 #[test]
 fn a_failed_run() {
     let of_a_broken_build = |seed: u64| {
-        let (code, told) = vopr(&["one", &seed.to_string(), "of", "an entry that a start forgets"]);
-        (code != Some(0)).then_some((seed, code, told))
+        let (code, message) =
+            vopr(&["one", &seed.to_string(), "of", "an entry that a start forgets"]);
+        (code != Some(0)).then_some((seed, code, message))
     };
-    let (seed, code, told) = (0..20).find_map(of_a_broken_build).expect("it is noticed");
+    let (seed, code, message) = (0..20).find_map(of_a_broken_build).expect("it is noticed");
     assert_eq!(code, Some(129));
     let end = format!("FAILED seed {seed}: safety, ");
-    let (account, end) = told.split_once(&end).expect("it says what was broken");
+    let (account, end) = message.split_once(&end).expect("it says what was broken");
     let lines = account.lines().filter(|line| line.contains(" append ")).count();
     assert!(lines > 0, "nothing is told of the life:\n{account}");
     assert!(end.ends_with(&format!("replay with: cargo xtask vopr {seed}\n")), "{end}");

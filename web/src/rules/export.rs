@@ -301,20 +301,20 @@ mod tests {
         }
         let utf16: Vec<u8> =
             format!("\u{feff}{file}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-        let told = read(&utf16, 64).expect_err("refuses");
-        assert!(told.contains("saved as UTF-16"), "{told}");
+        let message = read(&utf16, 64).expect_err("refuses");
+        assert!(message.contains("saved as UTF-16"), "{message}");
     }
 
     #[test]
     fn other_files_are_refused_with_a_reason() {
-        let told = |file: &str| read(file.as_bytes(), 64).expect_err("refuses");
-        assert_eq!(told(""), "This is no file of an exported cluster.");
-        assert!(told("PK\x03\x04\n").starts_with("This is no file of an exported cluster: "));
+        let message = |file: &str| read(file.as_bytes(), 64).expect_err("refuses");
+        assert_eq!(message(""), "This is no file of an exported cluster.");
+        assert!(message("PK\x03\x04\n").starts_with("This is no file of an exported cluster: "));
         let newer = file().replace("\"version\":1,\"cl", "\"version\":2,\"cl");
-        assert!(told(&newer).contains("version 2"), "{}", told(&newer));
+        assert!(message(&newer).contains("version 2"), "{}", message(&newer));
         let cut = file().lines().take(2).map(|line| format!("{line}\n")).collect::<String>();
-        assert!(told(&cut).contains("cut off"), "{}", told(&cut));
+        assert!(message(&cut).contains("cut off"), "{}", message(&cut));
         let long = "x".repeat(LINE_BYTES + 1);
-        assert_eq!(told(&long), "Line 1 is longer than any key can be.");
+        assert_eq!(message(&long), "Line 1 is longer than any key can be.");
     }
 }

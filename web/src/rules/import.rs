@@ -127,11 +127,11 @@ mod tests {
             ..TxnResponse::default()
         };
         assert_eq!(are_in(&pairs, &found(&pairs)), Ok(()));
-        let told = are_in(&pairs, &found(&[pair(1, 1), pair(2, 2)])).expect_err("another value");
-        assert!(told.contains("“k2” has another value"), "{told}");
+        let message = are_in(&pairs, &found(&[pair(1, 1), pair(2, 2)])).expect_err("another value");
+        assert!(message.contains("“k2” has another value"), "{message}");
         let mut gone = found(&pairs);
         gone.responses[0] = ResponseOp::Range(RangeResponse::default());
-        let told = are_in(&pairs, &gone).expect_err("gone");
-        assert!(told.contains("“k1” was deleted"), "{told}");
+        let message = are_in(&pairs, &gone).expect_err("gone");
+        assert!(message.contains("“k1” was deleted"), "{message}");
     }
 }

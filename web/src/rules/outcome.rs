@@ -208,16 +208,16 @@ mod tests {
             let value = value.into();
             KeyValue { key: "k".into(), value, mod_revision, version: 1, ..KeyValue::default() }
         };
-        let told = |now: KeyValue| {
+        let message = |now: KeyValue| {
             let fate = fate("Put k", &kv("old", 4), b"new", &now, 9);
             fate.done().unwrap_or_else(|| fate.failed().unwrap_or_default().to_owned())
         };
         assert_eq!(
-            told(kv("new", 7)),
+            message(kv("new", 7)),
             "Put k: it was done at revision 7, though no answer had come."
         );
-        assert_eq!(told(kv("old", 4)), "Put k: it was not done, as of revision 9.");
+        assert_eq!(message(kv("old", 4)), "Put k: it was not done, as of revision 9.");
         let other = "Put k: somebody else has changed the key since, as of revision 9.";
-        assert_eq!(told(kv("other", 8)), other);
+        assert_eq!(message(kv("other", 8)), other);
     }
 }
