@@ -286,8 +286,8 @@ mod tests {
         assert_eq!(build.len(), 16);
         assert_eq!(files["index.html"], format!("<meta content={build}>").into_bytes());
         let hash = "sha256-iOhKHwgDH8rx+b8yrdfA2zkeEYGWiPxYuSu+M+ybv8c=";
-        let told = format!("{{\"build\":\"{build}\",\"files\":{{\"a.wasm\":\"{hash}\"}}}}\n");
-        assert_eq!(files["build.json"], told.into_bytes());
+        let manifest = format!("{{\"build\":\"{build}\",\"files\":{{\"a.wasm\":\"{hash}\"}}}}\n");
+        assert_eq!(files["build.json"], manifest.into_bytes());
         assert_eq!(files["a.wasm"], b"{{build}}");
         assert_ne!(fill(&mut site("other {{build}}")).unwrap(), build);
     }
