@@ -78,16 +78,16 @@ fn a_change_for_many_watches_is_delivered_in_slices() {
     }
     assert_eq!(watchers.step(&store).unwrap().messages.len(), 100);
     store.put(&put("k")).unwrap();
-    let mut told = 0;
+    let mut received = 0;
     loop {
         let step = watchers.step(&store).unwrap();
         assert!(step.messages.len() <= 20, "{}", step.messages.len());
-        told += step.messages.len();
+        received += step.messages.len();
         if !step.more {
             break;
         }
     }
-    assert_eq!(told, 100);
+    assert_eq!(received, 100);
 }
 
 /// A store with this number of keys below `load/`, and watches that read slices of 100 keys.
@@ -120,16 +120,16 @@ fn a_large_change_costs_nothing_to_other_watches() {
     assert_eq!(watchers.step(&store).unwrap().messages.len(), watches as usize);
     unload(&mut store, keys);
     store.put(&put("app/7/")).unwrap();
-    let (mut steps, mut told) = (1, 0);
+    let (mut steps, mut received) = (1, 0);
     loop {
         let step = watchers.step(&store).unwrap();
-        told += step.messages.len();
+        received += step.messages.len();
         if !step.more {
             break;
         }
         steps += 1;
     }
-    assert_eq!(told, 1);
+    assert_eq!(received, 1);
     assert!(steps < 20, "{steps} steps for ten slices of keys");
 }
 
@@ -182,21 +182,21 @@ fn a_large_change_is_delivered_in_fragments() {
     watchers.request(&store, 0, &WatchRequest::Create(create)).unwrap();
     assert_eq!(watchers.step(&store).unwrap().messages.len(), 1);
     unload(&mut store, KEYS);
-    let (mut told, mut fragments) = (0, 0);
+    let (mut received, mut fragments) = (0, 0);
     loop {
         let step = watchers.step(&store).unwrap();
         assert!(step.messages.len() <= 1, "{} at once", step.messages.len());
         for (_, response) in step.messages {
-            told += response.events.len();
+            received += response.events.len();
             fragments += 1;
-            assert_eq!(response.fragment, told < KEYS as usize, "more follows");
+            assert_eq!(response.fragment, received < KEYS as usize, "more follows");
             assert!(response.events.len() < 40_000, "{} events", response.events.len());
         }
         if !step.more {
             break;
         }
     }
-    assert_eq!((told, fragments), (KEYS as usize, 3));
+    assert_eq!((received, fragments), (KEYS as usize, 3));
 }
 
 /// Many watches that read history together are limited like a single one.

@@ -258,15 +258,15 @@ async fn first_messages(address: &str, path: &str, body: &str, count: usize) -> 
 /// The status and the CORS headers of an answer.
 async fn to_browsers(address: &str, head: &str) -> (u16, Vec<String>) {
     let mut answer = request(address, head, r#"{"key":"Zm9v"}"#).await;
-    let mut told = Vec::new();
+    let mut received = Vec::new();
     while let Some(line) = answer.lines.next_line().await.expect("it is sent whole") {
         let line = line.to_ascii_lowercase();
         if line.starts_with("access-control-") || line.starts_with("content-type") {
-            told.push(line);
+            received.push(line);
         }
     }
-    told.sort();
-    (answer.status, told)
+    received.sort();
+    (answer.status, received)
 }
 
 #[tokio::test]

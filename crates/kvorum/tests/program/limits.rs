@@ -50,8 +50,8 @@ async fn a_value_of_ten_megabytes_works_everywhere() {
         assert!(since.elapsed() < WAIT, "it never gets capable");
         sleep(Duration::from_millis(50)).await;
     }
-    let told = timeout(WAIT, events.message()).await.expect("in time").expect("answers");
-    assert_eq!(told.expect("a message").events[0].kv.value.len(), value.len());
+    let received = timeout(WAIT, events.message()).await.expect("in time").expect("answers");
+    assert_eq!(received.expect("a message").events[0].kv.value.len(), value.len());
 
     let too_large = (Code::InvalidArgument, "etcdserver: request is too large".to_owned());
     assert_eq!(code_and_text(kv.put(put("k", &"v".repeat(10 * MIB))).await), too_large);

@@ -104,8 +104,8 @@ async fn after_a_leader_resigns_the_next_candidate_leads() {
     assert_eq!(none.message(), "election: no leader");
     let mut seen = elections(&server).observe(name()).await.expect("a stream").into_inner();
     let mut next = async || {
-        let told = timeout(WAIT, seen.message()).await.expect("it is told in time");
-        let kv = told.expect("the stream goes on").expect("likewise").kv.expect("a leader");
+        let received = timeout(WAIT, seen.message()).await.expect("it is told in time");
+        let kv = received.expect("the stream goes on").expect("likewise").kv.expect("a leader");
         String::from_utf8_lossy(&kv.value).into_owned()
     };
 

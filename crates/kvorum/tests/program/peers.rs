@@ -63,8 +63,8 @@ async fn a_bad_frame_closes_only_its_link() {
         let len = bytes.len();
         let mut socket = peer_socket(target).await;
         send(&mut socket, bytes).await;
-        let (told, reason) = refusal(&mut socket).await;
-        assert_eq!(told, code as u16, "{len} bytes: {reason}");
+        let (received, reason) = refusal(&mut socket).await;
+        assert_eq!(received, code as u16, "{len} bytes: {reason}");
         assert!(!reason.is_empty());
     }
     let mut text = peer_socket(target).await;

@@ -72,8 +72,8 @@ async fn a_bad_frame_closes_only_its_connection() {
         let len = bytes.len();
         let mut bad = hub.socket().await;
         send(&mut bad, bytes).await;
-        let (told, reason) = refusal(&mut bad).await;
-        assert_eq!(told, code as u16, "{len} bytes: {reason}");
+        let (received, reason) = refusal(&mut bad).await;
+        assert_eq!(received, code as u16, "{len} bytes: {reason}");
         assert!(!reason.is_empty());
     }
     let mut text = hub.socket().await;
@@ -105,16 +105,16 @@ async fn the_largest_frame_passes() {
 #[tokio::test]
 async fn a_binding_survives_a_killed_hub() {
     let mut hub = Hub::start().await;
-    let (_, told) = attached(&hub, ClientKind::Console).await;
-    assert_eq!(told.bound, None);
-    let (mut one, told) = attached(&hub, ClientKind::Member(member("1", 1, Some(0xabc)))).await;
-    assert_eq!(told.bound, Some(ClusterId(0xabc)));
+    let (_, received) = attached(&hub, ClientKind::Console).await;
+    assert_eq!(received.bound, None);
+    let (mut one, received) = attached(&hub, ClientKind::Member(member("1", 1, Some(0xabc)))).await;
+    assert_eq!(received.bound, Some(ClusterId(0xabc)));
 
     // The binding was durable before the relay confirmed it.
     hub.kill_and_restart().await;
     assert!(one.send(Message::Ping(Vec::new().into())).await.is_err() || closed_hard(one).await);
-    let (_, told) = attached(&hub, ClientKind::Console).await;
-    assert_eq!(told.bound, Some(ClusterId(0xabc)));
+    let (_, received) = attached(&hub, ClientKind::Console).await;
+    assert_eq!(received.bound, Some(ClusterId(0xabc)));
     let mut foreign = hub.socket().await;
     send(&mut foreign, attach(ClientKind::Member(member("1", 9, Some(0xdef))))).await;
     assert_eq!(refusal(&mut foreign).await.0, CloseCode::Foreign as u16);

@@ -415,7 +415,7 @@ async fn systemd_is_notified_when_a_member_is_ready() {
     let server = members(&["default"]).remove(0);
     let mut server = server.with_env("NOTIFY_SOCKET", format!("@{name}"));
     server.start();
-    let mut told = [0; 64];
-    let length = socket.recv(&mut told).expect("it is told");
-    assert_eq!(&told[..length], b"READY=1");
+    let mut received = [0; 64];
+    let length = socket.recv(&mut received).expect("it is told");
+    assert_eq!(&received[..length], b"READY=1");
 }

@@ -346,10 +346,10 @@ proptest! {
             let compacted = world.model.compacted;
             let canceled = world.clients.compacted.len();
             let due = world.progress_is_due(action);
-            let told = world.clients.progress;
+            let received = world.clients.progress;
             world.act(action)?;
             world.drain()?;
-            prop_assert_eq!(world.clients.progress - told, usize::from(due));
+            prop_assert_eq!(world.clients.progress - received, usize::from(due));
             let too_low = matches!(action, Action::Create(..))
                 && world.clients.compacted.iter().all(|(_, at)| *at <= compacted);
             prop_assert!(world.clients.compacted.len() == canceled || too_low);
