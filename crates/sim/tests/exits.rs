@@ -2,9 +2,9 @@
 
 use std::process::{Command, Output};
 
-fn vopr(words: &[&str]) -> (Option<i32>, String) {
+fn vopr(args: &[&str]) -> (Option<i32>, String) {
     let Output { status, stdout, .. } =
-        Command::new(env!("CARGO_BIN_EXE_vopr")).args(words).output().unwrap();
+        Command::new(env!("CARGO_BIN_EXE_vopr")).args(args).output().unwrap();
     (status.code(), String::from_utf8(stdout).unwrap())
 }
 

@@ -73,9 +73,9 @@ pub(crate) fn find(names: &[&str]) -> Option<PathBuf> {
 /// The command line as a user would type it.
 pub(crate) fn line(command: &Command) -> String {
     let program = Path::new(command.get_program()).file_name().unwrap_or_default().to_owned();
-    let words: Vec<OsString> =
+    let args: Vec<OsString> =
         std::iter::once(program).chain(command.get_args().map(Into::into)).collect();
-    words.iter().map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")
+    args.iter().map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")
 }
 
 /// Prints the current step to stderr, in the form of cargo's own lines.

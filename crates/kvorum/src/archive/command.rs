@@ -72,8 +72,8 @@ struct RestoreArgs {
 }
 
 /// Runs a command line, which begins after `archive`.
-pub(crate) async fn run(words: Vec<OsString>) -> ExitCode {
-    let line = Line::parse_from(std::iter::once("archive".into()).chain(words));
+pub(crate) async fn run(argv: Vec<OsString>) -> ExitCode {
+    let line = Line::parse_from(std::iter::once("archive".into()).chain(argv));
     let done = match line.command {
         Command::List { url, key } => list(&url, &key).await,
         Command::Restore(args) => restore(&args).await,

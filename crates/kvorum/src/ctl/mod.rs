@@ -25,15 +25,15 @@ const ARCHIVE: &str = "archive";
 
 /// Runs the command line if the program was started as `etcdctl` or `etcdutl`.
 pub(crate) fn run_if_called_so() -> Option<ExitCode> {
-    let mut words = std::env::args_os();
-    let program = words.next()?;
+    let mut args = std::env::args_os();
+    let program = args.next()?;
     let called = Path::new(&program).file_name()?;
     let name = NAMES.into_iter().find(|name| called == OsStr::new(name))?;
-    Some(run(name, words.collect()))
+    Some(run(name, args.collect()))
 }
 
 /// Runs a command line, whose arguments after `name` are `words`.
-pub(crate) fn run(name: &str, words: Vec<OsString>) -> ExitCode {
+pub(crate) fn run(name: &str, args: Vec<OsString>) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
@@ -41,12 +41,12 @@ pub(crate) fn run(name: &str, words: Vec<OsString>) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    if name != "etcdutl" && words.first().is_some_and(|word| word == ARCHIVE) {
+    if name != "etcdutl" && args.first().is_some_and(|word| word == ARCHIVE) {
         // Pages have these commands, too, except for this one.
-        return runtime.block_on(archive::command::run(words.into_iter().skip(1).collect()));
+        return runtime.block_on(archive::command::run(args.into_iter().skip(1).collect()));
     }
-    let words: Vec<Bytes> = words.into_iter().map(|word| word.into_vec().into()).collect();
-    let code = runtime.block_on(ctl::run(&Terminal::new(), name, &words));
+    let args: Vec<Bytes> = args.into_iter().map(|word| word.into_vec().into()).collect();
+    let code = runtime.block_on(ctl::run(&Terminal::new(), name, &args));
     // Do not wait for a thread that still reads standard input.
     runtime.shutdown_background();
     ExitCode::from(code)

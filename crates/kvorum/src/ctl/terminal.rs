@@ -101,13 +101,13 @@ impl Host for Terminal {
 
     async fn run(
         &self,
-        words: &[Bytes],
+        args: &[Bytes],
         variables: Vec<(&'static str, String)>,
     ) -> Result<u8, String> {
-        let mut words = words.iter().map(|word| OsString::from_vec(word.to_vec()));
-        let program = words.next().ok_or("no command")?;
+        let mut args = args.iter().map(|word| OsString::from_vec(word.to_vec()));
+        let program = args.next().ok_or("no command")?;
         let mut command = Command::new(&program);
-        let status = command.args(words).envs(variables).kill_on_drop(true).status().await;
+        let status = command.args(args).envs(variables).kill_on_drop(true).status().await;
         let status = status.map_err(|error| format!("{}: {error}", program.display()))?;
         // A process that was ended by a signal has no exit code.
         Ok(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX))

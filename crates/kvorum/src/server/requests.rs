@@ -54,9 +54,9 @@ mod tests {
         requests: RequestArgs,
     }
 
-    fn limits(words: &[&str]) -> RequestLimits {
-        let words = ["kvorum"].iter().chain(words);
-        Line::try_parse_from(words).expect("it can be read").requests.limits()
+    fn limits(args: &[&str]) -> RequestLimits {
+        let args = ["kvorum"].iter().chain(args);
+        Line::try_parse_from(args).expect("it can be read").requests.limits()
     }
 
     #[test]

@@ -52,8 +52,8 @@ fn main() -> ExitCode {
         return kvorum::run(|path| LossyDirectory::open(path, syncs));
     }
     // Like the usual test runner, this accepts parts of tests' names, and one flag.
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let (flags, names): (Vec<_>, Vec<_>) = words.into_iter().partition(|w| w.starts_with("--"));
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    let (flags, names): (Vec<_>, Vec<_>) = args.into_iter().partition(|w| w.starts_with("--"));
     let chosen = |test: &&Test| names.is_empty() || names.iter().any(|part| test.0.contains(part));
     let chosen: Vec<&Test> = TESTS.iter().filter(chosen).collect();
     if flags.iter().any(|flag| flag == "--list") {
@@ -90,8 +90,8 @@ fn killed_at_random() {
 fn caught(syncs: u64) {
     let lost = block_on(live(1, syncs, 7)).err().expect("it is noticed");
     println!("noticed: {lost}");
-    let words = ["was acknowledged, and", "strict_serializability", "a watch saw"];
-    assert!(words.iter().any(|words| lost.contains(words)), "for another reason: {lost}");
+    let args = ["was acknowledged, and", "strict_serializability", "a watch saw"];
+    assert!(args.iter().any(|args| lost.contains(args)), "for another reason: {lost}");
 }
 
 fn number(name: &str) -> Option<u64> {

@@ -28,9 +28,9 @@ fn ctl(server: &Server, args: &[&str]) -> String {
     printed.out
 }
 
-fn archive(env: &[(&'static str, String)], words: &[&str]) -> Output {
+fn archive(env: &[(&'static str, String)], args: &[&str]) -> Output {
     let mut command = Command::new(ours());
-    command.args(["ctl", "archive"]).args(words).envs(env.iter().cloned());
+    command.args(["ctl", "archive"]).args(args).envs(env.iter().cloned());
     command.output().expect("the program is built")
 }
 
@@ -95,8 +95,8 @@ async fn a_moment_before_a_wrong_deletion_comes_back_from_a_bucket() {
     let data = |name: &str| dir.path().join(name);
     let restore = |name: &str, at: &[&str]| {
         let path = data(name).display().to_string();
-        let words = [&["restore", url, "--data-dir", &path], at].concat();
-        let done = archive(&bucket.env(), &words);
+        let args = [&["restore", url, "--data-dir", &path], at].concat();
+        let done = archive(&bucket.env(), &args);
         assert!(done.status.success(), "{}", text(&done));
         text(&done)
     };
@@ -264,8 +264,8 @@ async fn compacted_history_stays_until_it_is_archived() {
     assert_eq!(list.lines().count(), 2, "one span without a gap: {list}");
     let dir = tempfile::tempdir().expect("a directory");
     let data = dir.path().join("data");
-    let words = ["restore", url, "--at", "3", "--data-dir", data.to_str().expect("a name")];
-    let restored = archive(&bucket.env(), &words);
+    let args = ["restore", url, "--at", "3", "--data-dir", data.to_str().expect("a name")];
+    let restored = archive(&bucket.env(), &args);
     assert!(restored.status.success(), "{}", text(&restored));
     assert_eq!(ctl(&started_from(&data).await, &["get", "k"]), "k\n2\n");
 }

@@ -49,8 +49,8 @@ fn utls() -> [PathBuf; 2] {
     [program("ETCDUTL", "etcdutl"), env!("CARGO_BIN_EXE_kvorum").into()]
 }
 
-fn utl(program: &Path, words: &[&str]) -> Output {
-    Command::new(program).arg0("etcdutl").args(words).output().expect("etcdutl starts")
+fn utl(program: &Path, args: &[&str]) -> Output {
+    Command::new(program).arg0("etcdutl").args(args).output().expect("etcdutl starts")
 }
 
 /// Saves a backup and restores it into a directory. Both programs must report the same about it.
@@ -71,14 +71,14 @@ fn restore(by: &Path, etcdctl: &Path, address: &str, name: &str, cluster: &str, 
     );
     assert!(restored.status.success(), "{restored:?}");
     for format in ["simple", "fields", "json", "table", "protobuf"] {
-        for words in
+        for args in
             [&["snapshot", "status", path][..], &["hashkv", path], &["hashkv", path, "--rev=5"]]
         {
-            let words = [words, &["-w", format]].concat();
-            let printed = utls().map(|program| utl(&program, &words));
+            let args = [args, &["-w", format]].concat();
+            let printed = utls().map(|program| utl(&program, &args));
             let printed =
                 printed.map(|printed| (printed.status.code(), String::from_utf8(printed.stdout)));
-            assert_eq!(printed[0], printed[1], "{words:?}");
+            assert_eq!(printed[0], printed[1], "{args:?}");
         }
     }
 }

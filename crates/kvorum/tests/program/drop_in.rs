@@ -115,14 +115,14 @@ fn a_wrong_command_line_ends_as_etcd_does() {
         &["--heartbeat-interval=300"],
         &["--config-file=missing"],
     ];
-    for words in lines {
+    for args in lines {
         let mut real = Command::new(&real);
         real.current_dir(dir.path()).env_clear().stdout(Stdio::null());
         let code = |command: &mut Command| {
-            let command = command.args(words).stderr(Stdio::null());
+            let command = command.args(args).stderr(Stdio::null());
             wait_for_end(&mut command.spawn().expect("it starts")).code()
         };
-        assert_eq!(code(&mut etcd(dir.path())), code(&mut real), "{words:?}");
+        assert_eq!(code(&mut etcd(dir.path())), code(&mut real), "{args:?}");
     }
 }
 

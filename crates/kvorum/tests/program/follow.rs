@@ -163,8 +163,8 @@ async fn a_replica_lets_etcd_check_logins() {
     }
     let mut ours = replica(&etcd, &["--follow-user", "root:secret"]);
     ours.start();
-    let as_ann = |words: &[&str]| {
-        run(&etcdctl, &ours.address(), &[&["--user", "ann:secret"], words].concat(), b"")
+    let as_ann = |args: &[&str]| {
+        run(&etcdctl, &ours.address(), &[&["--user", "ann:secret"], args].concat(), b"")
     };
     let since = Instant::now();
     while as_ann(&["get", "a"]).code != Some(0) {

@@ -8,9 +8,9 @@ use crate::common::server::free_port;
 use crate::common::wait_for_end;
 
 /// The program with an empty home directory, and without a browser to open.
-fn kvorum(home: &Path, words: &[&str]) -> Child {
+fn kvorum(home: &Path, args: &[&str]) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kvorum"));
-    command.args(words).env_clear().env("HOME", home).current_dir(home);
+    command.args(args).env_clear().env("HOME", home).current_dir(home);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command.spawn().expect("it starts")
 }

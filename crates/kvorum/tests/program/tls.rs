@@ -87,7 +87,7 @@ fn cluster(servers: &[Server]) -> String {
 
 /// Runs etcdctl, optionally with the certificate of `name`. `kvorum ctl` must be accepted or
 /// refused in the same way.
-fn ctl(server: &Server, dir: &Path, authority: &str, name: &str, words: &[&str]) -> Printed {
+fn ctl(server: &Server, dir: &Path, authority: &str, name: &str, args: &[&str]) -> Printed {
     let file = |name: &str| dir.join(name).to_string_lossy().into_owned();
     let (authority, certificate, key) =
         (file(authority), file(&format!("{name}.pem")), file(&format!("{name}.key")));
@@ -96,13 +96,13 @@ fn ctl(server: &Server, dir: &Path, authority: &str, name: &str, words: &[&str])
         all.extend(["--cert", &certificate, "--key", &key]);
     }
     let address = format!("https://{}", server.address());
-    let words = [&all, words].concat();
+    let args = [&all, args].concat();
     let [theirs, ours] = std::thread::scope(|scope| {
         let programs = [program("ETCDCTL", "etcdctl"), env!("CARGO_BIN_EXE_kvorum").into()];
         let run = |program: PathBuf| {
             scope.spawn({
-                let (address, words) = (&address, &words);
-                move || crate::common::etcd::run(&program, address, words, b"")
+                let (address, args) = (&address, &args);
+                move || crate::common::etcd::run(&program, address, args, b"")
             })
         };
         programs.map(run).map(|printed| printed.join().expect("no panic"))
@@ -191,15 +191,15 @@ fn servers_join_by_invitation_through_a_hub_with_tls() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = |name: &str| dir.path().join(name).display().to_string();
     Authority::new(dir.path(), "ca").sign("hub", 1);
-    let kvorum = |words: &[&str]| {
+    let kvorum = |args: &[&str]| {
         let mut kvorum = Command::new(env!("CARGO_BIN_EXE_kvorum"));
         // The authorities that the system trusts.
-        kvorum.args(words).env("SSL_CERT_FILE", path("ca.pem")).stdin(Stdio::null());
+        kvorum.args(args).env("SSL_CERT_FILE", path("ca.pem")).stdin(Stdio::null());
         kvorum
     };
-    let start = |words: &[&str]| {
+    let start = |args: &[&str]| {
         let silent = || Stdio::null();
-        Running(kvorum(words).stdout(silent()).stderr(silent()).spawn().expect("it is built"))
+        Running(kvorum(args).stdout(silent()).stderr(silent()).spawn().expect("it is built"))
     };
     let hub = format!("https://127.0.0.1:{}", free_port());
     let _hub = start(&[
@@ -214,16 +214,16 @@ fn servers_join_by_invitation_through_a_hub_with_tls() {
         let own = ["server", "--name", name, "--data-dir", &data, "--listen-client-urls", &url];
         start(&[&own, &["--advertise-client-urls", &url][..], flags].concat())
     };
-    let ctl = |words: &[&str]| {
+    let ctl = |args: &[&str]| {
         let since = Instant::now();
         loop {
             let authority = path("ca.pem");
-            let all = [&["ctl", "--endpoints", &hub, "--cacert", &authority], words].concat();
+            let all = [&["ctl", "--endpoints", &hub, "--cacert", &authority], args].concat();
             let printed = kvorum(&all).output().expect("it runs");
             if printed.status.success() {
                 return String::from_utf8(printed.stdout).expect("a text");
             }
-            assert!(since.elapsed() < WAIT, "{words:?}: {printed:?}");
+            assert!(since.elapsed() < WAIT, "{args:?}: {printed:?}");
         }
     };
     let _first = server("a", &["--initial-cluster=a=relay", "--relay", &hub]);
@@ -237,8 +237,8 @@ fn servers_join_by_invitation_through_a_hub_with_tls() {
     }
 
     // `kvorum bench` also supports TLS and logins.
-    for words in [&["user", "add", "root:pw"][..], &["user", "grant-role", "root", "root"]] {
-        ctl(words);
+    for args in [&["user", "add", "root:pw"][..], &["user", "grant-role", "root", "root"]] {
+        ctl(args);
     }
     ctl(&["auth", "enable"]);
     let bench = |flags: &[&str]| {
