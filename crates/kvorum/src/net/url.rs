@@ -84,9 +84,9 @@ impl FromStr for ListenUrl {
             "http" => false,
             "https" => true,
             _ => {
-                let words = "it must look like http://HOST:PORT, https://HOST:PORT, unix://FILE or \
+                let message = "it must look like http://HOST:PORT, https://HOST:PORT, unix://FILE or \
                              unixs://FILE";
-                return Err(words.into());
+                return Err(message.into());
             }
         };
         let rest = rest.strip_suffix('/').unwrap_or(rest);

@@ -45,9 +45,9 @@ impl Mount {
     pub(crate) fn or_skip(mib: u32) -> Option<Self> {
         let mount = Self::of(mib);
         if mount.is_none() {
-            let words =
+            let message =
                 "SKIPPED: full disks; users may mount nothing here (unshare --user --mount)";
-            writeln!(std::io::stderr(), "{words}").expect("it can be said");
+            writeln!(std::io::stderr(), "{message}").expect("it can be said");
         }
         mount
     }

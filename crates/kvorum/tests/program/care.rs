@@ -65,8 +65,8 @@ async fn leadership_is_transferred_to_the_requested_member() {
     let error = ask(&servers[next], target_id).await.expect_err("it does not lead");
     assert_eq!(code_and_text(error), (Code::FailedPrecondition, "etcdserver: not leader".into()));
     let error = ask(&servers[old], 1).await.expect_err("it is no member");
-    let words = "etcdserver: bad leader transferee";
-    assert_eq!(code_and_text(error), (Code::FailedPrecondition, words.into()));
+    let message = "etcdserver: bad leader transferee";
+    assert_eq!(code_and_text(error), (Code::FailedPrecondition, message.into()));
 
     ask(&servers[old], target_id).await.expect("it hands over");
     assert_eq!(servers[old].status().await.expect("it answers").leader, target_id);
@@ -182,8 +182,8 @@ async fn a_failed_transfer_of_leadership_is_reported() {
     let since = Instant::now();
     let asked = care(&servers[old]).move_leader(pb::MoveLeaderRequest { target_id }).await;
     let error = asked.expect_err("it is down");
-    let words = "etcdserver: request timed out, leader transfer took too long";
-    assert_eq!((error.code(), error.message()), (Code::Unknown, words));
+    let message = "etcdserver: request timed out, leader transfer took too long";
+    assert_eq!((error.code(), error.message()), (Code::Unknown, message));
     assert!(since.elapsed() < Duration::from_secs(4), "{:?}", since.elapsed());
     servers[old].kv().put(put("a", "1")).await.expect("it leads on");
 }

@@ -111,8 +111,8 @@ async fn bad_input_gets_etcds_errors() {
     assert_eq!(received, (Code::InvalidArgument, "etcdserver: key is not provided"));
     let future = pb::RangeRequest { revision: 99, ..get("a") };
     let error = kv.range(future).await.expect_err("not yet");
-    let words = "etcdserver: mvcc: required revision is a future revision";
-    assert_eq!((error.code(), error.message()), (Code::OutOfRange, words));
+    let message = "etcdserver: mvcc: required revision is a future revision";
+    assert_eq!((error.code(), error.message()), (Code::OutOfRange, message));
     let large = pb::PutRequest { value: vec![0; 1536 * 1024].into(), ..put("a", "") };
     let error = kv.put(large).await.expect_err("too large");
     let received = (error.code(), error.message());
@@ -253,14 +253,14 @@ async fn health_reports_problems_and_writes_nothing() {
 
     let mut alarm = pb::AlarmRequest { member_id: before.leader, ..Default::default() };
     alarm.set_alarm(pb::AlarmType::NoSpace);
-    for (action, words) in [
+    for (action, message) in [
         (AlarmAction::Activate, "{\"health\":\"false\",\"reason\":\"ALARM NOSPACE\"}"),
         (AlarmAction::Deactivate, "{\"health\":\"true\",\"reason\":\"\"}"),
     ] {
         alarm.set_action(action);
         MaintenanceClient::new(channel(&hub).await).alarm(alarm).await.expect("answers");
         let answer = hub.get("/health", &[]).await;
-        assert!(answer.ends_with(words), "{answer}");
+        assert!(answer.ends_with(message), "{answer}");
         let answer = hub.get("/health?exclude=NOSPACE", &[]).await;
         assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
     }

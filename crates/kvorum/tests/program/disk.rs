@@ -224,8 +224,8 @@ async fn a_read_only_directory_is_reported() {
     let (status, printed) = server.ends();
     assert_eq!(status.code(), Some(1), "{printed}");
     let data = server.data().display().to_string();
-    for words in [data.as_str(), &probe.to_string(), "must be able to write"] {
-        assert!(printed.contains(words), "{words:?} is not in {printed}");
+    for message in [data.as_str(), &probe.to_string(), "must be able to write"] {
+        assert!(printed.contains(message), "{message:?} is not in {printed}");
     }
     mount.set_read_only(false);
     server.start();

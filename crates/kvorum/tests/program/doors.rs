@@ -63,6 +63,6 @@ async fn a_message_beyond_the_limit_gets_etcds_error() {
     let put = pb::PutRequest { key: "k".into(), value, ..Default::default() };
     let error = KvClient::new(channel(&hub).await).put(put).await.expect_err("too large");
     assert_eq!(error.code(), Code::ResourceExhausted);
-    let words = "grpc: received message larger than max (2097160 vs. 2097152)";
-    assert_eq!(error.message(), words);
+    let message = "grpc: received message larger than max (2097160 vs. 2097152)";
+    assert_eq!(error.message(), message);
 }

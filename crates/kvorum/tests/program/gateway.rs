@@ -292,8 +292,8 @@ async fn every_grpc_call_has_a_path() {
     let (status, _) = ask(&address, "/v3/kv/compaction", r#"{"revision":"3"}"#).await;
     assert_eq!(status, 200);
     let old = ask(&address, "/v3/kv/range", r#"{"key":"Zm9v","revision":"2"}"#).await;
-    let words = "etcdserver: mvcc: required revision has been compacted";
-    assert_eq!(old, (400, json!({ "code": 11, "message": words })));
+    let message = "etcdserver: mvcc: required revision has been compacted";
+    assert_eq!(old, (400, json!({ "code": 11, "message": message })));
 
     let (_, members) = ask(&address, "/v3/cluster/member/list", "{}").await;
     let id = members["members"][0]["ID"].as_str().expect("an id, as a text");
@@ -305,8 +305,8 @@ async fn every_grpc_call_has_a_path() {
     assert!(hash["hash"].is_u64(), "{hash}");
 
     let promote = ask(&address, "/v3/cluster/member/promote", "{}").await;
-    let words = "etcdserver: member not found";
-    assert_eq!(promote, (404, json!({ "code": 5, "message": words })));
+    let message = "etcdserver: member not found";
+    assert_eq!(promote, (404, json!({ "code": 5, "message": message })));
     let nothing = ask(&address, "/v3/kv/nothing", "{}").await;
     assert_eq!(nothing, (404, json!({ "code": 5, "message": "Not Found" })));
     assert_eq!(request(&address, "GET /v3/kv/range HTTP/1.1", "").await.status, 501);
@@ -317,10 +317,10 @@ async fn requests_have_limits() {
     let server = server::one().await;
     let put = |bytes: usize| format!(r#"{{"key":"Zm9v","value":"{}"}}"#, "A".repeat(bytes / 3 * 4));
     let ask = async |bytes| ask(&server.address(), "/v3/kv/put", &put(bytes)).await;
-    let words = "etcdserver: request is too large";
-    assert_eq!(ask(1600 * 1024).await, (400, json!({ "code": 3, "message": words })));
-    let words = "grpc: received message larger than max (2250010 vs. 2097152)";
-    assert_eq!(ask(2_250_000).await, (429, json!({ "code": 8, "message": words })));
+    let message = "etcdserver: request is too large";
+    assert_eq!(ask(1600 * 1024).await, (400, json!({ "code": 3, "message": message })));
+    let message = "grpc: received message larger than max (2250010 vs. 2097152)";
+    assert_eq!(ask(2_250_000).await, (429, json!({ "code": 8, "message": message })));
     let (status, too_large) = ask(4 * 1024 * 1024).await;
     assert_eq!(status, 429, "{too_large}");
 }

@@ -91,8 +91,8 @@ async fn a_transaction_has_as_many_operations_as_the_flag_allows() {
         assert!(since.elapsed() < WAIT, "it never gets capable");
         sleep(Duration::from_millis(50)).await;
     }
-    let words = "etcdserver: too many operations in txn request".to_owned();
-    assert_eq!(code_and_text(server.kv().txn(txn(501)).await), (Code::InvalidArgument, words));
+    let message = "etcdserver: too many operations in txn request".to_owned();
+    assert_eq!(code_and_text(server.kv().txn(txn(501)).await), (Code::InvalidArgument, message));
 }
 
 /// As in etcd, a learner only answers requests for its status and serializable reads.
@@ -116,8 +116,8 @@ async fn a_learner_serves_the_same_requests_as_in_etcd() {
         assert!(since.elapsed() < WAIT, "it never gets the log");
         sleep(Duration::from_millis(10)).await;
     }
-    let words = "etcdserver: rpc not supported for learner".to_owned();
-    let refused = (Code::FailedPrecondition, words);
+    let message = "etcdserver: rpc not supported for learner".to_owned();
+    let refused = (Code::FailedPrecondition, message);
     assert_eq!(code_and_text(learner.kv().range(get("a")).await), refused);
     assert_eq!(code_and_text(learner.kv().put(put("a", "2")).await), refused);
     let watch = WatchClient::new(learner.channel()).watch(tokio_stream::pending()).await;

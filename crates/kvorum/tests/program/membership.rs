@@ -125,8 +125,8 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
     third.kv().put(put("last", "one")).await.expect("puts");
     all_there(&third, &keys).await;
     let refused = remove(&third, third_id).await.expect_err("nobody would be left");
-    let words = "etcdserver: re-configuration failed due to not enough started members";
-    assert_eq!(refused.message(), words);
+    let message = "etcdserver: re-configuration failed due to not enough started members";
+    assert_eq!(refused.message(), message);
 }
 
 #[tokio::test(flavor = "multi_thread")]

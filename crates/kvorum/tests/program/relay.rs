@@ -38,9 +38,9 @@ async fn refusal(socket: &mut Socket) -> (u16, String) {
     let Ok(Frame::Refused { code, reason }) = Frame::decode(&bytes) else {
         panic!("no refusal");
     };
-    let (close, words) = closed(socket).await;
+    let (close, message) = closed(socket).await;
     assert_eq!(close, code as u16);
-    assert!(reason.starts_with(&words), "{reason} / {words}");
+    assert!(reason.starts_with(&message), "{reason} / {message}");
     (close, reason)
 }
 

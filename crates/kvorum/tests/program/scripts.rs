@@ -72,8 +72,8 @@ fn an_unknown_command_is_reported() {
     assert!(of_group.out.contains("revoke-role"), "{of_group:?}");
     assert!(of_group.err.contains("unknown command \"remove\" for \"etcdctl user\""));
     let nowhere = run(ETCDCTL.as_ref(), ",", &["get", "a"], b"");
-    let words = "Error: etcdclient: no available endpoints";
-    assert_eq!((nowhere.code, nowhere.err.as_str()), (Some(2), words));
+    let message = "Error: etcdclient: no available endpoints";
+    assert_eq!((nowhere.code, nowhere.err.as_str()), (Some(2), message));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -141,8 +141,8 @@ async fn a_lease_is_kept_alive_through_a_proxy() {
         let granted = ctl(&["lease", "grant", "500"]);
         let id = granted.out.split(' ').nth(1).expect("lease ID granted").to_owned();
         let kept = ctl(&["lease", "keep-alive", "--once", &id]);
-        let words = format!("lease {id} keepalived with TTL(500)\n");
-        assert_eq!((kept.code, kept.out), (Some(0), words), "{}", kept.err);
+        let message = format!("lease {id} keepalived with TTL(500)\n");
+        assert_eq!((kept.code, kept.out), (Some(0), message), "{}", kept.err);
         let none = ctl(&["lease", "keep-alive", "--once", "1234"]);
         assert!(none.err.contains("requested lease not found"), "{none:?}");
     }

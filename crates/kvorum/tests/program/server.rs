@@ -191,7 +191,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 /// Starts a member that must be refused: it runs, logs `words`, and does not serve.
-async fn is_refused(server: &mut Server, words: &str) {
+async fn is_refused(server: &mut Server, message: &str) {
     let before = server.printed().len();
     server.start();
     let since = Instant::now();
@@ -204,9 +204,9 @@ async fn is_refused(server: &mut Server, words: &str) {
         assert!(since.elapsed() < WAIT, "{error}: {}", server.printed());
         tokio::time::sleep(Duration::from_millis(20)).await;
     };
-    assert!(error.message().contains(words), "{error}");
+    assert!(error.message().contains(message), "{error}");
     let printed = server.printed();
-    assert!(printed[before..].contains(words), "{printed}");
+    assert!(printed[before..].contains(message), "{printed}");
     assert!(server.runs());
 }
 
@@ -254,9 +254,9 @@ async fn a_member_with_an_unexpected_name_is_reported() {
     other[1].take_place_of(&known[1]);
     known[0].start();
     other[1].start();
-    let words = "member \"x\" is none of the initial members of member \"a\"";
+    let message = "member \"x\" is none of the initial members of member \"a\"";
     let since = Instant::now();
-    while !known[0].printed().contains(words) {
+    while !known[0].printed().contains(message) {
         let printed = [known[0].printed(), other[1].printed()];
         assert!(since.elapsed() < WAIT, "{printed:?}");
         tokio::time::sleep(Duration::from_millis(20)).await;

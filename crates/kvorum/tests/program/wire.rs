@@ -79,8 +79,8 @@ async fn answers_are_compressed_as_requested() {
     let large =
         pb::PutRequest { key: "b".into(), value: Bytes::from(vec![0; 3 << 20]), ..<_>::default() };
     let refused = kv.put(large).await.expect_err("too large");
-    let words = "grpc: received message after decompression larger than max 2097152";
-    assert_eq!((refused.code(), refused.message()), (Code::ResourceExhausted, words));
+    let message = "grpc: received message after decompression larger than max 2097152";
+    assert_eq!((refused.code(), refused.message()), (Code::ResourceExhausted, message));
 
     // Many clients accept compression, but do not use it for requests.
     let mut kv = KvClient::new(server.channel()).accept_compressed(Gzip);

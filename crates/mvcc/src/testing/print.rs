@@ -124,20 +124,20 @@ pub(super) fn messages(messages: &[(u64, WatchResponse)]) -> String {
             fragment,
             events,
         } = response;
-        let mut words = format!("session={session} watch={watch_id} rev={}", header.revision);
+        let mut message = format!("session={session} watch={watch_id} rev={}", header.revision);
         for (word, set) in [("created", created), ("canceled", canceled), ("fragment", fragment)] {
             if *set {
-                words.push(' ');
-                words.push_str(word);
+                message.push(' ');
+                message.push_str(word);
             }
         }
         if *compact_revision != 0 {
-            words.push_str(&format!(" compact={compact_revision}"));
+            message.push_str(&format!(" compact={compact_revision}"));
         }
         if !cancel_reason.is_empty() {
-            words.push_str(&format!(" reason={cancel_reason:?}"));
+            message.push_str(&format!(" reason={cancel_reason:?}"));
         }
-        line!(out, "{words}");
+        line!(out, "{message}");
         write_events(&mut out, events);
     }
     out

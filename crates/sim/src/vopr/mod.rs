@@ -182,7 +182,7 @@ mod tests {
 
     #[test]
     fn a_panic_is_reported_as_a_crash() {
-        let crash = |words: &str| Err(Failure::Crash(words.into()));
+        let crash = |message: &str| Err(Failure::Crash(message.into()));
         assert_eq!(caught(|| panic!("the log is gone")), crash("the log is gone"));
         let entry = 7;
         assert_eq!(caught(|| panic!("entry {entry} is gone")), crash("entry 7 is gone"));

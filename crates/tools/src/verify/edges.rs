@@ -223,14 +223,14 @@ mod tests {
 
     #[test]
     fn each_rule_is_enforced() {
-        for (bad, words) in [
+        for (bad, message) in [
             (named("mvcc", &["node"], &[]), "mvcc may not use node"),
             (named("client", &[], &["tokio"]), "client is core"),
             (named("worker", &[], &["raft"]), "worker may not use raft"),
             (named("utils", &[], &[]), "no crate"),
         ] {
             let found = findings(&[bad]);
-            assert!(found.len() == 1 && found[0].contains(words), "{found:?}");
+            assert!(found.len() == 1 && found[0].contains(message), "{found:?}");
         }
         let mut tests = named("wal", &[], &[]);
         tests.ours_in_tests.insert("sim".into());

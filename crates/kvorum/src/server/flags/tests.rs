@@ -119,8 +119,8 @@ fn intervals_are_written_as_for_etcd() {
 #[test]
 fn contradictions_are_told_in_etcds_words() {
     let listen = refused(&["--listen-client-urls=http://127.0.0.1:1"]);
-    let words = "--advertise-client-urls is required when --listen-client-urls is set explicitly";
-    assert_eq!(listen, words);
+    let message = "--advertise-client-urls is required when --listen-client-urls is set explicitly";
+    assert_eq!(listen, message);
     let short = refused(&["--heartbeat-interval=300"]);
     assert_eq!(
         short,
@@ -134,8 +134,8 @@ fn contradictions_are_told_in_etcds_words() {
     settings(&["--election-timeout=50000"]).expect("the longest");
     assert!(refused(&["--heartbeat-interval=0"]).contains("must be >0"));
     let stranger = refused(&["--initial-cluster=a=http://localhost:2380"]);
-    let words = "couldn't find local name \"default\" in the initial cluster configuration";
-    assert_eq!(stranger, words);
+    let message = "couldn't find local name \"default\" in the initial cluster configuration";
+    assert_eq!(stranger, message);
     let other = refused(&["--initial-cluster=default=http://h:1"]);
     assert_eq!(
         other,
