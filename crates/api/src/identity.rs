@@ -25,26 +25,26 @@ pub struct Incarnation(pub u128);
 
 /// An incarnation on the wire.
 #[derive(Clone, Copy, PartialEq, Message)]
-struct Halves {
+struct WireIncarnation {
     #[prost(fixed64, tag = "1")]
     high: u64,
     #[prost(fixed64, tag = "2")]
     low: u64,
 }
 
-impl From<&Incarnation> for Halves {
+impl From<&Incarnation> for WireIncarnation {
     fn from(Incarnation(number): &Incarnation) -> Self {
         Self { high: (number >> 64) as u64, low: *number as u64 }
     }
 }
 
-impl From<Halves> for Incarnation {
-    fn from(Halves { high, low }: Halves) -> Self {
+impl From<WireIncarnation> for Incarnation {
+    fn from(WireIncarnation { high, low }: WireIncarnation) -> Self {
         Self(u128::from(high) << 64 | u128::from(low))
     }
 }
 
-message_through!(Incarnation, Halves);
+message_through!(Incarnation, WireIncarnation);
 
 /// One run of a member.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message, Serialize, Deserialize)]
