@@ -6,7 +6,7 @@ use crate::name::{Catalog, Name};
 
 /// What is kept: every moment of the last hours, and then a state for each of some days and weeks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Keep {
+pub struct Retention {
     /// Every moment of this time, in milliseconds.
     pub all_ms: u64,
     /// A state for each day that is not older than this.
@@ -21,7 +21,7 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 /// The objects that no kept moment needs, in the order in which they are to be removed: a state is
 /// incomplete before its parts are missing.
 #[must_use]
-pub fn superfluous(catalog: &Catalog, keep: &Keep, now_ms: u64) -> Vec<Name> {
+pub fn superfluous(catalog: &Catalog, keep: &Retention, now_ms: u64) -> Vec<Name> {
     let since = now_ms.saturating_sub(keep.all_ms);
     // Every moment after `since` is reached from this state.
     let base = catalog.states.iter().rposition(|(_, ended)| ended.time_ms <= since);
@@ -72,7 +72,7 @@ mod tests {
             states.chain([Name::Changes(changes)])
         });
         let catalog: Catalog = names.collect();
-        let keep = Keep { all_ms: 48 * HOUR_MS, days_ms: 7 * DAY_MS, weeks_ms: 21 * DAY_MS };
+        let keep = Retention { all_ms: 48 * HOUR_MS, days_ms: 7 * DAY_MS, weeks_ms: 21 * DAY_MS };
         let now = hours * HOUR_MS;
         let gone: BTreeSet<Name> = superfluous(&catalog, &keep, now).into_iter().collect();
         let left: Catalog = names_of(&catalog).filter(|name| !gone.contains(name)).collect();

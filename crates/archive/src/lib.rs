@@ -19,7 +19,7 @@ mod object;
 mod part;
 mod rebuild;
 
-pub use keep::{Keep, superfluous};
+pub use keep::{Retention, superfluous};
 pub use name::{Catalog, ChangesName, Ended, Name, StateName};
 pub use object::{Invalid, Key, NONCE_BYTES, open, seal};
 pub use part::{Cutter, Moment, Part, Unversioned};

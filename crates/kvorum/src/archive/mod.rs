@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use archive::{At, Keep, Key};
+use archive::{At, Key, Retention};
 use clap::ArgAction;
 use sidecar::archive::{Archive, Settings, parse_keep};
 use sidecar::parse_duration;
@@ -35,7 +35,7 @@ pub(crate) struct ArchiveArgs {
     /// What to keep of the archive, such as 48h,14d,8w: every moment of 48 hours, and then a state
     /// for each of 14 days and 8 weeks [default: everything]
     #[arg(long, env = "KVORUM_ARCHIVE_KEEP", value_name = "RULES", value_parser = parse_keep)]
-    archive_keep: Option<Keep>,
+    archive_keep: Option<Retention>,
     /// Begin with the newest moment of the archive if this member has no data yet
     #[arg(long, env = "KVORUM_ARCHIVE_RESTORE", value_name = "BOOL", default_value_t = false,
         num_args = 0..=1, require_equals = true, default_missing_value = "true",

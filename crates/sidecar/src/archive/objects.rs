@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use api::Bytes;
-use archive::{At, Catalog, Keep, Key, Name, Part};
+use archive::{At, Catalog, Key, Name, Part, Retention};
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
 
@@ -98,7 +98,7 @@ impl Archive {
     }
 
     /// Removes the objects that no kept moment needs.
-    pub(super) async fn tidy(&self, cluster: &str, keep: &Keep) -> Result<()> {
+    pub(super) async fn tidy(&self, cluster: &str, keep: &Retention) -> Result<()> {
         let catalog = self.catalog(cluster, At::Revision(0)).await?;
         let gone = archive::superfluous(&catalog, keep, now_ms());
         // Ends of states go first. Without its end, a state does not count.

@@ -13,7 +13,7 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use api::history::{HistoryPartRequest, HistoryPartResponse, HistoryRow};
 use api::maintenance::{StatusRequest, StatusResponse};
 use archive::{
-    At, Catalog, ChangesName, Cutter, Ended, Keep, Moment, Name, Part, StateName, Unversioned,
+    At, Catalog, ChangesName, Cutter, Ended, Moment, Name, Part, Retention, StateName, Unversioned,
 };
 use mvcc::history::read_key;
 use tokio::sync::oneshot;
@@ -35,7 +35,7 @@ const STATE_PAUSE_MS: u64 = 60 * 60 * 1000;
 /// The archive of a cluster, as its leader continues it.
 pub(super) struct Series {
     archive: Archive,
-    keep: Option<Keep>,
+    keep: Option<Retention>,
     member: Arc<Member>,
     cluster: String,
     /// The name of the next object. Everything up to its revision is in the archive.

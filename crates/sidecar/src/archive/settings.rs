@@ -2,7 +2,7 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use archive::{At, Keep};
+use archive::{At, Retention};
 
 use super::objects::Archive;
 use crate::duration::parse_duration;
@@ -16,15 +16,15 @@ pub struct Settings {
     /// How often changes are written.
     pub interval: Duration,
     /// What to keep; by default everything.
-    pub keep: Option<Keep>,
+    pub keep: Option<Retention>,
     /// The cluster from whose archive this one was restored, unless its token names that.
     pub origin: Option<String>,
 }
 
 /// Reads `48h,14d,8w`.
-pub fn parse_keep(text: &str) -> Result<Keep, String> {
+pub fn parse_keep(text: &str) -> Result<Retention, String> {
     const HOUR_MS: u64 = 60 * 60 * 1000;
-    let mut keep = Keep { all_ms: 0, days_ms: 0, weeks_ms: 0 };
+    let mut keep = Retention { all_ms: 0, days_ms: 0, weeks_ms: 0 };
     for rule in text.split(',').map(str::trim) {
         let (number, kind, hours) = match rule.chars().last() {
             Some('h') => (rule.trim_end_matches('h'), &mut keep.all_ms, 1),
