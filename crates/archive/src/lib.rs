@@ -22,5 +22,5 @@ mod rebuild;
 pub use keep::{Retention, superfluous};
 pub use name::{Catalog, ChangesName, Ended, Name, StateName};
 pub use object::{Invalid, Key, NONCE_BYTES, open, seal};
-pub use part::{Cutter, Moment, Part, Unversioned};
+pub use part::{Moment, Part, PartSplitter, Unversioned};
 pub use rebuild::{At, Gap, Rebuild, Rebuilt};

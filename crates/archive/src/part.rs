@@ -61,13 +61,13 @@ pub struct Unversioned {
 ///  }
 /// ```
 #[derive(Debug)]
-pub struct Cutter {
+pub struct PartSplitter {
     next: Option<HistoryPartRequest>,
     part: Part,
     bytes: usize,
 }
 
-impl Cutter {
+impl PartSplitter {
     /// Begins to read after a revision; after 0, all that there is.
     #[must_use]
     pub fn new(after: i64) -> Self {

@@ -13,7 +13,8 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use api::history::{HistoryPartRequest, HistoryPartResponse, HistoryRow};
 use api::maintenance::{StatusRequest, StatusResponse};
 use archive::{
-    At, Catalog, ChangesName, Cutter, Ended, Moment, Name, Part, Retention, StateName, Unversioned,
+    At, Catalog, ChangesName, Ended, Moment, Name, Part, PartSplitter, Retention, StateName,
+    Unversioned,
 };
 use mvcc::history::read_key;
 use tokio::sync::oneshot;
@@ -185,7 +186,7 @@ impl Series {
 
     /// Archives the changes after those that are there. Returns whether that was all.
     async fn upload(&mut self) -> Result<bool> {
-        let (mut cutter, mut read_ms) = (Cutter::new(self.next.after), None);
+        let (mut cutter, mut read_ms) = (PartSplitter::new(self.next.after), None);
         while let Some(request) = cutter.next() {
             let answer = ask(&self.member, request).await?;
             let last = Moment {
@@ -288,7 +289,7 @@ async fn write_state(
     cluster: &str,
     after_gap: bool,
 ) -> Result<(Ended, Part)> {
-    let mut cutter = Cutter::new(0);
+    let mut cutter = PartSplitter::new(0);
     let random = u32::from_le_bytes(random()?);
     let (mut state, mut ended) = (None, Ended { time_ms: 0, after_gap });
     while let Some(request) = cutter.next() {
