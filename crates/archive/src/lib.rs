@@ -23,4 +23,4 @@ pub use keep::{Retention, superfluous};
 pub use name::{Catalog, ChangesName, Ended, Name, StateName};
 pub use object::{Invalid, Key, NONCE_BYTES, open, seal};
 pub use part::{Moment, Part, PartSplitter, Unversioned};
-pub use rebuild::{At, Gap, Rebuild, Rebuilt};
+pub use rebuild::{Gap, Rebuild, Rebuilt, RestorePoint};

@@ -10,7 +10,7 @@ use crate::part::{Moment, Part, Unversioned};
 
 /// Which moment is wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum At {
+pub enum RestorePoint {
     /// The newest one.
     Newest,
     /// A revision.
@@ -19,7 +19,7 @@ pub enum At {
     Time(u64),
 }
 
-impl At {
+impl RestorePoint {
     /// The full state from which the moment is reached: the last one before it.
     #[must_use]
     pub fn state(self, catalog: &Catalog) -> Option<(StateName, Ended)> {
@@ -45,7 +45,7 @@ pub struct Gap {
 /// A moment that is put together.
 #[derive(Debug)]
 pub struct Rebuild {
-    at: At,
+    at: RestorePoint,
     /// Everything up to this revision is here.
     revision: i64,
     compact_revision: i64,
@@ -74,7 +74,7 @@ pub struct Rebuilt {
 impl Rebuild {
     /// Begins with nothing. The parts of a full state are taken first, then the changes after it.
     #[must_use]
-    pub fn new(at: At) -> Self {
+    pub fn new(at: RestorePoint) -> Self {
         Self {
             at,
             revision: 0,
@@ -112,17 +112,17 @@ impl Rebuild {
             self.changed = part.revision;
         }
         for moment in part.moments {
-            if matches!(self.at, At::Time(time_ms) if moment.time_ms > time_ms) {
+            if matches!(self.at, RestorePoint::Time(time_ms) if moment.time_ms > time_ms) {
                 self.is_complete = true;
                 break;
             }
-            if !matches!(self.at, At::Revision(revision) if moment.revision > revision) {
+            if !matches!(self.at, RestorePoint::Revision(revision) if moment.revision > revision) {
                 self.moment = moment;
             }
         }
         // Leases, users and roles are in the last object of a state.
         self.is_complete |= self.changed > 0
-            && matches!(self.at, At::Revision(revision) if self.revision >= revision);
+            && matches!(self.at, RestorePoint::Revision(revision) if self.revision >= revision);
         Ok(())
     }
 
@@ -130,9 +130,9 @@ impl Rebuild {
     #[must_use]
     pub fn finish(mut self) -> Rebuilt {
         let last = match self.at {
-            At::Newest => self.revision,
-            At::Revision(revision) => revision.min(self.revision),
-            At::Time(_) => self.moment.revision,
+            RestorePoint::Newest => self.revision,
+            RestorePoint::Revision(revision) => revision.min(self.revision),
+            RestorePoint::Time(_) => self.moment.revision,
         };
         let end = self.rows.partition_point(|row| revision_of(row) <= last);
         self.rows.truncate(end);
@@ -181,7 +181,7 @@ mod tests {
     }
 
     /// The last revision, the number of rows and the leases at a moment.
-    fn rebuild(at: At) -> (i64, usize, Vec<i64>) {
+    fn rebuild(at: RestorePoint) -> (i64, usize, Vec<i64>) {
         let mut rebuild = Rebuild::new(at);
         // The second and the third part overlap, as those of two leaders do.
         for part in [
@@ -200,18 +200,18 @@ mod tests {
 
     #[test]
     fn each_moment_can_be_had() {
-        assert_eq!(rebuild(At::Newest), (12, 12, vec![12]));
-        assert_eq!(rebuild(At::Revision(9)), (9, 9, vec![9]));
-        assert_eq!(rebuild(At::Revision(8)), (8, 8, vec![5, 9]));
-        assert_eq!(rebuild(At::Time(2999)), (7, 7, vec![5, 9]));
-        assert_eq!(rebuild(At::Time(3000)), (9, 9, vec![9, 12]));
-        assert_eq!(rebuild(At::Time(4500)), (11, 11, vec![9, 12]));
-        assert_eq!(rebuild(At::Time(9000)), (12, 12, vec![12]));
+        assert_eq!(rebuild(RestorePoint::Newest), (12, 12, vec![12]));
+        assert_eq!(rebuild(RestorePoint::Revision(9)), (9, 9, vec![9]));
+        assert_eq!(rebuild(RestorePoint::Revision(8)), (8, 8, vec![5, 9]));
+        assert_eq!(rebuild(RestorePoint::Time(2999)), (7, 7, vec![5, 9]));
+        assert_eq!(rebuild(RestorePoint::Time(3000)), (9, 9, vec![9, 12]));
+        assert_eq!(rebuild(RestorePoint::Time(4500)), (11, 11, vec![9, 12]));
+        assert_eq!(rebuild(RestorePoint::Time(9000)), (12, 12, vec![12]));
     }
 
     #[test]
     fn a_state_is_read_to_its_end() {
-        let mut rebuild = Rebuild::new(At::Revision(5));
+        let mut rebuild = Rebuild::new(RestorePoint::Revision(5));
         rebuild.take(Part { unversioned: None, ..part(0, 5, &[]) }).expect("there is no gap");
         assert!(!rebuild.is_complete());
         rebuild.take(part(5, 5, &[(1000, 5)])).expect("there is no gap");
@@ -221,7 +221,7 @@ mod tests {
 
     #[test]
     fn a_gap_is_noticed() {
-        let mut rebuild = Rebuild::new(At::Newest);
+        let mut rebuild = Rebuild::new(RestorePoint::Newest);
         rebuild.take(part(0, 5, &[])).expect("it begins at the beginning");
         assert_eq!(rebuild.take(part(6, 9, &[])), Err(Gap { after: 5, until: 6 }));
     }

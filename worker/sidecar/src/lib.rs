@@ -18,7 +18,7 @@ use api::sidecar::{Duties, FromSidecar, RESTORED_FROM, ToSidecar};
 use api::{Bytes, Message as _};
 use js_sys::{Array, Promise, Uint8Array};
 use send_wrapper::SendWrapper;
-use sidecar::archive::{self, Archive, At, Rebuilt};
+use sidecar::archive::{self, Archive, Rebuilt, RestorePoint};
 use sidecar::follow::Source;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::future_to_promise;
@@ -57,7 +57,7 @@ pub struct Sidecar {
     follow: Option<Source>,
     archive: Option<archive::Settings>,
     /// The moment with which a member without data begins.
-    restore: Option<At>,
+    restore: Option<RestorePoint>,
     restores_age: bool,
     running: Option<Rc<sidecar::Sidecar>>,
 }
@@ -123,7 +123,11 @@ impl Sidecar {
     }
 }
 
-async fn restore(archive: &Archive, at: Option<At>, is_alone: bool) -> anyhow::Result<Array> {
+async fn restore(
+    archive: &Archive,
+    at: Option<RestorePoint>,
+    is_alone: bool,
+) -> anyhow::Result<Array> {
     let Some((cluster, at)) = archive.to_restore(at, is_alone).await?.zip(at) else {
         return Ok(Array::new());
     };

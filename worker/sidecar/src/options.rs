@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use send_wrapper::SendWrapper;
-use sidecar::archive::{self, Archive, At, Key, parse_keep, parse_moment};
+use sidecar::archive::{self, Archive, Key, RestorePoint, parse_keep, parse_moment};
 use sidecar::follow::{self, Source};
 use sidecar::parse_duration;
 use wasm_bindgen::prelude::*;
@@ -86,7 +86,7 @@ impl ArchiveOptions {
     pub(crate) fn read(
         &self,
         memory_bytes: u64,
-    ) -> Result<(archive::Settings, Option<At>), String> {
+    ) -> Result<(archive::Settings, Option<RestorePoint>), String> {
         let wrong = |option: &str, why: String| format!("the archive's option {option}: {why}");
         let key = self.key().map(|key| Key::new(key.as_bytes())).transpose();
         let key = key.map_err(|why| wrong("key", why.to_string()))?;
@@ -96,7 +96,7 @@ impl ArchiveOptions {
         let keep = keep.map_err(|why| wrong("keep", why))?;
         let restore = match self.restore().as_deref() {
             None | Some("false") => None,
-            Some("true") => Some(At::Newest),
+            Some("true") => Some(RestorePoint::Newest),
             Some(moment) => Some(parse_moment(moment).map_err(|why| wrong("restore", why))?),
         };
         let storage = Arc::new(JsStorage(SendWrapper::new(self.storage())));

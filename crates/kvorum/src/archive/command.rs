@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 use anyhow::{Result, anyhow, bail};
 use api::{Code, Error};
-use archive::{At, Catalog, Moment, Name, Rebuilt};
+use archive::{Catalog, Moment, Name, Rebuilt, RestorePoint};
 use backup::Contents;
 use clap::{Parser, Subcommand};
 use ctl::{File as _, Host as _};
@@ -56,7 +56,7 @@ struct RestoreArgs {
     /// A revision, a time in UTC such as "2026-12-31 23:59:00", or how long ago, such as 10m
     /// [default: the newest moment]
     #[arg(long, value_name = "MOMENT", value_parser = parse_moment)]
-    at: Option<At>,
+    at: Option<RestorePoint>,
     /// Which cluster, if the archive has several
     #[arg(long, value_name = "ID")]
     cluster: Option<String>,
@@ -95,7 +95,7 @@ async fn list(url: &str, key: &KeyArgs) -> Result<String> {
     let mut found = Vec::new();
     for cluster in archive.clusters().await? {
         // No state is before that: so all changes are listed.
-        let catalog = archive.catalog(&cluster, At::Revision(0)).await?;
+        let catalog = archive.catalog(&cluster, RestorePoint::Revision(0)).await?;
         let spans = spans(&archive, &cluster, &catalog).await?;
         found.extend(spans.into_iter().map(|(first, last)| (first, last, cluster.clone())));
     }
@@ -142,7 +142,7 @@ async fn spans(
 async fn restore(args: &RestoreArgs) -> Result<String> {
     let archive = args.key.open(&args.url)?;
     let cluster = archive.choose(args.cluster.as_deref()).await?;
-    let at = args.at.unwrap_or(At::Newest);
+    let at = args.at.unwrap_or(RestorePoint::Newest);
     let rebuilt = archive.rebuild(&cluster, at).await?;
     let Moment { time_ms, revision } = rebuilt.moment;
     let bumped = revision + args.bump_revision;
@@ -207,7 +207,7 @@ fn write(path: &Path, rebuilt: Rebuilt, compacted: Option<i64>, has_hash: bool) 
 
 /// Makes a data directory from the newest moment of a cluster.
 pub(super) async fn restore_newest(archive: &Archive, cluster: &str, dir: &Path) -> Result<()> {
-    let rebuilt = archive.rebuild(cluster, At::Newest).await?;
+    let rebuilt = archive.rebuild(cluster, RestorePoint::Newest).await?;
     let (revision, time) = (rebuilt.moment.revision, format_time(rebuilt.moment.time_ms));
     write_directory(dir, cluster, rebuilt, None)?;
     tracing::warn!("this member begins with revision {revision} of cluster {cluster}, of {time}");

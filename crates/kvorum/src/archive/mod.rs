@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use archive::{At, Key, Retention};
+use archive::{Key, RestorePoint, Retention};
 use clap::ArgAction;
 use sidecar::archive::{Archive, Settings, parse_keep};
 use sidecar::parse_duration;
@@ -76,7 +76,7 @@ impl ArchiveArgs {
     ) -> Result<Option<Settings>> {
         let Some(url) = &self.archive else { return Ok(None) };
         let archive = self.key.open(url).context("--archive")?;
-        let at = self.archive_restore.then_some(At::Newest);
+        let at = self.archive_restore.then_some(RestorePoint::Newest);
         if let Some(is_alone) = forms
             && let Some(cluster) = archive.to_restore(at, is_alone).await?
         {

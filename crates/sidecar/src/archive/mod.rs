@@ -15,7 +15,7 @@ mod series;
 mod settings;
 mod upload;
 
-pub use archive::{At, Key, Rebuilt};
+pub use archive::{Key, Rebuilt, RestorePoint};
 
 pub use self::objects::{Archive, Storage};
 pub use self::settings::{Settings, format_time, parse_keep, parse_moment};

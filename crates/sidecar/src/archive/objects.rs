@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use api::Bytes;
-use archive::{At, Catalog, Key, Name, Part, Retention};
+use archive::{Catalog, Key, Name, Part, RestorePoint, Retention};
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
 
@@ -59,11 +59,12 @@ impl Archive {
     }
 
     /// The cluster with the newest changes, of those whose history begins before a moment.
-    pub(super) async fn newest(&self, at: At) -> Result<Option<String>> {
+    pub(super) async fn newest(&self, at: RestorePoint) -> Result<Option<String>> {
         let mut newest = None;
         for cluster in self.clusters().await? {
-            let catalog = self.catalog(&cluster, At::Newest).await?;
-            let Some((state, ended)) = at.state(&catalog).and(At::Newest.state(&catalog)) else {
+            let catalog = self.catalog(&cluster, RestorePoint::Newest).await?;
+            let Some((state, ended)) = at.state(&catalog).and(RestorePoint::Newest.state(&catalog))
+            else {
                 continue;
             };
             let mut time_ms = ended.time_ms;
@@ -99,7 +100,7 @@ impl Archive {
 
     /// Removes the objects that no kept moment needs.
     pub(super) async fn tidy(&self, cluster: &str, keep: &Retention) -> Result<()> {
-        let catalog = self.catalog(cluster, At::Revision(0)).await?;
+        let catalog = self.catalog(cluster, RestorePoint::Revision(0)).await?;
         let gone = archive::superfluous(&catalog, keep, now_ms());
         // Ends of states go first. Without its end, a state does not count.
         let (ends, others): (Vec<Name>, Vec<Name>) =
@@ -135,7 +136,7 @@ impl Archive {
     }
 
     /// The full states of a cluster, and the changes that are needed to reach a moment.
-    pub async fn catalog(&self, cluster: &str, at: At) -> Result<Catalog> {
+    pub async fn catalog(&self, cluster: &str, at: RestorePoint) -> Result<Catalog> {
         let cannot = || format!("cannot list {}", self.url);
         let read = |name: &String| name_in(cluster, name);
         let states = self.storage.list(&format!("{cluster}/states"), "").await;

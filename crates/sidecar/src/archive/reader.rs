@@ -8,7 +8,7 @@ use std::time::Duration;
 use api::history::{ArchiveRangeRequest, ArchiveRangeResponse};
 use api::kv::KeyValue;
 use api::{Bytes, Code, Error, Message as _, Result, limits};
-use archive::At;
+use archive::RestorePoint;
 use tokio::sync::Mutex;
 
 use super::objects::Archive;
@@ -61,10 +61,11 @@ impl Reader {
         Ok(answer)
     }
 
-    async fn keys(&self, at: At, prefix: Bytes) -> anyhow::Result<Arc<Keys>> {
+    async fn keys(&self, at: RestorePoint, prefix: Bytes) -> anyhow::Result<Arc<Keys>> {
         let mut cache = self.cache.lock().await;
-        let is_wanted =
-            |keys: &&Arc<Keys>| At::Revision(keys.revision) == at && keys.prefix == prefix;
+        let is_wanted = |keys: &&Arc<Keys>| {
+            RestorePoint::Revision(keys.revision) == at && keys.prefix == prefix
+        };
         if let Some(keys) = cache.iter().find(is_wanted) {
             return Ok(keys.clone());
         }

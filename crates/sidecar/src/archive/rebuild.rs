@@ -4,7 +4,7 @@ use anyhow::{Context, Result, bail, ensure};
 use api::Message as _;
 use api::history::HistoryRow;
 use api::kv::KeyValue;
-use archive::{At, Catalog, Ended, Name, Rebuild, Rebuilt, StateName};
+use archive::{Catalog, Ended, Name, Rebuild, Rebuilt, RestorePoint, StateName};
 use futures_util::{StreamExt as _, stream};
 
 use super::objects::{Archive, REQUESTS};
@@ -13,9 +13,13 @@ impl Archive {
     /// The cluster whose data a member without any is to begin with; `None` to begin with nothing.
     /// The archive is used only if the user names a moment. Otherwise a member that `is_alone` in
     /// its cluster refuses to start, so that a lost directory is not taken for an empty store.
-    pub async fn to_restore(&self, at: Option<At>, is_alone: bool) -> Result<Option<String>> {
-        match self.newest(at.unwrap_or(At::Newest)).await {
-            Ok(None) if at.is_some_and(|at| at != At::Newest) => {
+    pub async fn to_restore(
+        &self,
+        at: Option<RestorePoint>,
+        is_alone: bool,
+    ) -> Result<Option<String>> {
+        match self.newest(at.unwrap_or(RestorePoint::Newest)).await {
+            Ok(None) if at.is_some_and(|at| at != RestorePoint::Newest) => {
                 bail!("{} has nothing that old", self.url)
             }
             newest if at.is_some() => newest,
@@ -50,7 +54,7 @@ impl Archive {
     }
 
     /// Puts a moment together.
-    pub async fn rebuild(&self, cluster: &str, at: At) -> Result<Rebuilt> {
+    pub async fn rebuild(&self, cluster: &str, at: RestorePoint) -> Result<Rebuilt> {
         self.rebuild_prefix(cluster, at, &[]).await
     }
 
@@ -58,7 +62,7 @@ impl Archive {
     pub(super) async fn rebuild_prefix(
         &self,
         cluster: &str,
-        at: At,
+        at: RestorePoint,
         prefix: &[u8],
     ) -> Result<Rebuilt> {
         let catalog = self.catalog(cluster, at).await?;
@@ -92,7 +96,7 @@ impl Archive {
                 .with_context(|| format!("the moment cannot be restored from {}", self.url))?;
         }
         let rebuilt = rebuild.finish();
-        if let At::Revision(revision) = at {
+        if let RestorePoint::Revision(revision) = at {
             let last = rebuilt.moment.revision;
             ensure!(last >= revision, "{} ends at revision {last}", self.url);
         }

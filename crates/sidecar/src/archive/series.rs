@@ -13,8 +13,8 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use api::history::{HistoryPartRequest, HistoryPartResponse, HistoryRow};
 use api::maintenance::{StatusRequest, StatusResponse};
 use archive::{
-    At, Catalog, ChangesName, Ended, Moment, Name, Part, PartSplitter, Retention, StateName,
-    Unversioned,
+    Catalog, ChangesName, Ended, Moment, Name, Part, PartSplitter, RestorePoint, Retention,
+    StateName, Unversioned,
 };
 use mvcc::history::read_key;
 use tokio::sync::oneshot;
@@ -78,8 +78,8 @@ impl Series {
             changed_bytes: 0,
             state: None,
         };
-        let catalog = archive.catalog(&this.cluster, At::Newest).await?;
-        let Some((state, ended)) = At::Newest.state(&catalog) else {
+        let catalog = archive.catalog(&this.cluster, RestorePoint::Newest).await?;
+        let Some((state, ended)) = RestorePoint::Newest.state(&catalog) else {
             let others = archive.clusters().await?;
             let in_token = || format!("{:016x}", member.state().restored_from);
             let origin = settings.origin.clone().unwrap_or_else(in_token);

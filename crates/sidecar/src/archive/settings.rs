@@ -2,7 +2,7 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use archive::{At, Retention};
+use archive::{RestorePoint, Retention};
 
 use super::objects::Archive;
 use crate::duration::parse_duration;
@@ -42,21 +42,21 @@ pub fn parse_keep(text: &str) -> Result<Retention, String> {
 }
 
 /// Reads a revision, a time in UTC, or how long ago a moment was.
-pub fn parse_moment(text: &str) -> Result<At, String> {
+pub fn parse_moment(text: &str) -> Result<RestorePoint, String> {
     if let Ok(revision) = text.parse::<i64>() {
         return match revision {
-            1.. => Ok(At::Revision(revision)),
+            1.. => Ok(RestorePoint::Revision(revision)),
             _ => Err("revisions begin with 1".into()),
         };
     }
     if let Ok(ago) = parse_duration(text) {
         let ago = u64::try_from(ago.as_millis()).unwrap_or(u64::MAX);
-        return Ok(At::Time(now_ms().saturating_sub(ago)));
+        return Ok(RestorePoint::Time(now_ms().saturating_sub(ago)));
     }
     let time = humantime::parse_rfc3339_weak(text).ok();
     let since = time.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
     let since = since.and_then(|since| u64::try_from(since.as_millis()).ok());
-    since.map(At::Time).ok_or_else(|| {
+    since.map(RestorePoint::Time).ok_or_else(|| {
         "a moment is a revision, a time in UTC such as \"2026-12-31 23:59:00\", or how long ago, \
          such as 10m"
             .into()
@@ -74,10 +74,10 @@ mod tests {
 
     #[test]
     fn a_moment_is_a_revision_a_time_or_an_age() {
-        assert_eq!(parse_moment("12"), Ok(At::Revision(12)));
-        assert_eq!(parse_moment("1970-01-01 00:01:00"), Ok(At::Time(60_000)));
-        assert_eq!(parse_moment("1970-01-01T00:01:00.5Z"), Ok(At::Time(60_500)));
-        let Ok(At::Time(ago)) = parse_moment("10m") else { panic!("no time") };
+        assert_eq!(parse_moment("12"), Ok(RestorePoint::Revision(12)));
+        assert_eq!(parse_moment("1970-01-01 00:01:00"), Ok(RestorePoint::Time(60_000)));
+        assert_eq!(parse_moment("1970-01-01T00:01:00.5Z"), Ok(RestorePoint::Time(60_500)));
+        let Ok(RestorePoint::Time(ago)) = parse_moment("10m") else { panic!("no time") };
         assert!(now_ms().abs_diff(ago).abs_diff(600_000) < 10_000);
         for wrong in ["0", "yesterday", ""] {
             assert!(parse_moment(wrong).is_err(), "{wrong:?}");
