@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::error::Error;
 
-use crate::io::{CallId, Patience};
+use crate::io::{CallId, Timeouts};
 use crate::{CALL_BYTES, CALLS};
 
 /// All calls that wait for an answer.
@@ -57,7 +57,7 @@ impl Calls {
         id: CallId,
         body: Vec<u8>,
         read: bool,
-        patience: Patience,
+        patience: Timeouts,
     ) {
         let deadline = now.saturating_add(patience.within);
         let bytes = body.len();

@@ -10,7 +10,7 @@ use api::{Code, Error, Message, limits};
 use litemap::LiteMap;
 
 use crate::call::Calls;
-use crate::io::{CallId, Input, Output, Patience, StreamId, WatchId};
+use crate::io::{CallId, Input, Output, StreamId, Timeouts, WatchId};
 use crate::stream::{Streams, unreadable};
 use crate::watch::{WatchAction, Watches, canceled};
 use crate::{MESSAGE_BYTES, PAUSE_MAX, PAUSE_MIN, STREAMS, WATCHES};
@@ -106,7 +106,7 @@ impl Client {
     }
 
     /// Sends a request. Its [`Output::Answer`] comes within `patience`.
-    pub fn call(&mut self, now: u64, request: &Request, patience: Patience) -> CallId {
+    pub fn call(&mut self, now: u64, request: &Request, patience: Timeouts) -> CallId {
         self.call_as(now, self.user.clone(), request, patience)
     }
 
@@ -116,7 +116,7 @@ impl Client {
         now: u64,
         credentials: Option<Credentials>,
         request: &Request,
-        patience: Patience,
+        patience: Timeouts,
     ) -> CallId {
         let call = self.calls.next_id();
         if self.calls.is_full() {

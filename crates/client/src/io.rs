@@ -18,7 +18,7 @@ pub struct StreamId(pub u64);
 
 /// The limits on how long a caller waits, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Patience {
+pub struct Timeouts {
     /// The time for the answer, in total.
     pub within: u64,
     /// The time for a link and a member behind it, if there is none; 0 fails at once.

@@ -32,8 +32,8 @@
 //!
 //! | what            | without an answer                         | not sent yet        |
 //! |-----------------|-------------------------------------------|---------------------|
-//! | a write         | ends at once: its fate is unknown         | waits ([`Patience`])|
-//! | a read          | is sent again, within its [`Patience`]    | waits ([`Patience`])|
+//! | a write         | ends at once: its fate is unknown         | waits ([`Timeouts`])|
+//! | a read          | is sent again, within its [`Timeouts`]    | waits ([`Timeouts`])|
 //! | a watch         | goes on after the last revision seen      | waits for ever      |
 //! | a raw stream    | ends with an error                        | -                   |
 //!
@@ -58,7 +58,7 @@ pub mod testing;
 mod watch;
 
 pub use client::Client;
-pub use io::{CallId, Input, Output, Patience, StreamId, WatchId};
+pub use io::{CallId, Input, Output, StreamId, Timeouts, WatchId};
 
 use api::limits;
 

@@ -21,7 +21,7 @@ use api::watch::{
 };
 use api::{Bytes, Message};
 
-use crate::{CallId, Client, Input, Output, Patience, StreamId, WatchId};
+use crate::{CallId, Client, Input, Output, StreamId, Timeouts, WatchId};
 
 /// Runs a script, and returns it with the actual output.
 pub fn run(script: &str) -> String {
@@ -133,7 +133,7 @@ impl goldenscript::Runner for Runner {
                 self.client.handle(self.now, Input::Wake);
             }
             Command::Call { what, key, within, wait } => {
-                let patience = Patience { within: within.unwrap_or(1000), wait: *wait };
+                let patience = Timeouts { within: within.unwrap_or(1000), wait: *wait };
                 let request = request(what, key.as_deref().unwrap_or_default())?;
                 self.client.call(self.now, &request, patience);
             }
@@ -142,7 +142,7 @@ impl goldenscript::Runner for Runner {
                 let room = i64::try_from(crate::MESSAGE_BYTES)? - 22 + extra;
                 let value = Bytes::from(vec![0; usize::try_from(room)?]);
                 let put = Request::Put(PutRequest { value, ..PutRequest::default() });
-                self.client.call(self.now, &put, Patience { within: 1000, wait: 0 });
+                self.client.call(self.now, &put, Timeouts { within: 1000, wait: 0 });
             }
             Command::Abandon { call } => self.client.abandon(CallId(*call)),
             Command::Watch { key, rev } => {

@@ -9,7 +9,7 @@ use api::watch::{
 };
 use api::{Bytes, Message};
 use client::{
-    CALL_BYTES, CALLS, Client, HELD_BYTES, Input, MESSAGE_BYTES, Output, Patience, STREAMS, WATCHES,
+    CALL_BYTES, CALLS, Client, HELD_BYTES, Input, MESSAGE_BYTES, Output, STREAMS, Timeouts, WATCHES,
 };
 
 fn drain(client: &mut Client) -> Vec<Output> {
@@ -26,7 +26,7 @@ fn up() -> Client {
 fn calls() {
     let mut client = up();
     let get = Request::Range(RangeRequest::default());
-    let patience = Patience { within: 10, wait: 0 };
+    let patience = Timeouts { within: 10, wait: 0 };
     let first = client.call(0, &get, patience);
     for _ in 1..CALLS {
         client.call(0, &get, patience);
@@ -47,7 +47,7 @@ fn bytes_of_calls() {
     let mut client = up();
     let value = Bytes::from(vec![0; MESSAGE_BYTES - 64]);
     let put = Request::Put(PutRequest { key: "k".into(), value, ..PutRequest::default() });
-    let patience = Patience { within: 10, wait: 0 };
+    let patience = Timeouts { within: 10, wait: 0 };
     let first = client.call(0, &put, patience);
     let Some(Output::Send { body, .. }) = client.poll() else { panic!("it is sent") };
     for _ in 0..CALL_BYTES.div_ceil(body.len()) - 1 {
@@ -157,7 +157,7 @@ fn bytes_of_one_revision() {
 fn answers_in_parts() {
     let mut client = up();
     let get = Request::Range(RangeRequest::default());
-    let patience = Patience { within: 10, wait: 0 };
+    let patience = Timeouts { within: 10, wait: 0 };
     let call = client.call(0, &get, patience);
     let [Output::Send { session, .. }] = drain(&mut client)[..] else { panic!("no request") };
     let answer = ServerMessage::Response(Answer { id: call.0, result: Err(Error::NoLeader) })
@@ -170,7 +170,7 @@ fn answers_in_parts() {
     assert_eq!(drain(&mut client), [Output::Answer { call, result: Err(Error::NoLeader) }]);
 
     // After a lost link no piece remains, and the read is sent again.
-    let call = client.call(2, &get, Patience { within: 10, wait: 10 });
+    let call = client.call(2, &get, Timeouts { within: 10, wait: 10 });
     drain(&mut client);
     client.handle(3, Input::Piece { session, last: false, body: front });
     client.handle(3, Input::Down { reason: "gone" });

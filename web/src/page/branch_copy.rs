@@ -5,7 +5,7 @@ use api::kv::{KeyValue, RangeRequest};
 use api::lease::LeaseTimeToLiveRequest;
 use api::session::Response;
 use api::{Error, Message as _, Result};
-use client::Patience;
+use client::Timeouts;
 use leptos::prelude::*;
 
 use super::pages::Pages;
@@ -16,7 +16,7 @@ use crate::rules::scope::Scope;
 use crate::rules::text;
 
 /// The server may have to load the whole archive before it answers.
-const ARCHIVE_PATIENCE: Patience = Patience { within: 10 * 60 * 1000, ..PATIENCE };
+const ARCHIVE_PATIENCE: Timeouts = Timeouts { within: 10 * 60 * 1000, ..PATIENCE };
 /// The most leases whose time to live is read. It is only shown, because no lease of a branch ends.
 const LEASES_READ: usize = 100;
 /// The time to live of the other leases, and of those that have ended since the copied revision.

@@ -9,7 +9,7 @@ use api::Error;
 use api::frame::Frame;
 use api::session::{Credentials, Request, Response, WatchCall};
 use api::watch::{WatchCreateRequest, WatchResponse};
-use client::{CallId, Client, Input, Output, Patience, StreamId, WatchId};
+use client::{CallId, Client, Input, Output, StreamId, Timeouts, WatchId};
 use js_sys::Promise;
 use leptos::leptos_dom::helpers::TimeoutHandle;
 use leptos::prelude::*;
@@ -28,7 +28,7 @@ use crate::rules::source::Source;
 
 /// How long a request waits: a little longer than etcd's own limit, so that the member's error
 /// comes first. While no member can be reached, it waits as long as the restart of a member takes.
-pub(crate) const PATIENCE: Patience = Patience { within: 10_000, wait: 1500 };
+pub(crate) const PATIENCE: Timeouts = Timeouts { within: 10_000, wait: 1500 };
 
 /// The result of a request.
 pub(crate) struct Answer {
@@ -58,7 +58,7 @@ impl Page {
     pub(crate) fn call(
         self,
         request: &Request,
-        patience: Patience,
+        patience: Timeouts,
         then: impl FnOnce(Answer) + 'static,
     ) -> CallId {
         self.call_as(self.credentials(), request, patience, then)
@@ -69,7 +69,7 @@ impl Page {
         self,
         user: Option<Credentials>,
         request: &Request,
-        patience: Patience,
+        patience: Timeouts,
         then: impl FnOnce(Answer) + 'static,
     ) -> CallId {
         let call = self.requests.try_update_value(|r| {
@@ -88,7 +88,7 @@ impl Page {
     }
 
     /// As [`ask`](Self::ask), with another time limit.
-    pub(super) async fn ask_within(self, request: &Request, patience: Patience) -> Answer {
+    pub(super) async fn ask_within(self, request: &Request, patience: Timeouts) -> Answer {
         let slot = Rc::new(Cell::new(None));
         let answered = Promise::new(&mut |resolve, _| {
             let slot = slot.clone();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use api::Bytes;
 use api::frame::Frame;
 use api::session::{Call, Request};
-use client::{CallId, Client, Input, Output, Patience, StreamId};
+use client::{CallId, Client, Input, Output, StreamId, Timeouts};
 use node::Timing;
 use tokio::time::{Instant, sleep};
 
@@ -18,10 +18,10 @@ use crate::net::task::TaskRequest;
 /// The time limit for a call. A member answers within etcd's 7 s, with an error if it is late. So
 /// this limit is for a member that does not answer at all. If there is no member, a call fails at
 /// once.
-const PATIENCE: Patience = Patience { within: 8_000, wait: 0 };
+const PATIENCE: Timeouts = Timeouts { within: 8_000, wait: 0 };
 /// For calls whose duration depends on the size of the store. They last until the caller cancels
 /// them or the member disconnects.
-const ENDLESS: Patience = Patience { within: u64::MAX, wait: 0 };
+const ENDLESS: Timeouts = Timeouts { within: u64::MAX, wait: 0 };
 
 /// The client of a console, and its callers.
 pub(super) struct ConsoleClient {
