@@ -57,11 +57,11 @@ impl Calls {
         id: CallId,
         body: Vec<u8>,
         read: bool,
-        patience: Timeouts,
+        timeouts: Timeouts,
     ) {
-        let deadline = now.saturating_add(patience.within);
+        let deadline = now.saturating_add(timeouts.within);
         let bytes = body.len();
-        let call = Call { body, bytes, read, deadline, wait: patience.wait, give_up: None };
+        let call = Call { body, bytes, read, deadline, wait: timeouts.wait, give_up: None };
         self.bytes += bytes;
         self.timers.insert((call.ends_at(), id));
         self.calls.insert(id, call);

@@ -105,9 +105,9 @@ impl Client {
         self.user.as_ref()
     }
 
-    /// Sends a request. Its [`Output::Answer`] comes within `patience`.
-    pub fn call(&mut self, now: u64, request: &Request, patience: Timeouts) -> CallId {
-        self.call_as(now, self.user.clone(), request, patience)
+    /// Sends a request. Its [`Output::Answer`] comes within `timeouts`.
+    pub fn call(&mut self, now: u64, request: &Request, timeouts: Timeouts) -> CallId {
+        self.call_as(now, self.user.clone(), request, timeouts)
     }
 
     /// As [`call`](Self::call), with the credentials of another user.
@@ -116,7 +116,7 @@ impl Client {
         now: u64,
         credentials: Option<Credentials>,
         request: &Request,
-        patience: Timeouts,
+        timeouts: Timeouts,
     ) -> CallId {
         let call = self.calls.next_id();
         if self.calls.is_full() {
@@ -129,7 +129,7 @@ impl Client {
             self.fail(call, Error::RequestTooLarge);
             return call;
         }
-        self.calls.start(now, call, body, request.is_read(), patience);
+        self.calls.start(now, call, body, request.is_read(), timeouts);
         // A new call does not wait for the end of the pause, because a member may be there now.
         self.pause_until = None;
         if !self.up && self.calls.wait(now, call) {

@@ -133,9 +133,9 @@ impl goldenscript::Runner for Runner {
                 self.client.handle(self.now, Input::Wake);
             }
             Command::Call { what, key, within, wait } => {
-                let patience = Timeouts { within: within.unwrap_or(1000), wait: *wait };
+                let timeouts = Timeouts { within: within.unwrap_or(1000), wait: *wait };
                 let request = request(what, key.as_deref().unwrap_or_default())?;
-                self.client.call(self.now, &request, patience);
+                self.client.call(self.now, &request, timeouts);
             }
             Command::Large { extra } => {
                 // A put with an empty key and value has a message of 22 bytes.

@@ -26,16 +26,16 @@ fn up() -> Client {
 fn calls() {
     let mut client = up();
     let get = Request::Range(RangeRequest::default());
-    let patience = Timeouts { within: 10, wait: 0 };
-    let first = client.call(0, &get, patience);
+    let timeouts = Timeouts { within: 10, wait: 0 };
+    let first = client.call(0, &get, timeouts);
     for _ in 1..CALLS {
-        client.call(0, &get, patience);
+        client.call(0, &get, timeouts);
     }
     assert!(drain(&mut client).iter().all(|out| matches!(out, Output::Send { .. })));
-    let call = client.call(0, &get, patience);
+    let call = client.call(0, &get, timeouts);
     assert_eq!(drain(&mut client), [Output::Answer { call, result: Err(Error::TooManyRequests) }]);
     client.abandon(first);
-    client.call(0, &get, patience);
+    client.call(0, &get, timeouts);
     assert!(matches!(drain(&mut client)[..], [Output::Send { .. }]));
     client.handle(10, Input::Wake);
     assert_eq!(drain(&mut client).len(), CALLS);
@@ -47,17 +47,17 @@ fn bytes_of_calls() {
     let mut client = up();
     let value = Bytes::from(vec![0; MESSAGE_BYTES - 64]);
     let put = Request::Put(PutRequest { key: "k".into(), value, ..PutRequest::default() });
-    let patience = Timeouts { within: 10, wait: 0 };
-    let first = client.call(0, &put, patience);
+    let timeouts = Timeouts { within: 10, wait: 0 };
+    let first = client.call(0, &put, timeouts);
     let Some(Output::Send { body, .. }) = client.poll() else { panic!("it is sent") };
     for _ in 0..CALL_BYTES.div_ceil(body.len()) - 1 {
-        client.call(0, &put, patience);
+        client.call(0, &put, timeouts);
     }
     assert!(drain(&mut client).iter().all(|out| matches!(out, Output::Send { .. })));
-    let call = client.call(0, &put, patience);
+    let call = client.call(0, &put, timeouts);
     assert_eq!(drain(&mut client), [Output::Answer { call, result: Err(Error::TooManyRequests) }]);
     client.abandon(first);
-    client.call(0, &put, patience);
+    client.call(0, &put, timeouts);
     assert!(matches!(drain(&mut client)[..], [Output::Send { .. }]));
 }
 
@@ -157,8 +157,8 @@ fn bytes_of_one_revision() {
 fn answers_in_parts() {
     let mut client = up();
     let get = Request::Range(RangeRequest::default());
-    let patience = Timeouts { within: 10, wait: 0 };
-    let call = client.call(0, &get, patience);
+    let timeouts = Timeouts { within: 10, wait: 0 };
+    let call = client.call(0, &get, timeouts);
     let [Output::Send { session, .. }] = drain(&mut client)[..] else { panic!("no request") };
     let answer = ServerMessage::Response(Answer { id: call.0, result: Err(Error::NoLeader) })
         .encode_to_vec();

@@ -58,10 +58,10 @@ impl Page {
     pub(crate) fn call(
         self,
         request: &Request,
-        patience: Timeouts,
+        timeouts: Timeouts,
         then: impl FnOnce(Answer) + 'static,
     ) -> CallId {
-        self.call_as(self.credentials(), request, patience, then)
+        self.call_as(self.credentials(), request, timeouts, then)
     }
 
     /// As [`call`](Self::call), for another user than that of this page.
@@ -69,11 +69,11 @@ impl Page {
         self,
         user: Option<Credentials>,
         request: &Request,
-        patience: Timeouts,
+        timeouts: Timeouts,
         then: impl FnOnce(Answer) + 'static,
     ) -> CallId {
         let call = self.requests.try_update_value(|r| {
-            let call = r.client.call_as(now(), user, request, patience);
+            let call = r.client.call_as(now(), user, request, timeouts);
             r.calls.insert(call, (time::now_ms(), deed::name(request), Box::new(then)));
             call
         });
@@ -88,11 +88,11 @@ impl Page {
     }
 
     /// As [`ask`](Self::ask), with another time limit.
-    pub(super) async fn ask_within(self, request: &Request, patience: Timeouts) -> Answer {
+    pub(super) async fn ask_within(self, request: &Request, timeouts: Timeouts) -> Answer {
         let slot = Rc::new(Cell::new(None));
         let answered = Promise::new(&mut |resolve, _| {
             let slot = slot.clone();
-            self.call(request, patience, move |answer| {
+            self.call(request, timeouts, move |answer| {
                 slot.set(Some(answer));
                 // The function only resolves a promise.
                 let _ = resolve.call0(&JsValue::UNDEFINED);

@@ -85,8 +85,8 @@ impl ConsoleClient {
         match self.callers.take(now, ask) {
             Some(ToMember::Call(Call { id, request, credentials })) => {
                 let is_long = matches!(request, Request::Defragment(_));
-                let patience = if is_long { ENDLESS } else { PATIENCE };
-                let call = self.client.call_as(now, credentials, &request, patience);
+                let timeouts = if is_long { ENDLESS } else { PATIENCE };
+                let call = self.client.call_as(now, credentials, &request, timeouts);
                 self.calls.insert(call, id);
             }
             Some(ToMember::Watch(id, call)) => {
