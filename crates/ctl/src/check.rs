@@ -24,7 +24,7 @@ const DEVIATION: f64 = 0.1;
 
 /// The results of all clients.
 #[derive(Default)]
-struct Seen {
+struct Results {
     puts: Cell<u32>,
     seconds: RefCell<Vec<f64>>,
     errors: RefCell<BTreeMap<String, u32>>,
@@ -42,7 +42,7 @@ pub(crate) async fn perf<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let client = shell.connect().await?;
     let (prefix, range_end) = free_prefix(&client).await?;
     client.host.print_error(format!("{limit} puts a second for {} s\n", TIME.as_secs()).as_bytes());
-    let (seen, since) = (Seen::default(), client.host.now());
+    let (seen, since) = (Results::default(), client.host.now());
     join_all((0..callers).map(|_| puts(&client, &prefix, f64::from(limit), &seen))).await;
     let took = (client.host.now() - since).as_secs_f64();
     tidy(&client, prefix, range_end).await?;
@@ -72,7 +72,7 @@ pub(crate) async fn free_prefix<H: Host>(
 }
 
 /// Runs one client, which sends each put when it is due.
-async fn puts<H: Host>(client: &Client<'_, H>, prefix: &Bytes, limit: f64, seen: &Seen) {
+async fn puts<H: Host>(client: &Client<'_, H>, prefix: &Bytes, limit: f64, seen: &Results) {
     let since = client.host.now();
     loop {
         let number = seen.puts.replace(seen.puts.get() + 1);
@@ -127,7 +127,7 @@ pub(crate) async fn tidy<H: Host>(
 
 fn judge<H: Host>(
     client: &Client<'_, H>,
-    seen: &Seen,
+    seen: &Results,
     took: f64,
     limit: f64,
 ) -> Result<(), Failure> {
