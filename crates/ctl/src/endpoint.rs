@@ -124,13 +124,13 @@ fn json<T: Json>(all: &[T]) -> Vec<u8> {
 }
 
 /// The answer of an endpoint, as `{"Endpoint":…,"Status":{…}}`.
-struct Of<A> {
+struct EndpointAnswer<A> {
     endpoint: String,
     name: &'static str,
     answer: A,
 }
 
-impl<A: Json> Json for Of<A> {
+impl<A: Json> Json for EndpointAnswer<A> {
     fn write(&self, hex: bool, out: &mut String) {
         let mut object = Object::new(hex, out);
         object.put_always("Endpoint", &self.endpoint);
@@ -144,7 +144,7 @@ async fn ask_each<H: Host, M: crate::Method>(
     client: &Client<'_, H>,
     request: M::Request,
     (name, called): (&'static str, &str),
-) -> Result<(Vec<Of<M::Response>>, Option<Error>), Failure>
+) -> Result<(Vec<EndpointAnswer<M::Response>>, Option<Error>), Failure>
 where
     M::Request: Clone,
 {
@@ -152,7 +152,7 @@ where
     for endpoint in endpoints(client).await? {
         let member = client.only(&endpoint)?;
         match client.call_at::<M>(&member, request.clone()).await {
-            Ok(answer) => all.push(Of { endpoint, name, answer }),
+            Ok(answer) => all.push(EndpointAnswer { endpoint, name, answer }),
             Err(error) => {
                 let why = error_text(&error);
                 let line = format!("Failed to get the {called} of endpoint {endpoint} ({why})\n");
@@ -167,10 +167,10 @@ where
 /// Prints the answers. `fields` prints an answer as lines, and `row` as the row of a table.
 fn show<H: Host, A: Json>(
     client: &Client<'_, H>,
-    all: &[Of<A>],
+    all: &[EndpointAnswer<A>],
     names: &[&str],
-    fields: impl Fn(&mut Fields, &Of<A>),
-    row: impl Fn(&Of<A>) -> Vec<String>,
+    fields: impl Fn(&mut Fields, &EndpointAnswer<A>),
+    row: impl Fn(&EndpointAnswer<A>) -> Vec<String>,
 ) -> Result<(), Failure> {
     let rows = || all.iter().map(&row).collect::<Vec<_>>();
     client.print(match client.format {
@@ -211,23 +211,25 @@ pub(crate) async fn status<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
         "downgrade target version",
         "downgrade enabled",
     ];
-    let fields = |out: &mut Fields, Of { endpoint, answer, .. }: &Of<StatusResponse>| {
-        let downgrade = answer.downgrade_info.clone().unwrap_or_default();
-        out.header(&answer.header);
-        out.quoted("Version", &answer.version);
-        out.quoted("StorageVersion", &answer.storage_version);
-        out.put("DBSize", answer.db_size);
-        out.put("DBSizeInUse", answer.db_size_in_use);
-        out.put("DBSizeQuota", answer.db_size_quota);
-        out.put("Leader", answer.leader);
-        out.put("IsLearner", answer.is_learner);
-        out.put("RaftIndex", answer.raft_index);
-        out.put("RaftAppliedIndex", answer.raft_applied_index);
-        out.put("Errors", format_args!("[{}]", answer.errors.join(" ")));
-        out.quoted("Endpoint", endpoint);
-        out.quoted("DowngradeTargetVersion", &downgrade.target_version);
-        out.put("DowngradeEnabled", downgrade.enabled);
-    };
+    let fields =
+        |out: &mut Fields,
+         EndpointAnswer { endpoint, answer, .. }: &EndpointAnswer<StatusResponse>| {
+            let downgrade = answer.downgrade_info.clone().unwrap_or_default();
+            out.header(&answer.header);
+            out.quoted("Version", &answer.version);
+            out.quoted("StorageVersion", &answer.storage_version);
+            out.put("DBSize", answer.db_size);
+            out.put("DBSizeInUse", answer.db_size_in_use);
+            out.put("DBSizeQuota", answer.db_size_quota);
+            out.put("Leader", answer.leader);
+            out.put("IsLearner", answer.is_learner);
+            out.put("RaftIndex", answer.raft_index);
+            out.put("RaftAppliedIndex", answer.raft_applied_index);
+            out.put("Errors", format_args!("[{}]", answer.errors.join(" ")));
+            out.quoted("Endpoint", endpoint);
+            out.quoted("DowngradeTargetVersion", &downgrade.target_version);
+            out.put("DowngradeEnabled", downgrade.enabled);
+        };
     show(&client, &all, &names, fields, |of| status_row(&of.endpoint, &of.answer))?;
     match failed {
         Some(_) => Err(Failure::silent(1)),
@@ -264,13 +266,15 @@ pub(crate) async fn hash_kv<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure>
     let request = HashKvRequest { revision: client.input.number("rev") };
     let (all, failed) =
         ask_each::<H, methods::HashKv>(&client, request, ("HashKV", "hash")).await?;
-    let fields = |out: &mut Fields, Of { endpoint, answer, .. }: &Of<HashKvResponse>| {
-        out.header(&answer.header);
-        out.quoted("Endpoint", endpoint);
-        out.put("Hash", answer.hash);
-        out.put("HashRevision", answer.hash_revision);
-    };
-    let row = |of: &Of<HashKvResponse>| {
+    let fields =
+        |out: &mut Fields,
+         EndpointAnswer { endpoint, answer, .. }: &EndpointAnswer<HashKvResponse>| {
+            out.header(&answer.header);
+            out.quoted("Endpoint", endpoint);
+            out.put("Hash", answer.hash);
+            out.put("HashRevision", answer.hash_revision);
+        };
+    let row = |of: &EndpointAnswer<HashKvResponse>| {
         let (hash, revision) = (of.answer.hash, of.answer.hash_revision);
         vec![of.endpoint.clone(), hash.to_string(), revision.to_string()]
     };
