@@ -135,7 +135,7 @@ impl Host for Terminal {
         let mut owned = fs::OpenOptions::new();
         let file = owned.write(true).create(true).truncate(true).mode(0o600).open(&part);
         let file = file.map_err(|error| format!("cannot create {}: {error}", part.display()))?;
-        Ok(Part { file, part, path })
+        Ok(PartialFile { file, part, path })
     }
 }
 
@@ -152,13 +152,13 @@ async fn read(
 }
 
 /// A file that has a temporary name until it is complete.
-struct Part {
+struct PartialFile {
     file: fs::File,
     part: PathBuf,
     path: PathBuf,
 }
 
-impl File for Part {
+impl File for PartialFile {
     fn append(&mut self, bytes: &[u8]) -> Result<(), String> {
         let written = self.file.write_all(bytes);
         written.map_err(|error| format!("cannot write {}: {error}", self.part.display()))
@@ -170,7 +170,7 @@ impl File for Part {
     }
 }
 
-impl Drop for Part {
+impl Drop for PartialFile {
     fn drop(&mut self) {
         // A finished file no longer has this name, so this removes only an unfinished one.
         let _ = fs::remove_file(&self.part);
