@@ -107,7 +107,7 @@ pub(crate) struct End {
 }
 
 /// The values of the given flags, by name.
-type Given = BTreeMap<String, String>;
+type FlagValues = BTreeMap<String, String>;
 
 /// Parses a command line. If it runs a server, it may have etcd's form.
 pub(crate) fn read(
@@ -248,8 +248,8 @@ impl Flags<'_> {
         [today, stable].into_iter().find_map(|name| Some((name, self.is_switch(name)?)))
     }
 
-    fn of_words(&self, words: &[String]) -> Result<Given, End> {
-        let mut given = Given::new();
+    fn of_words(&self, words: &[String]) -> Result<FlagValues, End> {
+        let mut given = FlagValues::new();
         let mut words = words.iter();
         while let Some(word) = words.next() {
             let Some(flag) = word.strip_prefix('-').filter(|flag| !flag.is_empty()) else {
@@ -261,7 +261,7 @@ impl Flags<'_> {
                 None => (flag, None),
             };
             if ["h", "help"].contains(&name) {
-                return Ok(Given::from([("help".into(), String::new())]));
+                return Ok(FlagValues::from([("help".into(), String::new())]));
             }
             if name == "version" {
                 return Err(End::new(0, version()));
@@ -285,8 +285,8 @@ impl Flags<'_> {
         &self,
         env: impl Iterator<Item = (String, String)>,
         notes: &mut Vec<String>,
-    ) -> Given {
-        let mut given = Given::new();
+    ) -> FlagValues {
+        let mut given = FlagValues::new();
         for (variable, value) in env {
             let Some(name) = variable.strip_prefix(ENV) else { continue };
             match self.find(&name.to_lowercase().replace('_', "-")) {
@@ -301,10 +301,10 @@ impl Flags<'_> {
     }
 
     /// The flags that a configuration file sets.
-    fn of_file(&self, path: &str, notes: &mut Vec<String>) -> Result<Given, End> {
+    fn of_file(&self, path: &str, notes: &mut Vec<String>) -> Result<FlagValues, End> {
         let settings = file::read(path)
             .map_err(|error| End::new(1, format!("cannot use --{FILE} {path}: {error}")))?;
-        let (mut given, mut unknown) = (Given::new(), Vec::new());
+        let (mut given, mut unknown) = (FlagValues::new(), Vec::new());
         for (key, value) in settings {
             let Some((name, switch)) = self.find(&key) else {
                 unknown.push(key);
