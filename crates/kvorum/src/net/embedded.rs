@@ -89,7 +89,7 @@ impl Files {
 
 /// The metadata of a file.
 #[derive(Clone, Debug)]
-pub(crate) struct About {
+pub(crate) struct FileMetadata {
     size: u64,
     is_dir: bool,
 }
@@ -100,9 +100,9 @@ pub(crate) struct Open(Cursor<Bytes>);
 
 impl Backend for Files {
     type File = Open;
-    type Metadata = About;
+    type Metadata = FileMetadata;
     type OpenFuture = Ready<io::Result<Open>>;
-    type MetadataFuture = Ready<io::Result<About>>;
+    type MetadataFuture = Ready<io::Result<FileMetadata>>;
 
     fn open(&self, path: PathBuf) -> Self::OpenFuture {
         ready(unpack(find(self.0, &path)).map(|bytes| Open(Cursor::new(bytes))))
@@ -111,9 +111,9 @@ impl Backend for Files {
     fn metadata(&self, path: PathBuf) -> Self::MetadataFuture {
         let about = match find(self.0, &path) {
             Some(Found { bytes, unpacked }) => {
-                Ok(About { size: unpacked.unwrap_or(bytes.len() as u64), is_dir: false })
+                Ok(FileMetadata { size: unpacked.unwrap_or(bytes.len() as u64), is_dir: false })
             }
-            None if is_dir(self.0, &path) => Ok(About { size: 0, is_dir: true }),
+            None if is_dir(self.0, &path) => Ok(FileMetadata { size: 0, is_dir: true }),
             None => Err(io::ErrorKind::NotFound.into()),
         };
         ready(about)
@@ -126,7 +126,7 @@ fn is_dir(files: &Table, path: &Path) -> bool {
     files.iter().any(|(name, ..)| Path::new(name).parent().is_some_and(|p| p.starts_with(&dir)))
 }
 
-impl Metadata for About {
+impl Metadata for FileMetadata {
     fn is_dir(&self) -> bool {
         self.is_dir
     }
@@ -141,11 +141,11 @@ impl Metadata for About {
 }
 
 impl File for Open {
-    type Metadata = About;
-    type MetadataFuture<'a> = Ready<io::Result<About>>;
+    type Metadata = FileMetadata;
+    type MetadataFuture<'a> = Ready<io::Result<FileMetadata>>;
 
     fn metadata(&self) -> Self::MetadataFuture<'_> {
-        ready(Ok(About { size: self.0.get_ref().len() as u64, is_dir: false }))
+        ready(Ok(FileMetadata { size: self.0.get_ref().len() as u64, is_dir: false }))
     }
 }
 
