@@ -16,7 +16,7 @@ use std::time::Duration;
 use api::Bytes;
 use tokio::sync::mpsc;
 
-use super::queue::{Outgoing, Queue, QueueReceiver, Taken, queue};
+use super::queue::{Dequeued, Outgoing, Queue, QueueReceiver, queue};
 
 /// An event of an open link.
 pub(crate) enum LinkEvent {
@@ -94,7 +94,7 @@ impl<E: Event> Link<E> {
         Some(self.pass_on(taken))
     }
 
-    fn pass_on(&self, Taken { next, became_writable }: Taken) -> Outgoing {
+    fn pass_on(&self, Dequeued { next, became_writable }: Dequeued) -> Outgoing {
         if became_writable {
             self.sender.notify(LinkEvent::Writable { link: self.sender.link });
         }

@@ -50,7 +50,7 @@ pub(super) struct QueueReceiver {
 }
 
 /// An item that was taken from a queue.
-pub(super) struct Taken {
+pub(super) struct Dequeued {
     pub(super) next: Outgoing,
     /// Whether to notify the sender that the queue has space again.
     pub(super) became_writable: bool,
@@ -110,23 +110,23 @@ impl Queue {
 
 impl QueueReceiver {
     /// The next item; `None` once the sending end is dropped.
-    pub(super) async fn next(&mut self) -> Option<Taken> {
+    pub(super) async fn next(&mut self) -> Option<Dequeued> {
         let next = self.receiver.recv().await?;
         Some(self.taken(next))
     }
 
     /// The next item, if there is one already.
-    pub(super) fn try_next(&mut self) -> Option<Taken> {
+    pub(super) fn try_next(&mut self) -> Option<Dequeued> {
         let next = self.receiver.try_recv().ok()?;
         Some(self.taken(next))
     }
 
-    fn taken(&self, next: Outgoing) -> Taken {
+    fn taken(&self, next: Outgoing) -> Dequeued {
         let became_writable = match &next {
             Outgoing::Frame(frame) => self.waiting.take(frame.len()),
             Outgoing::Close { .. } => false,
         };
-        Taken { next, became_writable }
+        Dequeued { next, became_writable }
     }
 }
 
