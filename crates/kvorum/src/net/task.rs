@@ -56,7 +56,7 @@ pub(crate) struct TaskHandle {
 }
 
 /// Tells the task on drop that the caller no longer waits.
-struct Abandon<'a> {
+struct CancelOnDrop<'a> {
     id: u64,
     asks: &'a mpsc::UnboundedSender<TaskRequest>,
 }
@@ -106,7 +106,7 @@ impl TaskHandle {
         let CallOptions { leader, credentials } = options;
         let call = Call { id, request, credentials };
         self.asks.send(TaskRequest::Call { call, leader, reply }).map_err(|_| Error::Stopped)?;
-        let abandon = Abandon { id, asks: &self.asks };
+        let abandon = CancelOnDrop { id, asks: &self.asks };
         let answer = answer.await;
         std::mem::forget(abandon);
         answer.map_err(|_| Error::Stopped)?
@@ -124,7 +124,7 @@ impl TaskHandle {
     }
 }
 
-impl Drop for Abandon<'_> {
+impl Drop for CancelOnDrop<'_> {
     fn drop(&mut self) {
         // This fails if the task has ended.
         let _ = self.asks.send(TaskRequest::End { id: self.id });
