@@ -94,12 +94,12 @@ impl File for Hanging<MemFile> {
 }
 
 /// A cluster of one member, on such a directory.
-struct One {
+struct SingleMember {
     node: NodeHandle,
     directory: Hanging<MemDirectory>,
 }
 
-impl One {
+impl SingleMember {
     async fn start(limits: StorageLimits) -> Self {
         let (inner, name) = (MemDirectory::default(), String::new());
         let directory = Hanging { inner, name, hangs: Arc::default() };
@@ -168,7 +168,7 @@ fn read(serializable: bool) -> Request {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn while_the_disk_hangs_what_needs_no_disk_is_answered() {
-    let one = One::start(StorageLimits::NATIVE).await;
+    let one = SingleMember::start(StorageLimits::NATIVE).await;
     one.directory.hang(Some(""));
     let since = Instant::now();
     let mut puts = Vec::new();
@@ -200,8 +200,12 @@ async fn while_the_disk_hangs_what_needs_no_disk_is_answered() {
 /// the rows that a compaction dropped, or rewrite the file.
 #[tokio::test(flavor = "multi_thread")]
 async fn while_the_stores_file_hangs_all_is_answered() {
-    let one =
-        One::start(StorageLimits { run_rows: 10, rewrite_bytes: 1, ..StorageLimits::NATIVE }).await;
+    let one = SingleMember::start(StorageLimits {
+        run_rows: 10,
+        rewrite_bytes: 1,
+        ..StorageLimits::NATIVE
+    })
+    .await;
     let mut revision = 2;
     for _ in 0..20 {
         one.directory.hang(Some("store-"));
