@@ -75,7 +75,7 @@ enum Private {
 
 /// The algorithm with which a method signs.
 #[derive(Clone, Copy)]
-enum Signs {
+enum SigningAlgorithm {
     Rsa(&'static dyn RsaEncoding),
     /// The bytes name the curve in PKCS#8, into which a key in OpenSSL's own form is converted.
     Ecdsa(&'static EcdsaSigningAlgorithm, &'static [u8]),
@@ -177,20 +177,22 @@ impl Key {
                 let key = private.context("auth: missing key data: priv-key")?;
                 return Ok(Self::Hmac(hmac::Key::new(algorithm, key)));
             }
-            "RS256" => (Signs::Rsa(&RSA_PKCS1_SHA256), &RSA_PKCS1_2048_8192_SHA256),
-            "RS384" => (Signs::Rsa(&RSA_PKCS1_SHA384), &RSA_PKCS1_2048_8192_SHA384),
-            "RS512" => (Signs::Rsa(&RSA_PKCS1_SHA512), &RSA_PKCS1_2048_8192_SHA512),
-            "PS256" => (Signs::Rsa(&RSA_PSS_SHA256), &RSA_PSS_2048_8192_SHA256),
-            "PS384" => (Signs::Rsa(&RSA_PSS_SHA384), &RSA_PSS_2048_8192_SHA384),
-            "PS512" => (Signs::Rsa(&RSA_PSS_SHA512), &RSA_PSS_2048_8192_SHA512),
-            "ES256" => {
-                (Signs::Ecdsa(&ECDSA_P256_SHA256_FIXED_SIGNING, P256), &ECDSA_P256_SHA256_FIXED)
-            }
-            "ES384" => {
-                (Signs::Ecdsa(&ECDSA_P384_SHA384_FIXED_SIGNING, P384), &ECDSA_P384_SHA384_FIXED)
-            }
+            "RS256" => (SigningAlgorithm::Rsa(&RSA_PKCS1_SHA256), &RSA_PKCS1_2048_8192_SHA256),
+            "RS384" => (SigningAlgorithm::Rsa(&RSA_PKCS1_SHA384), &RSA_PKCS1_2048_8192_SHA384),
+            "RS512" => (SigningAlgorithm::Rsa(&RSA_PKCS1_SHA512), &RSA_PKCS1_2048_8192_SHA512),
+            "PS256" => (SigningAlgorithm::Rsa(&RSA_PSS_SHA256), &RSA_PSS_2048_8192_SHA256),
+            "PS384" => (SigningAlgorithm::Rsa(&RSA_PSS_SHA384), &RSA_PSS_2048_8192_SHA384),
+            "PS512" => (SigningAlgorithm::Rsa(&RSA_PSS_SHA512), &RSA_PSS_2048_8192_SHA512),
+            "ES256" => (
+                SigningAlgorithm::Ecdsa(&ECDSA_P256_SHA256_FIXED_SIGNING, P256),
+                &ECDSA_P256_SHA256_FIXED,
+            ),
+            "ES384" => (
+                SigningAlgorithm::Ecdsa(&ECDSA_P384_SHA384_FIXED_SIGNING, P384),
+                &ECDSA_P384_SHA384_FIXED,
+            ),
             "ES512" => return Self::on_p521(public, private),
-            "EdDSA" => (Signs::Ed25519, &ED25519),
+            "EdDSA" => (SigningAlgorithm::Ed25519, &ED25519),
             _ => bail!(
                 "auth: invalid auth signature method {method:?}; sign-method is one of RS256, \
                  PS256, ES256, HS256, the same with 384 or 512, and EdDSA"
@@ -268,22 +270,22 @@ impl Key {
 }
 
 impl Private {
-    fn new(signs: Signs, file: &[u8]) -> Result<Self> {
+    fn new(signs: SigningAlgorithm, file: &[u8]) -> Result<Self> {
         let wrong = |error: KeyRejected| anyhow!("priv-key: {error}");
         let (label, der) = pem(file).context("priv-key")?;
         Ok(match signs {
-            Signs::Rsa(encoding) if label == "RSA PRIVATE KEY" => {
+            SigningAlgorithm::Rsa(encoding) if label == "RSA PRIVATE KEY" => {
                 Self::Rsa(RsaKeyPair::from_der(&der).map_err(wrong)?, encoding)
             }
-            Signs::Rsa(encoding) => {
+            SigningAlgorithm::Rsa(encoding) => {
                 Self::Rsa(RsaKeyPair::from_pkcs8(&der).map_err(wrong)?, encoding)
             }
-            Signs::Ecdsa(algorithm, curve) => {
+            SigningAlgorithm::Ecdsa(algorithm, curve) => {
                 let der = if label == "EC PRIVATE KEY" { pkcs8(curve, &der) } else { der };
                 let random = SystemRandom::new();
                 Self::Ecdsa(EcdsaKeyPair::from_pkcs8(algorithm, &der, &random).map_err(wrong)?)
             }
-            Signs::Ed25519 => {
+            SigningAlgorithm::Ed25519 => {
                 Self::Ed25519(Ed25519KeyPair::from_pkcs8_maybe_unchecked(&der).map_err(wrong)?)
             }
         })
