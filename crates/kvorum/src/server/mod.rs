@@ -336,7 +336,7 @@ fn connect_peers(
         has_relayed: settings.is_mixed(),
         attends_relays: settings.is_mixed(),
     };
-    let me = peers::Me { name: settings.name.clone(), joins: settings.changes.joins };
+    let me = peers::LocalMember { name: settings.name.clone(), joins: settings.changes.joins };
     tokio::spawn(peers::dial_members(me, peers, tls.clone(), node.clone(), stop.clone()));
     for url in &settings.relays {
         let urls = vec![url.clone()];

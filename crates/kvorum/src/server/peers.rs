@@ -157,7 +157,7 @@ impl fmt::Display for Dialed {
 }
 
 /// This member, which dials the others.
-pub(crate) struct Me {
+pub(crate) struct LocalMember {
     pub(crate) name: String,
     /// Whether it joins a running cluster.
     pub(crate) joins: bool,
@@ -166,7 +166,7 @@ pub(crate) struct Me {
 /// Keeps links to the other members: at first to those in `known`, and once the cluster has formed,
 /// to its current members.
 pub(crate) async fn dial_members(
-    me: Me,
+    me: LocalMember,
     known: Peers,
     tls: Option<Arc<Tls>>,
     node: NodeHandle,
@@ -201,7 +201,7 @@ pub(crate) async fn dial_members(
 }
 
 /// The links to be kept, each with the addresses to try.
-fn links(me: &Me, peers: &Peers) -> BTreeMap<Dialed, Vec<ListenUrl>> {
+fn links(me: &LocalMember, peers: &Peers) -> BTreeMap<Dialed, Vec<ListenUrl>> {
     let mut links = BTreeMap::new();
     for (name, urls) in &peers.urls {
         let urls: Vec<ListenUrl> = urls.iter().filter_map(|url| url.parse().ok()).collect();
