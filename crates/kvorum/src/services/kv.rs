@@ -120,14 +120,14 @@ impl pb::kv_server::Kv for Services {
 }
 
 /// The rest of a range, with the header and the count of the parts so far.
-type Rest = (pb::RangeRequest, pb::RangeResponse);
+type RemainingRange = (pb::RangeRequest, pb::RangeResponse);
 
 /// A part in the form for the client, and the rest after it.
 fn next_part(
     mut range: pb::RangeRequest,
     mut sent: pb::RangeResponse,
     part: RangePartResponse,
-) -> (pb::RangeResponse, Option<Rest>) {
+) -> (pb::RangeResponse, Option<RemainingRange>) {
     let RangePartResponse { header, kvs, more, count, next } = part;
     // All parts show the state at one revision. The header comes with the last part, but has the
     // store's revision at the time of the first.
