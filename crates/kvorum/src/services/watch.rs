@@ -11,7 +11,7 @@ use super::{Services, normalize_status, options};
 use crate::net::task::Stream;
 
 /// Both directions of a gRPC stream.
-struct Both {
+struct WatchDuplex {
     requests: Streaming<pb::WatchRequest>,
     /// Whether the client has sent its last request. It still receives events.
     silent: bool,
@@ -29,7 +29,7 @@ impl pb::watch_server::Watch for Services {
         let (task, options) = (self.task(metadata)?, options(metadata, request.extensions())?);
         let stream = task.watch(options);
         let requests = request.into_inner();
-        let both = Both { requests, silent: false, stream };
+        let both = WatchDuplex { requests, silent: false, stream };
         let answers = unfold(Some(both), async |both| {
             let mut both = both?;
             let answer = both.next().await;
@@ -40,7 +40,7 @@ impl pb::watch_server::Watch for Services {
     }
 }
 
-impl Both {
+impl WatchDuplex {
     /// Forwards requests to the member until there is an answer.
     async fn next(&mut self) -> Result<pb::WatchResponse> {
         loop {
