@@ -58,7 +58,7 @@ impl Record {
     }
 
     /// Checks that all answers agree with the watch, which begins at revision 2.
-    pub(crate) fn check(&self, seen: Vec<Vec<Event>>) -> Result<Judged, String> {
+    pub(crate) fn check(&self, seen: Vec<Vec<Event>>) -> Result<CheckedHistory, String> {
         let mut judge = Judge { seen, ..Judge::default() };
         for act in self.acts().drain(..) {
             judge.take(act)?;
@@ -67,17 +67,17 @@ impl Record {
             judge.commit()?;
         }
         let answered = judge.history.answered;
-        Ok(Judged { truth: judge.truth, answered })
+        Ok(CheckedHistory { truth: judge.truth, answered })
     }
 }
 
 /// A correct history.
-pub(crate) struct Judged {
+pub(crate) struct CheckedHistory {
     truth: Truth,
     pub(crate) answered: u64,
 }
 
-impl Judged {
+impl CheckedHistory {
     /// The last revision.
     pub(crate) fn revision(&self) -> i64 {
         self.truth.model().revision()

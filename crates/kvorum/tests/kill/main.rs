@@ -24,7 +24,7 @@ use callers::{Callers, Random};
 use common::server::{Server, members};
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
-use history::Judged;
+use history::CheckedHistory;
 use lossy::LossyDirectory;
 use tokio::time::sleep;
 
@@ -105,7 +105,7 @@ fn block_on<T>(work: impl Future<Output = T>) -> T {
 }
 
 /// Runs a cluster and kills its members `rounds` times. An error is a violated guarantee.
-async fn live(rounds: u64, syncs: u64, seed: u64) -> Result<Judged, String> {
+async fn live(rounds: u64, syncs: u64, seed: u64) -> Result<CheckedHistory, String> {
     let servers = members(&["a", "b", "c"]).into_iter();
     // With this flag most data is flushed, logs are truncated, and restarted members need
     // snapshots.
@@ -199,7 +199,7 @@ async fn settle(servers: &[Server]) -> Result<i64, String> {
 }
 
 /// Checks that a member has the correct data, and the same hash as the others.
-async fn hold(server: &Server, judged: &Judged) -> Result<(), String> {
+async fn hold(server: &Server, judged: &CheckedHistory) -> Result<(), String> {
     let all = RangeRequest { key: vec![0].into(), range_end: vec![0].into(), ..Default::default() };
     let request = RangeRequest { serializable: true, ..all.clone() };
     let mut kv = server.kv().max_decoding_message_size(usize::MAX);
