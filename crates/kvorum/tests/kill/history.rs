@@ -59,7 +59,7 @@ impl Record {
 
     /// Checks that all answers agree with the watch, which begins at revision 2.
     pub(crate) fn check(&self, seen: Vec<Vec<Event>>) -> Result<CheckedHistory, String> {
-        let mut judge = Judge { seen, ..Judge::default() };
+        let mut judge = HistoryChecker { seen, ..HistoryChecker::default() };
         for act in self.acts().drain(..) {
             judge.take(act)?;
         }
@@ -93,7 +93,7 @@ impl CheckedHistory {
 }
 
 #[derive(Debug, Default)]
-struct Judge {
+struct HistoryChecker {
     seen: Vec<Vec<Event>>,
     asked: BTreeMap<Bytes, Request>,
     truth: Truth,
@@ -101,7 +101,7 @@ struct Judge {
     open: BTreeMap<String, u64>,
 }
 
-impl Judge {
+impl HistoryChecker {
     fn take(&mut self, act: Act) -> Result<(), String> {
         match act {
             Act::Asked { caller, value, request } => {
