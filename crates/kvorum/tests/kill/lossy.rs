@@ -49,7 +49,7 @@ impl Directory for LossyDirectory {
         }
         let Some(below) = self.below.open(name)? else { return Ok(None) };
         let length = below.len()?;
-        let held = Held { pages: BTreeMap::new(), length, kept: length };
+        let held = UnsyncedWrites { pages: BTreeMap::new(), length, kept: length };
         Ok(Some(LossyFile { below, held: Mutex::new(held), syncs: self.syncs.clone() }))
     }
 
@@ -63,13 +63,13 @@ impl Directory for LossyDirectory {
 #[derive(Debug)]
 pub(crate) struct LossyFile {
     below: StdFile,
-    held: Mutex<Held>,
+    held: Mutex<UnsyncedWrites>,
     syncs: Arc<AtomicU64>,
 }
 
 /// The unsynced changes of a file.
 #[derive(Debug)]
-struct Held {
+struct UnsyncedWrites {
     /// The changed pages, by number.
     pages: BTreeMap<u64, Vec<u8>>,
     length: u64,
@@ -79,7 +79,7 @@ struct Held {
 
 impl LossyFile {
     /// Reads bytes of one page.
-    fn read(&self, held: &Held, at: u64, into: &mut [u8]) -> Result<(), FileError> {
+    fn read(&self, held: &UnsyncedWrites, at: u64, into: &mut [u8]) -> Result<(), FileError> {
         if let Some(page) = held.pages.get(&(at / PAGE)) {
             let from = (at % PAGE) as usize;
             into.copy_from_slice(&page[from..from + into.len()]);
@@ -97,7 +97,7 @@ impl LossyFile {
         Ok(())
     }
 
-    fn write_back(&self, held: &mut Held) -> Result<(), FileError> {
+    fn write_back(&self, held: &mut UnsyncedWrites) -> Result<(), FileError> {
         if self.below.len()? > held.kept {
             self.below.set_len(held.kept)?;
         }
