@@ -21,5 +21,5 @@ mod world;
 
 pub use lab::{LONGEST_MS, Lab};
 pub use page::start;
-pub use recording::{Detail, Entry, Event, Kind, Seen, View};
+pub use recording::{Detail, Entry, Event, Kind, MemberSample, View};
 pub use script::{Act, Ask, Input, LinkCondition, Number, Rule, Script};

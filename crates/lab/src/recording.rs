@@ -16,7 +16,7 @@ pub struct View {
 
 /// The state of a member at a moment.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Seen {
+pub struct MemberSample {
     /// The part for the diagram.
     pub member: Member,
     /// The part beside the diagram.
@@ -120,7 +120,7 @@ impl Kind {
 /// All states, messages and events, by time.
 #[derive(Debug, Default)]
 pub(crate) struct Recording {
-    members: BTreeMap<String, Vec<(u64, Seen)>>,
+    members: BTreeMap<String, Vec<(u64, MemberSample)>>,
     faults: Vec<(u64, Vec<Fault>)>,
     /// The messages, in the order in which they were sent.
     messages: Vec<Flight>,
@@ -133,7 +133,7 @@ pub(crate) struct Recording {
 
 impl Recording {
     /// Records the new state of a member.
-    pub(crate) fn member(&mut self, at: u64, member: Seen) {
+    pub(crate) fn member(&mut self, at: u64, member: MemberSample) {
         let changes = self.members.entry(member.member.name.clone()).or_default();
         match changes.last_mut() {
             Some((_, last)) if *last == member => {}
@@ -143,7 +143,7 @@ impl Recording {
     }
 
     /// The newest state of a member.
-    pub(crate) fn latest(&self, name: &str) -> Option<&Seen> {
+    pub(crate) fn latest(&self, name: &str) -> Option<&MemberSample> {
         self.members.get(name)?.last().map(|(_, member)| member)
     }
 

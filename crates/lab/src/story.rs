@@ -11,7 +11,7 @@ use api::session::Response;
 use kvorum_web::rules::scene::{ProcessState, Role};
 use node::testing::RaftMessage;
 
-use crate::recording::{Event, Kind, Recording, Seen};
+use crate::recording::{Event, Kind, MemberSample, Recording};
 use crate::script::{Act, Ask, Number};
 use crate::sentences;
 
@@ -134,9 +134,9 @@ impl Story {
 
     /// Records the current state of a member. `durable` is the last entry that each member has on
     /// disk.
-    pub(crate) fn looks(&mut self, at: u64, now: Seen, durable: &[u64]) {
+    pub(crate) fn looks(&mut self, at: u64, now: MemberSample, durable: &[u64]) {
         let before = self.recording.latest(&now.member.name).cloned();
-        let runs = |seen: &Seen| seen.member.life != ProcessState::Down;
+        let runs = |seen: &MemberSample| seen.member.life != ProcessState::Down;
         if let Some(before) = before.as_ref().filter(|before| runs(before) && runs(&now)) {
             self.role(at, before, &now, durable.len());
             self.dropped(at, before, &now);
@@ -154,9 +154,11 @@ impl Story {
         self.recording.member(at, now);
     }
 
-    fn role(&mut self, at: u64, before: &Seen, now: &Seen, count: usize) {
-        let (Seen { member: before, detail: knew }, Seen { member: now, detail: knows }) =
-            (before, now);
+    fn role(&mut self, at: u64, before: &MemberSample, now: &MemberSample, count: usize) {
+        let (
+            MemberSample { member: before, detail: knew },
+            MemberSample { member: now, detail: knows },
+        ) = (before, now);
         let (name, term) = (now.name.as_str(), now.term);
         let (stands, alone) = (About::Stands(name.into()), About::Alone(name.into()));
         let silence = self.last(&alone).or(self.last(&About::Act));
@@ -214,7 +216,7 @@ impl Story {
     }
 
     /// Records that entries without a quorum were replaced by those of the leader.
-    fn dropped(&mut self, at: u64, before: &Seen, now: &Seen) {
+    fn dropped(&mut self, at: u64, before: &MemberSample, now: &MemberSample) {
         let kept = &now.detail.entries;
         let first = kept.first().map_or(u64::MAX, |entry| entry.index);
         let gone = before.detail.entries.iter().filter(|entry| {
@@ -234,7 +236,7 @@ impl Story {
     }
 
     /// Records that a leader has written new entries.
-    fn written(&mut self, at: u64, known: u64, now: &Seen) {
+    fn written(&mut self, at: u64, known: u64, now: &MemberSample) {
         for entry in now.detail.entries.iter().filter(|entry| entry.index > known) {
             if entry.text.is_empty() || entry.term != now.member.term {
                 continue;
@@ -252,7 +254,7 @@ impl Story {
     }
 
     /// Records that the leader knows of new committed entries.
-    fn committed(&mut self, at: u64, now: &Seen, durable: &[u64]) {
+    fn committed(&mut self, at: u64, now: &MemberSample, durable: &[u64]) {
         let known = self.committed;
         self.committed = known.max(now.member.log.committed);
         let new = known + 1..=self.committed;

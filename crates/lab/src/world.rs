@@ -16,7 +16,7 @@ use sim::net::{self, Filter, FrameFault};
 use sim::{Cluster, Links, Settings};
 use storage::Crash;
 
-use crate::recording::{Detail, Entry, Flight, Seen};
+use crate::recording::{Detail, Entry, Flight, MemberSample};
 use crate::script::{Act, Ask, LinkCondition, Number, Rule, Script};
 use crate::sentences::plain;
 use crate::story::Story;
@@ -281,7 +281,7 @@ impl World {
     }
 
     /// The current state of a member.
-    fn member(&self, name: &str) -> Seen {
+    fn member(&self, name: &str) -> MemberSample {
         let clock = self.clocks.get(name).copied().unwrap_or(100);
         let Some(node) = self.cluster.node(name) else {
             // The last known state, as far as it is on disk.
@@ -296,7 +296,7 @@ impl World {
                 log: Log { last, synced: last, terms: terms(&detail.entries), ..Log::default() },
                 ..Member::default()
             };
-            return Seen { member, detail };
+            return MemberSample { member, detail };
         };
         let report = self.cluster.report(name).cloned().unwrap_or_default();
         let (role, reason) = match report.role {
@@ -335,7 +335,10 @@ impl World {
                 terms: terms(&entries),
             },
         };
-        Seen { member, detail: Detail { vote, leader: report.leader, clock, reason, entries } }
+        MemberSample {
+            member,
+            detail: Detail { vote, leader: report.leader, clock, reason, entries },
+        }
     }
 }
 
