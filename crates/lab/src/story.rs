@@ -17,7 +17,7 @@ use crate::sentences;
 
 /// The subject of an event, by which later events find it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum About {
+enum Subject {
     /// The last action of the user.
     Act,
     /// A member has lost its leader.
@@ -36,7 +36,7 @@ enum About {
 #[derive(Debug, Default)]
 pub(crate) struct Story {
     pub(crate) recording: Recording,
-    last: BTreeMap<About, usize>,
+    last: BTreeMap<Subject, usize>,
     /// The requests without an answer, by number, each with its event and its write as text.
     asked: BTreeMap<u64, (usize, String)>,
     /// The index up to which entries are known to be committed.
@@ -53,7 +53,7 @@ impl Story {
         self.recording.events[event].counts = Some(what);
     }
 
-    fn last(&self, about: &About) -> Option<usize> {
+    fn last(&self, about: &Subject) -> Option<usize> {
         self.last.get(about).copied()
     }
 
@@ -66,7 +66,7 @@ impl Story {
         let logs = to.iter().filter_map(|member| self.recording.latest(&member.to_string()));
         let text = sentences::act(act, &logs.map(|seen| &seen.member.log).collect::<Vec<_>>());
         let event = self.push(at, Kind::Act, None, text);
-        self.last.insert(About::Act, event);
+        self.last.insert(Subject::Act, event);
     }
 
     /// Records that a client sends a request to a member. `id` is the number of the request.
@@ -98,7 +98,7 @@ impl Story {
         result: &Result<Response, Error>,
     ) {
         let (asked, words) = self.asked.remove(&id).unzip();
-        let committed = words.and_then(|words| self.last(&About::Committed(words)));
+        let committed = words.and_then(|words| self.last(&Subject::Committed(words)));
         let text = sentences::answer(member, result);
         let event = self.push(at, Kind::Client, committed.or(asked), text);
         self.count(if result.is_ok() { "answers" } else { "errors" }, event);
@@ -109,7 +109,7 @@ impl Story {
         if message.kind != "vote-answer" {
             return;
         }
-        let (term, stands) = (message.term, About::Stands(to.into()));
+        let (term, stands) = (message.term, Subject::Stands(to.into()));
         let text = match message.reject {
             false => format!(
                 "Member {from} gives member {to} its [vote]: it is the first in [term] {term}, and \
@@ -128,7 +128,7 @@ impl Story {
 
     /// Records that a member cannot start from its directory.
     pub(crate) fn does_not_start(&mut self, at: u64, member: &str, why: &str) {
-        let because = self.last(&About::Act);
+        let because = self.last(&Subject::Act);
         self.push(at, Kind::Broken, because, format!("Member {member} does not start: {why}."));
     }
 
@@ -143,7 +143,7 @@ impl Story {
         }
         let before = before.unwrap_or_default();
         if let (Some(reason), None) = (&now.detail.reason, &before.detail.reason) {
-            let because = self.last(&About::Act);
+            let because = self.last(&Subject::Act);
             let text = format!("Member {} stops serving: {reason}.", now.member.name);
             self.push(at, Kind::Broken, because, text);
         }
@@ -160,8 +160,8 @@ impl Story {
             MemberSample { member: now, detail: knows },
         ) = (before, now);
         let (name, term) = (now.name.as_str(), now.term);
-        let (stands, alone) = (About::Stands(name.into()), About::Alone(name.into()));
-        let silence = self.last(&alone).or(self.last(&About::Act));
+        let (stands, alone) = (Subject::Stands(name.into()), Subject::Alone(name.into()));
+        let silence = self.last(&alone).or(self.last(&Subject::Act));
         let (because, text, about) = match (before.role, now.role) {
             (Role::Leader, Role::Leader) => return,
             (_, Role::Leader) => {
@@ -170,14 +170,14 @@ impl Story {
                     "Member {name} leads [term] {term}: it has {quorum} of {count} votes, a \
                      [quorum]."
                 );
-                (self.last(&stands), text, About::Leads(term))
+                (self.last(&stands), text, Subject::Leads(term))
             }
             (Role::Leader, _) => {
                 let why = match term > before.term {
                     true => format!("it has heard of [term] {term}"),
                     false => "it does not hear a [quorum]".into(),
                 };
-                let because = self.last(&About::Leads(term)).or(self.last(&About::Act));
+                let because = self.last(&Subject::Leads(term)).or(self.last(&Subject::Act));
                 (because, format!("Member {name} leads no more: {why}."), alone)
             }
             (_, Role::Candidate) if term > before.term => {
@@ -197,14 +197,14 @@ impl Story {
                 match (&knows.leader, &knew.leader) {
                     (Some(leader), _) => {
                         let text = format!("Member {name} follows member {leader}.");
-                        let because = self.last(&About::Leads(term));
+                        let because = self.last(&Subject::Leads(term));
                         self.last.remove(&alone);
                         self.push(at, Kind::Election, because, text);
                         return;
                     }
                     (None, Some(leader)) if term == before.term => {
                         let text = format!("Member {name} has lost its [leader], member {leader}.");
-                        (self.last(&About::Act), text, alone)
+                        (self.last(&Subject::Act), text, alone)
                     }
                     _ => return,
                 }
@@ -230,7 +230,7 @@ impl Story {
                 now.member.name,
                 gone.join(", ")
             );
-            let event = self.push(at, Kind::Log, self.last(&About::Leads(now.member.term)), text);
+            let event = self.push(at, Kind::Log, self.last(&Subject::Leads(now.member.term)), text);
             self.count("dropped", event);
         }
     }
@@ -249,7 +249,7 @@ impl Story {
                 now.member.name, entry.text, entry.index
             );
             let event = self.push(at, Kind::Log, because, text);
-            self.last.insert(About::Written(entry.index, entry.term), event);
+            self.last.insert(Subject::Written(entry.index, entry.term), event);
         }
     }
 
@@ -265,9 +265,9 @@ impl Story {
             let holders = (1..).zip(durable).filter(|(_, last)| **last >= entry.index);
             let holders: Vec<Number> = holders.map(|(member, _)| member).collect();
             let text = sentences::committed(entry.index, &holders, durable.len());
-            let because = self.last(&About::Written(entry.index, entry.term));
+            let because = self.last(&Subject::Written(entry.index, entry.term));
             let event = self.push(at, Kind::Log, because, text);
-            self.last.insert(About::Committed(entry.text.clone()), event);
+            self.last.insert(Subject::Committed(entry.text.clone()), event);
         }
     }
 
