@@ -56,7 +56,7 @@ pub(crate) struct Counts {
 
 /// The counts in the form in which a base saves them.
 #[derive(Clone, PartialEq, Message)]
-struct Noted {
+struct SavedCounts {
     #[prost(message, repeated, tag = "1")]
     stretches: Vec<NotedStretch>,
 }
@@ -81,7 +81,8 @@ impl Counts {
 
     /// Reads the counts that a base has saved. If it has none, nothing is counted yet.
     pub(crate) fn read(noted: &Bytes) -> Self {
-        let stretches = Noted::decode(noted.clone()).unwrap_or_default().stretches.into_iter();
+        let stretches =
+            SavedCounts::decode(noted.clone()).unwrap_or_default().stretches.into_iter();
         let stretches: BTreeMap<Bytes, Stretch> = stretches
             .map(|it| (it.first, Stretch { keys: Some(it.keys), changed: it.changed }))
             .collect();
@@ -103,7 +104,8 @@ impl Counts {
             stretch.keys.map(|keys| NotedStretch { first, keys, changed })
         });
         let noted: Option<Vec<NotedStretch>> = noted.collect();
-        let note = noted.map_or_else(Vec::new, |stretches| Noted { stretches }.encode_to_vec());
+        let note =
+            noted.map_or_else(Vec::new, |stretches| SavedCounts { stretches }.encode_to_vec());
         if note.len() > NOTED_BYTES { Bytes::new() } else { note.into() }
     }
 
