@@ -97,7 +97,7 @@ pub use key_range::KeyRange;
 pub use key_version::{KeyVersion, Revision};
 pub use lease::Attached;
 pub use lease_list::LeaseList;
-pub use range::Reading;
+pub use range::RangeCursor;
 pub use store::{Changes, Store, Weight};
 pub use txn::TxnReading;
 pub use watch::{Step, Watchers};

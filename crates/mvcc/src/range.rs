@@ -14,7 +14,7 @@ use crate::store::{Store, header};
 impl Store {
     /// Reads keys, at the current revision or an older one.
     pub fn range(&self, request: &RangeRequest) -> Result<RangeResponse> {
-        let mut reading = Reading::new(self, request.clone())?;
+        let mut reading = RangeCursor::new(self, request.clone())?;
         reading.read_more(self, &mut Budget::unlimited())?;
         Ok(reading.finish())
     }
@@ -23,7 +23,7 @@ impl Store {
 /// A range request that is answered over several turns. It sees the state at one revision, whatever
 /// is written meanwhile.
 #[derive(Clone, Debug)]
-pub struct Reading {
+pub struct RangeCursor {
     request: RangeRequest,
     /// The revision to read at.
     at: i64,
@@ -46,7 +46,7 @@ pub struct Reading {
 /// Bytes that a pair takes in an answer besides key and value, estimated.
 const PAIR_BYTES: usize = 32;
 
-impl Reading {
+impl RangeCursor {
     /// Begins to read.
     pub fn new(store: &Store, request: RangeRequest) -> Result<Self> {
         Self::at(store, request, store.revision)

@@ -21,7 +21,7 @@ use api::{Error, Result};
 
 use crate::budget::Budget;
 use crate::key_range::KeyRange;
-use crate::range::Reading;
+use crate::range::RangeCursor;
 use crate::store::{Store, header};
 
 /// A transaction in progress.
@@ -34,7 +34,7 @@ pub(crate) struct Txn {
     /// Validated operations to execute, in order.
     steps: VecDeque<Step>,
     /// The read in progress.
-    reading: Option<Reading>,
+    reading: Option<RangeCursor>,
     /// The responses of the transactions that are open, the innermost last.
     open: Vec<TxnResponse>,
 }
@@ -109,7 +109,7 @@ impl Txn {
                     self.open.push(TxnResponse { succeeded, ..TxnResponse::default() });
                 }
                 Some(Step::Range(range)) => {
-                    self.reading = Some(Reading::at(store, range, current)?);
+                    self.reading = Some(RangeCursor::at(store, range, current)?);
                 }
                 Some(Step::Put(put)) => return Ok(Next::Put(put)),
                 Some(Step::DeleteRange(delete)) => return Ok(Next::DeleteRange(delete)),
@@ -278,7 +278,7 @@ fn holds_for_none(compare: &Compare) -> bool {
     compare.target() != CompareTarget::Value && holds_for(compare, &KeyValue::default())
 }
 
-/// A read-only transaction, answered over many turns like a [`Reading`], at one revision.
+/// A read-only transaction, answered over many turns like a [`RangeCursor`], at one revision.
 #[derive(Clone, Debug)]
 pub struct TxnReading {
     request: TxnRequest,

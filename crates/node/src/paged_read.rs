@@ -4,15 +4,15 @@ use api::lease::LeaseTimeToLiveResponse;
 use api::maintenance::HashKvResponse;
 use api::session::{RangePartResponse, Request, Response};
 use api::{Error, Result};
-use mvcc::{Attached, Budget, Hashing, HistoryReading, Reading, Store, TxnReading};
+use mvcc::{Attached, Budget, Hashing, HistoryReading, RangeCursor, Store, TxnReading};
 
 use crate::auth::LeaseKeys;
 
 /// A read that is answered over several turns.
 #[derive(Debug)]
 pub(crate) enum PagedRead {
-    Range(Reading),
-    Part(Reading),
+    Range(RangeCursor),
+    Part(RangeCursor),
     Txn(TxnReading),
     Hash(Hashing),
     History(HistoryReading),
@@ -27,8 +27,8 @@ impl PagedRead {
     /// Begins to answer a request that only reads the store.
     pub(crate) fn new(store: &Store, request: &Request) -> Result<Self> {
         Ok(match request {
-            Request::Range(range) => Self::Range(Reading::new(store, range.clone())?),
-            Request::RangePart(part) => Self::Part(Reading::part(store, part.range.clone())?),
+            Request::Range(range) => Self::Range(RangeCursor::new(store, range.clone())?),
+            Request::RangePart(part) => Self::Part(RangeCursor::part(store, part.range.clone())?),
             Request::Txn(txn) => Self::Txn(TxnReading::new(store, txn.clone())),
             Request::HashKv(hash) => Self::Hash(Hashing::new(store, hash.revision)?),
             Request::HistoryPart(part) => Self::History(HistoryReading::new(store, part)?),

@@ -6,7 +6,7 @@ use api::lease::LeaseGrantRequest;
 use api::limits::TXN_OPS;
 use api::session::Response;
 use mvcc::testing::{MemWorker, read_txn, write_in_slices};
-use mvcc::{Attached, Budget, Hashing, Reading, Store, TxnReading, WriteTxn, check};
+use mvcc::{Attached, Budget, Hashing, RangeCursor, Store, TxnReading, WriteTxn, check};
 use proptest::prelude::*;
 
 use crate::model::Model;
@@ -263,7 +263,7 @@ proptest! {
         let (mut store, mut worker) = (Store::new(), MemWorker::default());
         before.iter().for_each(|action| act(action, &mut store, &mut worker));
         let whole = store.range(&request);
-        let Ok(mut reading) = Reading::new(&store, request) else {
+        let Ok(mut reading) = RangeCursor::new(&store, request) else {
             prop_assert!(whole.is_err());
             return Ok(());
         };
