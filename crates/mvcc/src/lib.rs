@@ -98,7 +98,7 @@ pub use key_version::{KeyVersion, Revision};
 pub use lease::Attached;
 pub use lease_list::LeaseList;
 pub use range::RangeCursor;
-pub use store::{Changes, Store, Weight};
+pub use store::{Changes, LayerSize, Store};
 pub use txn::TxnReading;
 pub use watch::{Step, Watchers};
 pub use write::WriteTxn;

@@ -38,7 +38,7 @@ pub struct Store {
     /// next revision, and invisible to all readers.
     pub(crate) written: u32,
     /// The weight before the write in progress.
-    weight_before: Weight,
+    weight_before: LayerSize,
     changes: Changes,
 }
 
@@ -53,7 +53,7 @@ pub struct Changes {
 
 /// The size of the changes in memory that are not being flushed yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Weight {
+pub struct LayerSize {
     /// The number of changes.
     pub rows: usize,
     /// Bytes in memory, estimated.
@@ -79,7 +79,7 @@ impl Store {
             leases: BTreeMap::new(),
             counts: Counts::empty(),
             written: 0,
-            weight_before: Weight::default(),
+            weight_before: LayerSize::default(),
             changes: Changes::default(),
         }
     }
@@ -121,9 +121,9 @@ impl Store {
 
     /// The size of the changes in memory that could be flushed next. Those of a write in progress
     /// do not count, because they may be rolled back.
-    pub fn weight(&self) -> Weight {
+    pub fn weight(&self) -> LayerSize {
         match self.written {
-            0 => Weight { rows: self.recent.len(), bytes: self.recent.memory() },
+            0 => LayerSize { rows: self.recent.len(), bytes: self.recent.memory() },
             _ => self.weight_before,
         }
     }
