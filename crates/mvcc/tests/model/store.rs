@@ -21,18 +21,18 @@ enum Action {
     Compact(i64),
     Grant(i64),
     Revoke(i64),
-    Below(Below),
+    BaseOp(BaseOp),
 }
 
 /// The work of a host on the base. It must not change any answer.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Below {
+pub(crate) enum BaseOp {
     Freeze,
     Arrive(usize),
     Purge(usize),
 }
 
-impl Below {
+impl BaseOp {
     pub(crate) fn act(self, worker: &mut MemWorker, store: &mut Store) {
         match self {
             Self::Freeze => worker.freeze(store),
@@ -42,11 +42,11 @@ impl Below {
     }
 }
 
-pub(crate) fn below() -> impl Strategy<Value = Below> {
+pub(crate) fn below() -> impl Strategy<Value = BaseOp> {
     prop_oneof![
-        Just(Below::Freeze),
-        (1..9_usize).prop_map(Below::Arrive),
-        (1..9_usize).prop_map(Below::Purge),
+        Just(BaseOp::Freeze),
+        (1..9_usize).prop_map(BaseOp::Arrive),
+        (1..9_usize).prop_map(BaseOp::Purge),
     ]
 }
 
@@ -59,7 +59,7 @@ fn action() -> impl Strategy<Value = Action> {
         1 => (-1..20_i64).prop_map(Action::Compact),
         3 => (1..4_i64).prop_map(Action::Grant),
         1 => (1..4_i64).prop_map(Action::Revoke),
-        6 => below().prop_map(Action::Below),
+        6 => below().prop_map(Action::BaseOp),
     ]
 }
 
@@ -158,7 +158,7 @@ proptest! {
                     prop_assert_eq!(revoke(&mut store, *id), model.revoke(*id));
                     let _ = revoke(&mut twin, *id);
                 }
-                Action::Below(below) => below.act(&mut worker, &mut store),
+                Action::BaseOp(below) => below.act(&mut worker, &mut store),
             }
             leases_agree(&store, &model)?;
             prop_assert_eq!(store.revision(), model.revision());
@@ -194,7 +194,7 @@ proptest! {
                 Action::DeleteRange(delete) => drop(store.delete_range(delete)),
                 Action::Txn(txn) => drop(store.txn(txn)),
                 Action::Compact(revision) => drop(store.compact(*revision)),
-                Action::Below(below) => below.act(&mut worker, &mut store),
+                Action::BaseOp(below) => below.act(&mut worker, &mut store),
                 Action::Grant(id) => drop(grant(&mut store, *id)),
                 Action::Revoke(id) => drop(revoke(&mut store, *id)),
                 Action::Range(_) => {}
@@ -233,7 +233,7 @@ proptest! {
                 Action::Txn(txn) => drop(store.txn(txn)),
                 Action::Grant(id) => drop(grant(&mut store, *id)),
                 Action::Revoke(id) => drop(revoke(&mut store, *id)),
-                Action::Range(_) | Action::Compact(_) | Action::Below(_) => {}
+                Action::Range(_) | Action::Compact(_) | Action::BaseOp(_) => {}
             }
         }
         let last = store.revision();
@@ -360,7 +360,7 @@ fn act(action: &Action, store: &mut Store, worker: &mut MemWorker) {
         Action::Put(put) => drop(store.put(put)),
         Action::DeleteRange(delete) => drop(store.delete_range(delete)),
         Action::Txn(txn) => drop(store.txn(txn)),
-        Action::Below(below) => below.act(worker, store),
+        Action::BaseOp(below) => below.act(worker, store),
         Action::Grant(id) => drop(grant(store, *id)),
         Action::Revoke(id) => drop(revoke(store, *id)),
         Action::Range(_) | Action::Compact(_) => {}

@@ -15,7 +15,7 @@ use proptest::prelude::*;
 
 use crate::model::{Model, within};
 use crate::requests;
-use crate::store::{Below, below};
+use crate::store::{BaseOp, below};
 
 type Checked = Result<(), TestCaseError>;
 
@@ -34,7 +34,7 @@ enum Action {
     End(u64),
     Changed,
     Step,
-    Below(Below),
+    BaseOp(BaseOp),
 }
 
 fn session() -> impl Strategy<Value = u64> {
@@ -72,7 +72,7 @@ fn action() -> impl Strategy<Value = Action> {
         1 => session().prop_map(Action::End),
         4 => Just(Action::Changed),
         6 => Just(Action::Step),
-        6 => below().prop_map(Action::Below),
+        6 => below().prop_map(Action::BaseOp),
     ]
 }
 
@@ -289,7 +289,7 @@ impl World {
                 self.clients.watches.retain(|(of, _), _| of != session);
             }
             Action::Changed => drop(self.watchers.changed(&self.store).unwrap()),
-            Action::Below(below) => below.act(&mut self.worker, &mut self.store),
+            Action::BaseOp(below) => below.act(&mut self.worker, &mut self.store),
             Action::Step => drop(self.step()?),
             write => self.write(write),
         }
