@@ -78,7 +78,7 @@ fn action() -> impl Strategy<Value = Action> {
 
 /// A watch from the view of its client.
 #[derive(Clone, Debug)]
-struct Seen {
+struct ClientWatch {
     request: WatchCreateRequest,
     start: i64,
     events: Vec<Event>,
@@ -89,14 +89,14 @@ struct Seen {
 struct Clients {
     /// Watches that were requested and not created yet, with their first revision, by session.
     asked: BTreeMap<u64, VecDeque<(WatchCreateRequest, i64)>>,
-    watches: BTreeMap<(u64, i64), Seen>,
+    watches: BTreeMap<(u64, i64), ClientWatch>,
     /// The number of progress reports for a whole session.
     progress: usize,
     /// Watches that a compaction has cancelled.
-    compacted: Vec<(Seen, i64)>,
+    compacted: Vec<(ClientWatch, i64)>,
 }
 
-impl Seen {
+impl ClientWatch {
     /// The events that the watch must send, from its start to the newest revision.
     fn expected(&self, model: &Model) -> Vec<Event> {
         let WatchCreateRequest { key, range_end, .. } = &self.request;
@@ -169,7 +169,7 @@ impl Clients {
                 return Ok(());
             }
             prop_assert!(request.watch_id == 0 || request.watch_id == id);
-            let seen = Seen { request, start, events: vec![] };
+            let seen = ClientWatch { request, start, events: vec![] };
             prop_assert!(self.watches.insert((session, id), seen).is_none(), "an id twice");
         } else if response.canceled {
             let ended = self.watches.remove(&(session, id)).expect("it is there to be ended");
