@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use api::Bytes;
 use api::identity::{Boot, Formation, Incarnation, InitialMember, RaftId};
 use api::maintenance::AlarmMember;
-use node::converted::{self, Asked, KnownPeer, LogState, StorePosition};
+use node::converted::{self, IdentifiedRequest, KnownPeer, LogState, StorePosition};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use storage::Recovered;

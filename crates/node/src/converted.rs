@@ -94,7 +94,7 @@ impl LogState {
 /// A request with its unique id: the member that received it, the nonce of that member's run, and
 /// the number of the request in that run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Asked {
+pub struct IdentifiedRequest {
     /// The member that received the request.
     pub member: RaftId,
     /// The nonce of that member's run.
@@ -112,13 +112,13 @@ pub struct Asked {
 /// If `payload` is no entry of raft, or `read` cannot decode its command.
 pub fn entry(
     payload: &Bytes,
-    read: impl FnOnce(&[u8]) -> Result<Asked, String>,
+    read: impl FnOnce(&[u8]) -> Result<IdentifiedRequest, String>,
 ) -> Result<Bytes, String> {
     let mut entry = Entry::decode(payload.as_ref()).map_err(|error| error.to_string())?;
     if entry.data.is_empty() {
         return Ok(payload.clone());
     }
-    let Asked { member, nonce, sequence, request } = read(&entry.data)?;
+    let IdentifiedRequest { member, nonce, sequence, request } = read(&entry.data)?;
     let id = RequestId { raft: member, nonce, sequence };
     entry.data = Command { id, request, ..Command::default() }.encode_to_vec().into();
     Ok(entry.encode_to_vec().into())

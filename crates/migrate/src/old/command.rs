@@ -9,7 +9,7 @@ use api::maintenance::AlarmRequest;
 use api::session::Request;
 use serde::Deserialize;
 
-use super::{Asked, RaftId};
+use super::{IdentifiedRequest, RaftId};
 
 #[derive(Deserialize)]
 enum Op {
@@ -89,7 +89,7 @@ enum Target {
 }
 
 /// Decodes an entry.
-pub(super) fn read(data: &[u8]) -> Result<Asked, String> {
+pub(super) fn read(data: &[u8]) -> Result<IdentifiedRequest, String> {
     let ((member, nonce, sequence), op): ((RaftId, u64, u64), Op) = super::read(data)?;
     let request: Request = match op {
         Op::Put(put) => PutRequest::from(put).into(),
@@ -100,7 +100,7 @@ pub(super) fn read(data: &[u8]) -> Result<Asked, String> {
             AlarmRequest { action: number(action), member_id, alarm: alarm_type(alarm) }.into()
         }
     };
-    Ok(Asked { member, nonce, sequence, request })
+    Ok(IdentifiedRequest { member, nonce, sequence, request })
 }
 
 /// The kind of an alarm. The old format counted from 0, but etcd counts from 1.
@@ -203,7 +203,8 @@ mod tests {
     fn request<T: Serialize>(variant: u32, fields: T) -> Request {
         let id = (RaftId(u64::MAX), 8u64, 9u64);
         let bytes = postcard::to_stdvec(&(id, variant, fields)).expect("plain data");
-        let Asked { member, nonce, sequence, request } = read(&bytes).expect("a command");
+        let IdentifiedRequest { member, nonce, sequence, request } =
+            read(&bytes).expect("a command");
         assert_eq!((member, nonce, sequence), (RaftId(u64::MAX), 8, 9));
         assert!(read(&bytes[..bytes.len() - 1]).is_err(), "cut off");
         request
