@@ -9,7 +9,7 @@ use raft::eraftpb::{ConfChange, Entry, EntryType};
 
 use crate::auth::LeaseKeys;
 use crate::command::Command;
-use crate::level::Raised;
+use crate::level::LevelChange;
 use crate::log::LogPosition;
 use crate::request_id::RequestId;
 
@@ -64,7 +64,7 @@ pub(crate) fn command_of(entry: &Entry) -> Result<Option<Command>, String> {
         (EntryType::EntryNormal, true) => Ok(None),
         (EntryType::EntryNormal, false) => match Command::decode(&*entry.data) {
             Ok(command) if command.request.is_change() => Ok(Some(command)),
-            Ok(_) if Raised::level_in(&entry.data) > 0 => Ok(None),
+            Ok(_) if LevelChange::level_in(&entry.data) > 0 => Ok(None),
             Ok(_) => Err(unknown()),
             Err(error) => Err(format!("entry {} cannot be read: {error}", entry.index)),
         },

@@ -71,12 +71,12 @@ impl Level {
 /// The payload of an entry that raises the level. A [`Command`](crate::command::Command) does not
 /// use its field number.
 #[derive(Clone, Copy, PartialEq, Message)]
-pub(crate) struct Raised {
+pub(crate) struct LevelChange {
     #[prost(uint32, tag = "4")]
     pub(crate) level: u32,
 }
 
-impl Raised {
+impl LevelChange {
     /// The level in a payload; 0 if the payload is a command.
     pub(crate) fn level_in(payload: &[u8]) -> u32 {
         Self::decode(payload).map_or(0, |raised| raised.level)

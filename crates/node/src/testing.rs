@@ -16,7 +16,7 @@ use wal::{Record, Recovered};
 use crate::applied_state::AppliedState;
 use crate::command::Command;
 use crate::identity::Stored;
-use crate::level::Raised;
+use crate::level::LevelChange;
 use crate::log::LogPosition;
 use crate::membership::{Claim, Standing};
 use crate::request_id::RequestId;
@@ -184,7 +184,7 @@ pub fn show_command(bytes: &[u8]) -> String {
         request if request.changes_members() => "members".into(),
         request if request.is_change() => "users".into(),
         _ if command.claim.is_some() => "claim".into(),
-        _ => match Raised::level_in(bytes) {
+        _ => match LevelChange::level_in(bytes) {
             0 => "not a change".into(),
             level => format!("level {level}"),
         },
@@ -255,7 +255,7 @@ pub fn kept() -> Vec<(&'static str, Vec<u8>)> {
     });
     let standing = Some(Standing { id: RaftId(1), votes: true, is_permanent: true });
     let mut kept = vec![
-        ("a level", prost::Message::encode_to_vec(&Raised { level: 2 })),
+        ("a level", prost::Message::encode_to_vec(&LevelChange { level: 2 })),
         ("a claim", prost::Message::encode_to_vec(&Command { claim, ..Command::default() })),
         ("a standing", prost::Message::encode_to_vec(&Command { standing, ..Command::default() })),
         ("an entry", entry.encode_to_vec()),

@@ -21,7 +21,7 @@ use crate::caller::Caller;
 use crate::command::Command;
 use crate::committed::{Applying, Work, command_of};
 use crate::leases::Leases;
-use crate::level::Raised;
+use crate::level::LevelChange;
 use crate::log::LogPosition;
 use crate::raft_node::{RaftNode, Step};
 use crate::request_id::RequestId;
@@ -176,7 +176,7 @@ impl Node {
                     let Some(entry) = self.state.committed.entries.pop_front() else { break };
                     let Some(command) = command_of(&entry)? else {
                         // The first entry of a leader's term, or a new level.
-                        self.raised(Raised::level_in(&entry.data))?;
+                        self.raised(LevelChange::level_in(&entry.data))?;
                         budget.spend(0);
                         self.passed(LogPosition::of(&entry));
                         continue;

@@ -6,7 +6,7 @@ use api::{Error, Message, Result};
 
 use super::Node;
 use crate::admission::Admit;
-use crate::level::{LEVEL, Level, Raised, level_of};
+use crate::level::{LEVEL, Level, LevelChange, level_of};
 use crate::membership::Rules;
 
 impl Node {
@@ -42,7 +42,7 @@ impl Node {
         if level <= agreed || proposal == proposed {
             return;
         }
-        let command = Raised { level }.encode_to_vec();
+        let command = LevelChange { level }.encode_to_vec();
         if raft.admits(command.len(), false) == Admit::Now && raft.propose(command, false) {
             self.state.level.proposed = proposal;
         }
