@@ -7,12 +7,12 @@ use api::{Error, Result};
 use crate::caller::Caller;
 
 /// Checks a node, and returns the answer once the condition holds.
-type Until<N> = Box<dyn Fn(&N) -> Option<Result<Response>> + Send>;
+type WaitCondition<N> = Box<dyn Fn(&N) -> Option<Result<Response>> + Send>;
 
 /// A waiting caller.
 pub(crate) struct Wait<N> {
     pub(crate) caller: Caller,
-    pub(crate) until: Until<N>,
+    pub(crate) until: WaitCondition<N>,
     pub(crate) deadline: u64,
     /// The caller's error at the deadline.
     pub(crate) late: Error,
