@@ -11,7 +11,7 @@ use api::{Bytes, Code, Error, prefix_range};
 use futures_util::FutureExt as _;
 
 use super::local::Local;
-use super::parts::{Parts, Taken};
+use super::parts::{ChangeBatch, Parts};
 use super::replica::Replica;
 use super::source::{Answers, Settings};
 use crate::runtime::sleep;
@@ -168,7 +168,7 @@ impl Replica {
                 next = ready;
                 continue;
             }
-            while let Some(Taken { rows, more, before }) = parts.take(!answer.fragment) {
+            while let Some(ChangeBatch { rows, more, before }) = parts.take(!answer.fragment) {
                 let part = FollowRequest { cluster, rows, more, before, ..<_>::default() };
                 self.send(part).await?;
             }

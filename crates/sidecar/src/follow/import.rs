@@ -20,7 +20,7 @@ use mvcc::history::{history_row, read_key};
 
 use super::load::Loaded;
 use super::local::Local;
-use super::parts::{Parts, Taken};
+use super::parts::{ChangeBatch, Parts};
 use super::replica::Replica;
 use crate::NEWS;
 
@@ -39,7 +39,7 @@ impl Replica {
             false => Vec::new(),
         };
         tracing::info!(target: NEWS, "taking over the data of cluster {cluster:x}");
-        let part = |Taken { rows, more, before }| FollowRequest {
+        let part = |ChangeBatch { rows, more, before }| FollowRequest {
             cluster,
             rows,
             more,

@@ -23,7 +23,7 @@ pub(super) struct Parts {
 }
 
 /// The changes for a request.
-pub(super) struct Taken {
+pub(super) struct ChangeBatch {
     pub(super) rows: Vec<HistoryRow>,
     /// Whether the last revision goes on in the next request.
     pub(super) more: bool,
@@ -57,7 +57,7 @@ impl Parts {
     /// Takes the changes for the next request. `is_whole` says whether the last revision is
     /// complete: otherwise one change is held back, so that it is known whether the revision goes
     /// on.
-    pub(super) fn take(&mut self, is_whole: bool) -> Option<Taken> {
+    pub(super) fn take(&mut self, is_whole: bool) -> Option<ChangeBatch> {
         if self.rows.is_empty() || !is_whole && !self.is_full() {
             return None;
         }
@@ -75,7 +75,7 @@ impl Parts {
         }
         self.bytes -= bytes;
         let more = self.rows.front().is_some_and(|(next, _)| next.main == self.taken.0);
-        before.map(|before| Taken { rows, more, before })
+        before.map(|before| ChangeBatch { rows, more, before })
     }
 }
 
