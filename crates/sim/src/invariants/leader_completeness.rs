@@ -9,9 +9,9 @@ use crate::truth::Truth;
 
 /// The leaders whose logs were checked: machine and term.
 #[derive(Debug, Default)]
-pub struct Seen(BTreeSet<(String, u64)>);
+pub struct CheckedLeaders(BTreeSet<(String, u64)>);
 
-impl Seen {
+impl CheckedLeaders {
     /// Checks the log of a new leader.
     ///
     /// # Errors

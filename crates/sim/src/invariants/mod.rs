@@ -68,7 +68,7 @@ pub struct Invariants {
     pub truth: Truth,
     elections: election_safety::Leaders,
     logs: log_matching::Logs,
-    completeness: leader_completeness::Seen,
+    completeness: leader_completeness::CheckedLeaders,
     machine: state_machine_safety::Commits,
     revisions: revisions_only_grow::Revisions,
     hashes: equal_hash_at_equal_revision::Hashes,
