@@ -57,7 +57,7 @@ enum Sort {
 }
 
 #[derive(Debug)]
-struct Asked {
+struct Invocation {
     client: String,
     request: Request,
     sort: Sort,
@@ -70,7 +70,7 @@ struct Asked {
 #[derive(Debug, Default)]
 pub struct History {
     last: u64,
-    open: BTreeMap<u64, Asked>,
+    open: BTreeMap<u64, Invocation>,
     /// The floor of each write so far, by its content.
     writes: BTreeMap<Vec<u8>, i64>,
     /// The refused writes, by content, each with its error.
@@ -99,7 +99,7 @@ impl History {
         }
         let compacted = truth.model().compacted();
         let client = client.into();
-        self.open.insert(self.last, Asked { client, request, sort, floor, compacted });
+        self.open.insert(self.last, Invocation { client, request, sort, floor, compacted });
         self.last
     }
 
@@ -179,8 +179,8 @@ impl History {
     }
 
     /// Checks a write that ended with an error. If the error is a promise, it must be kept.
-    fn promised(&mut self, asked: &Asked, error: Error, truth: &Truth) -> Check {
-        let Asked { client, request, .. } = asked;
+    fn promised(&mut self, asked: &Invocation, error: Error, truth: &Truth) -> Check {
+        let Invocation { client, request, .. } = asked;
         if !is_unique(request) || !is_promise(&error) {
             return Ok(());
         }
@@ -207,7 +207,7 @@ fn is_promise(error: &Error) -> bool {
     )
 }
 
-fn wrote(client: &str, asked: &Asked, response: &Response, truth: &Truth) -> Check {
+fn wrote(client: &str, asked: &Invocation, response: &Response, truth: &Truth) -> Check {
     let request = &asked.request;
     if let Request::Compact(compact) = request {
         let compacted = truth.model().compacted();
@@ -227,7 +227,7 @@ fn wrote(client: &str, asked: &Asked, response: &Response, truth: &Truth) -> Che
     })
 }
 
-fn read(client: &str, asked: &Asked, response: Response, truth: &Truth) -> Check {
+fn read(client: &str, asked: &Invocation, response: Response, truth: &Truth) -> Check {
     let (request, floor) = (&asked.request, asked.floor);
     let revision = response.header().revision;
     ensure(asked.sort == Sort::Serializable || revision >= floor, NAME, || {
@@ -251,7 +251,7 @@ fn read(client: &str, asked: &Asked, response: Response, truth: &Truth) -> Check
 
 /// Checks the error of a read. Two errors are promises: that the revision is in the future, or
 /// compacted.
-fn refused(asked: &Asked, error: &Error, truth: &Truth) -> Check {
+fn refused(asked: &Invocation, error: &Error, truth: &Truth) -> Check {
     let Request::Range(range) = &asked.request else { return Ok(()) };
     let revision = range.revision;
     let early = *error == Error::FutureRev && asked.sort == Sort::Read && revision <= asked.floor;
