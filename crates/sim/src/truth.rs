@@ -24,14 +24,14 @@ pub struct Committed {
 
 /// All committed entries, in order.
 #[derive(Clone, Debug, Default)]
-pub struct Truth {
+pub struct CommittedLog {
     entries: Vec<Committed>,
     model: Model,
     /// The index of each request, by its content, for requests that are never sent twice.
     indexes: BTreeMap<Vec<u8>, u64>,
 }
 
-impl Truth {
+impl CommittedLog {
     /// The last committed index.
     #[must_use]
     pub fn last(&self) -> u64 {

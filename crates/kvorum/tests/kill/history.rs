@@ -13,7 +13,7 @@ use api::session::{Request, Response};
 use api::watch::Event;
 use sim::invariants::Violation;
 use sim::invariants::strict_serializability::History;
-use sim::truth::Truth;
+use sim::truth::CommittedLog;
 
 /// The requests and answers of clients, in order. Clones share the same record.
 #[derive(Clone, Debug, Default)]
@@ -73,7 +73,7 @@ impl Record {
 
 /// A correct history.
 pub(crate) struct CheckedHistory {
-    truth: Truth,
+    truth: CommittedLog,
     pub(crate) answered: u64,
 }
 
@@ -96,7 +96,7 @@ impl CheckedHistory {
 struct HistoryChecker {
     seen: Vec<Vec<Event>>,
     asked: BTreeMap<Bytes, Request>,
-    truth: Truth,
+    truth: CommittedLog,
     history: History,
     open: BTreeMap<String, u64>,
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::log_matching::Logs;
 use super::{Check, NodeState, ensure};
-use crate::truth::Truth;
+use crate::truth::CommittedLog;
 
 /// The leaders whose logs were checked: machine and term.
 #[derive(Debug, Default)]
@@ -16,7 +16,7 @@ impl CheckedLeaders {
     ///
     /// # Errors
     /// If the log lacks an entry that was committed before the leader's term.
-    pub fn check(&mut self, state: &NodeState<'_>, logs: &Logs, truth: &Truth) -> Check {
+    pub fn check(&mut self, state: &NodeState<'_>, logs: &Logs, truth: &CommittedLog) -> Check {
         let (machine, term) = (state.machine, state.view.term);
         if !state.view.leads || !self.0.insert((machine.into(), term)) {
             return Ok(());

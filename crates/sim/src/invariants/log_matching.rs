@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use super::{Check, NodeState, ensure};
 use crate::random::Digest;
-use crate::truth::Truth;
+use crate::truth::CommittedLog;
 
 /// The logs of all machines, and all entries so far.
 #[derive(Debug, Default)]
@@ -43,7 +43,7 @@ impl Logs {
     ///
     /// # Errors
     /// If an entry differs from that of another log with the same index and term.
-    pub fn check(&mut self, state: &NodeState<'_>, truth: &Truth) -> Check {
+    pub fn check(&mut self, state: &NodeState<'_>, truth: &CommittedLog) -> Check {
         let machine = state.machine;
         if state.view.alone && self.logs.get(machine).is_none_or(|(run, _)| *run != state.life) {
             self.logs.remove(machine);
@@ -91,7 +91,7 @@ impl Logs {
     }
 
     /// Forgets all entries except for committed ones and those in a log.
-    fn see_again(&mut self, truth: &Truth) {
+    fn see_again(&mut self, truth: &CommittedLog) {
         let committed = |index, chain| truth.at(index).is_some_and(|entry| entry.chain == chain);
         self.seen.retain(|(index, _), chain| committed(*index, *chain));
         let logs = self.logs.values().flat_map(|(_, log)| (log.first..).zip(&log.chains));

@@ -29,7 +29,7 @@ use node::Node;
 use node::testing::RaftView;
 
 use crate::cluster::Cluster;
-use crate::truth::Truth;
+use crate::truth::CommittedLog;
 use strict_serializability::History;
 
 /// A violated property.
@@ -65,7 +65,7 @@ pub struct NodeState<'a> {
 #[derive(Debug, Default)]
 pub struct Invariants {
     /// The committed entries of the cluster.
-    pub truth: Truth,
+    pub truth: CommittedLog,
     elections: election_safety::Leaders,
     logs: log_matching::Logs,
     completeness: leader_completeness::CheckedLeaders,

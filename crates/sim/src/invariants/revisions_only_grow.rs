@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{Check, NodeState, ensure};
-use crate::truth::Truth;
+use crate::truth::CommittedLog;
 
 const NAME: &str = "revisions_only_grow";
 
@@ -17,7 +17,7 @@ impl Revisions {
     ///
     /// # Errors
     /// If its index or revision went back, or is not the one to which its entries lead.
-    pub fn check(&mut self, state: &NodeState<'_>, truth: &Truth) -> Check {
+    pub fn check(&mut self, state: &NodeState<'_>, truth: &CommittedLog) -> Check {
         let (machine, view) = (state.machine, state.view);
         let seen = self.0.entry(machine.into()).or_default();
         let (applied, revision) = if seen.0 == state.life { (seen.1, seen.2) } else { (0, 0) };

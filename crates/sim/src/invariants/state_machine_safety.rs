@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use super::log_matching::Logs;
 use super::strict_serializability::History;
 use super::{Check, NodeState, ensure};
-use crate::truth::Truth;
+use crate::truth::CommittedLog;
 
 const NAME: &str = "state_machine_safety";
 
@@ -28,7 +28,7 @@ impl Commits {
         &mut self,
         state: &NodeState<'_>,
         logs: &Logs,
-        truth: &mut Truth,
+        truth: &mut CommittedLog,
         history: &History,
     ) -> Check {
         let (machine, view) = (state.machine, state.view);
@@ -62,7 +62,7 @@ fn commit(
     state: &NodeState<'_>,
     index: u64,
     chain: Option<u64>,
-    truth: &mut Truth,
+    truth: &mut CommittedLog,
     history: &History,
 ) -> Check {
     let machine = state.machine;

@@ -42,7 +42,7 @@ use api::session::{Request, Response};
 
 use super::{Check, ensure};
 use crate::model::bare;
-use crate::truth::{Committed, Truth, is_unique};
+use crate::truth::{Committed, CommittedLog, is_unique};
 
 const NAME: &str = "strict_serializability";
 
@@ -91,7 +91,7 @@ impl History {
     }
 
     /// Records that a client sends a request. Returns its number.
-    pub fn ask(&mut self, client: &str, request: Request, truth: &Truth) -> u64 {
+    pub fn ask(&mut self, client: &str, request: Request, truth: &CommittedLog) -> u64 {
         self.last += 1;
         let (sort, floor) = (sort(&request), truth.model().revision());
         if sort == Sort::Write {
@@ -153,7 +153,7 @@ impl History {
         client: &str,
         id: u64,
         result: Result<Response, Error>,
-        truth: &Truth,
+        truth: &CommittedLog,
     ) -> Check {
         let Some(asked) = self.open.remove(&id) else {
             let text = format!("{client} was answered twice, or never asked #{id}: {result:?}");
@@ -179,7 +179,7 @@ impl History {
     }
 
     /// Checks a write that ended with an error. If the error is a promise, it must be kept.
-    fn promised(&mut self, asked: &Invocation, error: Error, truth: &Truth) -> Check {
+    fn promised(&mut self, asked: &Invocation, error: Error, truth: &CommittedLog) -> Check {
         let Invocation { client, request, .. } = asked;
         if !is_unique(request) || !is_promise(&error) {
             return Ok(());
@@ -207,7 +207,7 @@ fn is_promise(error: &Error) -> bool {
     )
 }
 
-fn wrote(client: &str, asked: &Invocation, response: &Response, truth: &Truth) -> Check {
+fn wrote(client: &str, asked: &Invocation, response: &Response, truth: &CommittedLog) -> Check {
     let request = &asked.request;
     if let Request::Compact(compact) = request {
         let compacted = truth.model().compacted();
@@ -227,7 +227,7 @@ fn wrote(client: &str, asked: &Invocation, response: &Response, truth: &Truth) -
     })
 }
 
-fn read(client: &str, asked: &Invocation, response: Response, truth: &Truth) -> Check {
+fn read(client: &str, asked: &Invocation, response: Response, truth: &CommittedLog) -> Check {
     let (request, floor) = (&asked.request, asked.floor);
     let revision = response.header().revision;
     ensure(asked.sort == Sort::Serializable || revision >= floor, NAME, || {
@@ -251,7 +251,7 @@ fn read(client: &str, asked: &Invocation, response: Response, truth: &Truth) -> 
 
 /// Checks the error of a read. Two errors are promises: that the revision is in the future, or
 /// compacted.
-fn refused(asked: &Invocation, error: &Error, truth: &Truth) -> Check {
+fn refused(asked: &Invocation, error: &Error, truth: &CommittedLog) -> Check {
     let Request::Range(range) = &asked.request else { return Ok(()) };
     let revision = range.revision;
     let early = *error == Error::FutureRev && asked.sort == Sort::Read && revision <= asked.floor;

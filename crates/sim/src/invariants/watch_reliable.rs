@@ -8,7 +8,7 @@ use api::Bytes;
 use api::watch::{Event, WatchCreateRequest, WatchResponse};
 
 use super::{Check, Violation, ensure};
-use crate::truth::Truth;
+use crate::truth::CommittedLog;
 
 const NAME: &str = "watch_reliable";
 
@@ -75,7 +75,7 @@ impl Watches {
         &mut self,
         client: &str,
         response: &WatchResponse,
-        truth: &Truth,
+        truth: &CommittedLog,
     ) -> Check {
         let id = response.watch_id;
         let Some(watch) = self.watches.get_mut(&(client.to_string(), id)) else {
@@ -113,7 +113,7 @@ impl Watches {
 
     /// Checks that a member may cancel a watch: only if the next revision for the watch is
     /// compacted. The watch then continues from the first available revision.
-    fn ended(&mut self, client: &str, response: &WatchResponse, truth: &Truth) -> Check {
+    fn ended(&mut self, client: &str, response: &WatchResponse, truth: &CommittedLog) -> Check {
         let (id, at) = (response.watch_id, response.compact_revision);
         let Some(watch) = self.watches.remove(&(client.to_string(), id)) else { return Ok(()) };
         let compacted = at > 0 && at <= truth.model().compacted();
@@ -133,7 +133,7 @@ impl Watches {
     ///
     /// # Errors
     /// If a watch lacks an event.
-    pub fn complete(&self, truth: &Truth) -> Check {
+    pub fn complete(&self, truth: &CommittedLog) -> Check {
         for ((client, id), watch) in &self.watches {
             let right = watch.next.map(|next| watch.expected(next, i64::MAX, truth));
             ensure(right.as_ref().is_some_and(Vec::is_empty), NAME, || {
@@ -151,7 +151,7 @@ impl Watch {
         Self { key, range_end, prev_kv, next: from }
     }
 
-    fn expected(&self, from: i64, to: i64, truth: &Truth) -> Vec<Event> {
+    fn expected(&self, from: i64, to: i64, truth: &CommittedLog) -> Vec<Event> {
         let events = truth.model().events(&self.key, &self.range_end, from, to);
         let show = |event: &Event| Event {
             prev_kv: event.prev_kv.clone().filter(|_| self.prev_kv),

@@ -19,7 +19,7 @@ use super::Failure;
 use super::life::Life;
 use crate::invariants::{Check, ensure};
 use crate::random::Random;
-use crate::truth::Truth;
+use crate::truth::CommittedLog;
 
 const NEVER_EARLY: &str = "lease_never_early";
 const MUTUAL_EXCLUSION: &str = "mutual_exclusion";
@@ -127,7 +127,7 @@ impl Leases {
     }
 
     /// Checks the entries that were committed since the last call.
-    pub(super) fn committed(&mut self, truth: &Truth, now: u64) -> Check {
+    pub(super) fn committed(&mut self, truth: &CommittedLog, now: u64) -> Check {
         while let Some(entry) = truth.at(self.seen + 1) {
             self.seen += 1;
             match &entry.command {
