@@ -2,7 +2,7 @@
 
 use storage::{Crash, Fault};
 
-use super::life::{Ambush, Impostor, Life};
+use super::life::{CrashTrigger, Impostor, Life};
 use crate::invariants::Violation;
 use crate::net::{Filter, FrameFault};
 
@@ -136,9 +136,9 @@ impl Life {
                 }
             }
             Act::MakeRoom => {}
-            Act::AmbushLeader => self.ambush = Some(Ambush::Leader),
-            Act::AmbushGeneration => self.ambush = Some(Ambush::Generation),
-            Act::AmbushSnapshot => self.ambush = Some(Ambush::Snapshot),
+            Act::AmbushLeader => self.ambush = Some(CrashTrigger::Leader),
+            Act::AmbushGeneration => self.ambush = Some(CrashTrigger::Generation),
+            Act::AmbushSnapshot => self.ambush = Some(CrashTrigger::Snapshot),
         }
         Ok(())
     }
@@ -192,12 +192,14 @@ impl Life {
         let (leader, finisher) = (self.new_leader(), self.cluster.trace.finisher.take());
         let filler = self.cluster.trace.filler.take();
         let victim = match &self.ambush {
-            Some(Ambush::Forming) => self.formed(),
-            Some(Ambush::Leader) => leader,
-            Some(Ambush::Generation) => finisher,
-            Some(Ambush::Snapshot) if filler.is_some() && self.random.in_1000(500) => self.leader(),
-            Some(Ambush::Snapshot) => filler,
-            Some(Ambush::Sprung { at, machine }) if *at <= self.cluster.now() => {
+            Some(CrashTrigger::Forming) => self.formed(),
+            Some(CrashTrigger::Leader) => leader,
+            Some(CrashTrigger::Generation) => finisher,
+            Some(CrashTrigger::Snapshot) if filler.is_some() && self.random.in_1000(500) => {
+                self.leader()
+            }
+            Some(CrashTrigger::Snapshot) => filler,
+            Some(CrashTrigger::Sprung { at, machine }) if *at <= self.cluster.now() => {
                 let machine = machine.clone();
                 self.ambush = None;
                 self.happened("crash at the worst time", &machine);
@@ -215,7 +217,7 @@ impl Life {
         let hops = if stuck { 16 } else { 4 };
         let within = hops * (self.plan.latency_ms + self.plan.sync_ms + self.plan.step_ms);
         let at = self.cluster.now() + self.random.between(0, within);
-        self.ambush = Some(Ambush::Sprung { at, machine });
+        self.ambush = Some(CrashTrigger::Sprung { at, machine });
     }
 
     /// Stops the syncs of a member, and then sends it one to three writes at once. If it crashes,

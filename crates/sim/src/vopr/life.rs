@@ -51,7 +51,7 @@ pub(super) struct Impostor {
 }
 
 /// The event after which a member crashes.
-pub(super) enum Ambush {
+pub(super) enum CrashTrigger {
     /// The cluster begins to form.
     Forming,
     /// A member begins to lead.
@@ -90,7 +90,7 @@ pub(super) struct Life {
     /// had.
     pub(super) vouched: std::collections::BTreeMap<String, (String, u64)>,
     /// The event after which a member crashes.
-    pub(super) ambush: Option<Ambush>,
+    pub(super) ambush: Option<CrashTrigger>,
     /// Clients whose requests could not be sent, because their members had ended.
     pub(super) unheard: Vec<String>,
     /// The newest term that had a leader.
@@ -151,7 +151,7 @@ impl Life {
             self.tally.count("slow links or disks for life", 1);
         }
         if self.plan.early {
-            self.ambush = Some(Ambush::Forming);
+            self.ambush = Some(CrashTrigger::Forming);
         } else {
             for machine in self.members.clone() {
                 self.start(&machine)?;
