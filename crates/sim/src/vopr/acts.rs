@@ -2,7 +2,7 @@
 
 use storage::{Crash, Fault};
 
-use super::life::{CrashTrigger, Impostor, Life};
+use super::life::{CrashTrigger, Impostor, Simulation};
 use crate::invariants::Violation;
 use crate::net::{Filter, FrameFault};
 
@@ -90,7 +90,7 @@ const ACTS: &[(Act, u64, bool)] = &[
 const FLIP_BYTES: u64 = 2000;
 
 /// The acts.
-impl Life {
+impl Simulation {
     /// Runs a random act on a random machine.
     pub(super) fn something_happens(&mut self) -> Result<(), Violation> {
         let act = self.draw_act();

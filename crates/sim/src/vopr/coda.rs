@@ -4,7 +4,7 @@
 use storage::Crash;
 
 use super::Failure;
-use super::life::{Impostor, LED_MS, Life};
+use super::life::{Impostor, LED_MS, Simulation};
 use super::plan::Coda;
 use crate::cluster::Cluster;
 use crate::invariants::identity;
@@ -12,7 +12,7 @@ use crate::invariants::identity;
 /// The time in which a member's peers must have connected to it, and accepted or refused it.
 const SEEN_MS: u64 = 2500;
 
-impl Life {
+impl Simulation {
     /// Runs the end that the plan has chosen.
     pub(super) fn coda(&mut self) -> Result<(), Failure> {
         let what = match self.plan.coda {

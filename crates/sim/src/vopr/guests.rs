@@ -7,7 +7,7 @@ use node::Changes;
 use storage::Crash;
 
 use super::Failure;
-use super::life::{LED_MS, Life, NAME};
+use super::life::{LED_MS, NAME, Simulation};
 use crate::cluster::Cluster;
 
 /// The machines and names of the guests.
@@ -19,7 +19,7 @@ const KEY: u128 = 8;
 /// The time in which the guests must get the votes that they may have.
 const VOTES_MS: u64 = 3000;
 
-impl Life {
+impl Simulation {
     /// Guests must not change the majority: without them, the other members must continue as if
     /// there had been no guests.
     pub(super) fn guests(&mut self) -> Result<(), Failure> {

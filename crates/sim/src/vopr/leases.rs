@@ -16,7 +16,7 @@ use api::lease::{LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest};
 use api::session::{Request, Response};
 
 use super::Failure;
-use super::life::Life;
+use super::life::Simulation;
 use crate::invariants::{Check, ensure};
 use crate::random::Random;
 use crate::truth::CommittedLog;
@@ -183,7 +183,7 @@ fn locks(txn: &TxnRequest) -> Option<i64> {
     }
 }
 
-impl Life {
+impl Simulation {
     /// A client sends a request about a lease.
     pub(super) fn ask_with_lease(&mut self, client: &str) {
         let (id, now) = (self.history.next(), self.cluster.now());

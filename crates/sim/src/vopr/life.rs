@@ -65,7 +65,7 @@ pub(super) enum CrashTrigger {
 }
 
 /// A cluster, its clients, and all checks.
-pub(super) struct Life {
+pub(super) struct Simulation {
     pub(super) cluster: Cluster,
     pub(super) plan: Plan,
     pub(super) random: Random,
@@ -98,7 +98,7 @@ pub(super) struct Life {
     pub(super) tally: Tally,
 }
 
-impl Life {
+impl Simulation {
     pub(super) fn new(seed: u64, host_fault: Option<HostFault>) -> Self {
         let plan = Plan::of(seed);
         let (latency_ms, sync_ms) = (plan.latency_ms, plan.sync_ms);

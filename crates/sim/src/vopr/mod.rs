@@ -35,7 +35,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use crate::host_fault::HostFault;
 use crate::invariants::Violation;
 use crate::trace::Kind;
-use life::Life;
+use life::Simulation;
 pub use plan::Plan;
 
 /// The reason why a run has failed.
@@ -142,7 +142,7 @@ pub fn live(seed: u64) -> Outcome {
 /// of lines.
 #[must_use]
 pub fn live_with(seed: u64, host_fault: Option<HostFault>, show: &[Kind]) -> Outcome {
-    let mut life = Life::new(seed, host_fault);
+    let mut life = Simulation::new(seed, host_fault);
     life.cluster.trace.show(show.iter().copied());
     let result = caught(|| life.live());
     life.outcome(result)

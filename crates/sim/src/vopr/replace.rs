@@ -7,7 +7,7 @@ use node::Changes;
 use storage::Crash;
 
 use super::Failure;
-use super::life::{LED_MS, Life, NAME};
+use super::life::{LED_MS, NAME, Simulation};
 use crate::cluster::Cluster;
 
 /// The machine and the name of the new member.
@@ -24,7 +24,7 @@ const HEALTHY_MS: u64 = 6000;
 /// it has been connected to a majority for five seconds.
 const TRIES: u64 = 12;
 
-impl Life {
+impl Simulation {
     pub(super) fn replace(&mut self) -> Result<(), Failure> {
         // With a quota, the free space may be used up before the operator's requests succeed.
         if self.plan.limits.quota_bytes < u64::MAX {

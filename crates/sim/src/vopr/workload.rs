@@ -10,14 +10,14 @@ use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest};
 use api::session::{Call, ClientMessage, Request};
 use api::watch::WatchRequest;
 
-use super::life::Life;
+use super::life::Simulation;
 use crate::invariants::watch_reliable::Watch;
 
 /// The most watches at once.
 const WATCHES: usize = 6;
 
 /// The requests.
-impl Life {
+impl Simulation {
     /// Sends a random request from a random client.
     pub(super) fn ask(&mut self) {
         let Some(client) = self.some_client() else { return };
