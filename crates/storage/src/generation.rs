@@ -483,7 +483,9 @@ impl Base for View {
         let versions =
             self.versions_between(Bound::Included(&from), end.as_ref().map(Vec::as_slice));
         match versions {
-            Ok(versions) => Box::new(Newest { view: self, at, end, versions, ahead: None }.fuse()),
+            Ok(versions) => {
+                Box::new(NewestVersions { view: self, at, end, versions, ahead: None }.fuse())
+            }
             Err(damage) => Box::new(std::iter::once(Err(damage))),
         }
     }
@@ -571,7 +573,7 @@ where
 ///  a 2  a 5  a 9   b 3  b 4   c 7        at revision 5: a 5, b 4, and no c
 ///       ▲                ▲
 /// ```
-struct Newest<'a> {
+struct NewestVersions<'a> {
     view: &'a View,
     at: Revision,
     end: Bound<Vec<u8>>,
@@ -580,7 +582,7 @@ struct Newest<'a> {
     ahead: Option<(Bytes, KeyVersion)>,
 }
 
-impl Newest<'_> {
+impl NewestVersions<'_> {
     fn next_version(&mut self) -> Result<Option<(Bytes, KeyVersion)>, Damage> {
         let Some(item) = self.versions.next() else { return Ok(None) };
         let (key, sealed) = item.map_err(broken)?;
@@ -621,7 +623,7 @@ impl Newest<'_> {
     }
 }
 
-impl Iterator for Newest<'_> {
+impl Iterator for NewestVersions<'_> {
     type Item = Result<(Bytes, Option<KeyVersion>), Damage>;
 
     fn next(&mut self) -> Option<Self::Item> {
