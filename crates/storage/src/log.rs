@@ -145,7 +145,7 @@ impl<D: Directory> Log<D> {
     /// case nothing is changed.
     pub fn open(directory: D, options: LogOptions) -> Result<(Self, Recovered), LogError> {
         let options = LogOptions { preallocate: options.preallocate.max(1), ..options };
-        let Found { stale, numbers, mut files, recovered, tail } = find(&directory)?;
+        let LogFiles { stale, numbers, mut files, recovered, tail } = find(&directory)?;
         let used = recovered.segments.len();
         // These files were removed before a crash, or opened ahead. If no segment is in use, the
         // first file stays, and the new log begins in it.
@@ -472,7 +472,7 @@ pub struct LogUsage {
 }
 
 /// The log files of a directory.
-struct Found<F> {
+struct LogFiles<F> {
     /// The numbers of files that are no longer needed.
     stale: Vec<u64>,
     /// The numbers of the segments' files.
@@ -482,7 +482,7 @@ struct Found<F> {
     tail: Option<Tail>,
 }
 
-fn find<D: Directory>(directory: &D) -> Result<Found<D::File>, LogError> {
+fn find<D: Directory>(directory: &D) -> Result<LogFiles<D::File>, LogError> {
     let names = directory.names().map_err(LogError::File)?;
     if names.iter().any(|name| name == OLD_LOG) {
         return Err(LogError::Directory(format!(
@@ -505,7 +505,7 @@ fn find<D: Directory>(directory: &D) -> Result<Found<D::File>, LogError> {
             LogError::Refused { file: name_of(KIND, number), refused }
         }
     })?;
-    Ok(Found { stale, numbers, files, recovered, tail })
+    Ok(LogFiles { stale, numbers, files, recovered, tail })
 }
 
 /// Separates the numbers of removed files from those in use. A crash may restore some removed
