@@ -11,14 +11,14 @@ use rustix::process::Signal;
 
 use crate::bundle::edge::build;
 use crate::compile::Kind;
-use crate::serve::{self, Sign};
+use crate::serve::{self, Readiness};
 use crate::test::tools;
 use crate::{root, run, up};
 
 /// The directory of the project's own files.
 const PROJECT: &str = "worker/cloudflare";
 /// The server is killed, because it would otherwise wait for all watches to end. No data is lost.
-const SIGN: Sign = Sign { path: "/version", text: "etcdserver", end: Signal::KILL };
+const SIGN: Readiness = Readiness { path: "/version", text: "etcdserver", end: Signal::KILL };
 
 /// Where to serve.
 #[derive(Args)]

@@ -21,7 +21,7 @@ const READY_POLL: Duration = Duration::from_millis(50);
 const ASK_MAX: Duration = Duration::from_secs(2);
 
 /// How to recognise that a server is ready, and how to stop it.
-pub(crate) struct Sign {
+pub(crate) struct Readiness {
     /// The path to request.
     pub(crate) path: &'static str,
     /// A text in the answer.
@@ -31,7 +31,7 @@ pub(crate) struct Sign {
 }
 
 /// Prints the address of a server once it answers, and waits until it ends.
-pub(crate) fn serve(mut server: Child, address: SocketAddr, sign: &Sign) -> Result<()> {
+pub(crate) fn serve(mut server: Child, address: SocketAddr, sign: &Readiness) -> Result<()> {
     let (pid, signal) = (Pid::from_child(&server), sign.end);
     let mut signals = Signals::new([SIGINT, SIGTERM, SIGHUP]).context("cannot catch signals")?;
     let ended = Arc::new(AtomicBool::new(false));
@@ -55,7 +55,7 @@ pub(crate) fn serve(mut server: Child, address: SocketAddr, sign: &Sign) -> Resu
 }
 
 /// Waits until the server answers. Returns false if it has ended before.
-fn wait_ready(server: &mut Child, address: SocketAddr, sign: &Sign) -> Result<bool> {
+fn wait_ready(server: &mut Child, address: SocketAddr, sign: &Readiness) -> Result<bool> {
     let start = Instant::now();
     while start.elapsed() < READY_MAX {
         if server.try_wait()?.is_some() {
