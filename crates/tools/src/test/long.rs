@@ -30,11 +30,11 @@ pub(crate) struct Long {
     /// runs.
     proves: &'static [&'static str],
     /// The work of a round, which takes a few minutes.
-    how: How,
+    how: RoundKind,
 }
 
 /// The kinds of rounds.
-enum How {
+enum RoundKind {
     /// Property tests with new random cases.
     Cases {
         /// The package of the tests.
@@ -85,14 +85,14 @@ pub(crate) const LONGS: &[Long] = &[
         about: "random histories of the store against its model",
         unit: "cases",
         proves: &["crates/api", "crates/mvcc"],
-        how: How::Cases { package: "mvcc", tests: "model", names: &[], cases: 20_000 },
+        how: RoundKind::Cases { package: "mvcc", tests: "model", names: &[], cases: 20_000 },
     },
     Long {
         name: "wal-crash",
         about: "random crashes of the log: what was synced is there, what was torn is cut",
         unit: "cases",
         proves: &["crates/wal", "crates/storage"],
-        how: How::Cases {
+        how: RoundKind::Cases {
             package: "storage",
             tests: "crash",
             names: &["a_crash", "a_failing_disk", "a_lying_disk"],
@@ -104,21 +104,21 @@ pub(crate) const LONGS: &[Long] = &[
         about: "lives of whole clusters in the simulator, each from its seed",
         unit: "lives",
         proves: SIMULATED,
-        how: How::Lives(1000),
+        how: RoundKind::Lives(1000),
     },
     Long {
         name: "mutants",
         about: "members that are broken on purpose: the simulator notices each",
         unit: "broken builds",
         proves: SIMULATED,
-        how: How::Mutants,
+        how: RoundKind::Mutants,
     },
     Long {
         name: "next-build",
         about: "members of this build and of one that knows more, in one cluster",
         unit: "tests",
         proves: &["crates", "tests/next-build"],
-        how: How::NextBuild,
+        how: RoundKind::NextBuild,
     },
     Long {
         name: "native-kill",
@@ -132,63 +132,68 @@ pub(crate) const LONGS: &[Long] = &[
             "crates/storage",
             "crates/wal",
         ],
-        how: How::Rounds { package: "kvorum", tests: "kill", name: "killed_at_random", rounds: 50 },
+        how: RoundKind::Rounds {
+            package: "kvorum",
+            tests: "kill",
+            name: "killed_at_random",
+            rounds: 50,
+        },
     },
     Long {
         name: "browser",
         about: "every scene in browsers: frozen and hidden tabs, the largest answers, all lessons",
         unit: "tests",
         proves: &["crates", "tests/browser", "web", "worker"],
-        how: How::Scenes("browser"),
+        how: RoundKind::Scenes("browser"),
     },
     Long {
         name: "firefox",
         about: "the scenes of the steps firefox and browser, all in Firefox",
         unit: "tests",
         proves: &["crates", "tests/browser", "tests/firefox", "web", "worker"],
-        how: How::Scenes("firefox"),
+        how: RoundKind::Scenes("firefox"),
     },
     Long {
         name: "webkit",
         about: "what people do first, in WebKit",
         unit: "tests",
         proves: &["crates", "tests/webkit", "web", "worker"],
-        how: How::Scenes("webkit"),
+        how: RoundKind::Scenes("webkit"),
     },
     Long {
         name: "package",
         about: "the npm package in Jest, Next.js, esbuild, older versions of Vite, each Node",
         unit: "tests",
         proves: &["crates/api", "crates/mvcc", "crates/node", "tests/package", "worker"],
-        how: How::Scenes("package"),
+        how: RoundKind::Scenes("package"),
     },
     Long {
         name: "browser-kill",
         about: "browsers that are killed under load: no acknowledged put is lost",
         unit: "rounds",
         proves: IN_A_TAB,
-        how: How::InBrowsers { test: "tests/browser/killed.test.mjs", rounds: 10 },
+        how: RoundKind::InBrowsers { test: "tests/browser/killed.test.mjs", rounds: 10 },
     },
     Long {
         name: "etcd-suite",
         about: "etcd's own end-to-end tests, with Kvorum in etcd's place",
         unit: "tests",
         proves: &["crates", "tests/etcd-suite"],
-        how: How::EtcdSuite,
+        how: RoundKind::EtcdSuite,
     },
     Long {
         name: "robustness",
         about: "what clients see while members fail in many ways, by etcd's own check",
         unit: "histories",
         proves: &["crates", "tests/robustness"],
-        how: How::Robustness,
+        how: RoundKind::Robustness,
     },
     Long {
         name: "kubernetes",
         about: "the real Kubernetes API server and the tests of its storage, on Kvorum",
         unit: "tests",
         proves: &["crates", "tests/kubernetes", "web", "worker"],
-        how: How::Kubernetes,
+        how: RoundKind::Kubernetes,
     },
     fuzz("fuzz-frame", "fuzzing: frames of peers and clients, and what is in them", FRAMES),
     fuzz("fuzz-command", "fuzzing: commands, as the log's entries hold them", COMMANDS),
@@ -202,7 +207,7 @@ pub(crate) const LONGS: &[Long] = &[
 
 /// A target of the fuzzer, by the name of its test without `fuzz-`.
 const fn fuzz(name: &'static str, about: &'static str, proves: &'static [&'static str]) -> Long {
-    Long { name, about, unit: "inputs", proves, how: How::Fuzz(60) }
+    Long { name, about, unit: "inputs", proves, how: RoundKind::Fuzz(60) }
 }
 
 /// The sources that the fuzzer's targets cover, and the targets.
@@ -327,7 +332,7 @@ fn start(long: &Long) -> Result<Row> {
 fn round(long: &Long, prepared: &Prepared, done: u64, lives: &mut Lives) -> (u64, Result<()>) {
     let log = format!("long-{}", long.name);
     match long.how {
-        How::Cases { package, tests, names, cases } => {
+        RoundKind::Cases { package, tests, names, cases } => {
             let mut cargo = run::cargo();
             cargo.args(["test", "--release", "--package", package, "--test", tests, "--"]);
             cargo.args(names);
@@ -337,7 +342,7 @@ fn round(long: &Long, prepared: &Prepared, done: u64, lives: &mut Lives) -> (u64
             let none = anyhow!("{package} has no test in `{tests}`");
             (cases * counts.passed, result.and_then(|()| if ran { Ok(()) } else { Err(none) }))
         }
-        How::Rounds { package, tests, name, rounds } => {
+        RoundKind::Rounds { package, tests, name, rounds } => {
             let mut cargo = run::cargo();
             cargo.args(["test", "--release", "--package", package, "--test", tests, "--", name]);
             cargo.env("KVORUM_EMBED_SITE", "none");
@@ -346,7 +351,7 @@ fn round(long: &Long, prepared: &Prepared, done: u64, lives: &mut Lives) -> (u64
             let (counts, result) = logged(&log, &mut cargo, Counts::of_cargo);
             (rounds * counts.passed, result)
         }
-        How::Fuzz(seconds) => {
+        RoundKind::Fuzz(seconds) => {
             let target = long.name.trim_start_matches("fuzz-");
             let mut cargo = run::cargo();
             cargo.args(["test", "--release", "--package", "sim", "--test", "fuzz", "--"]);
@@ -354,45 +359,45 @@ fn round(long: &Long, prepared: &Prepared, done: u64, lives: &mut Lives) -> (u64
             cargo.env("KVORUM_FUZZ_SECONDS", seconds.to_string()).env("KVORUM_FUZZ_KEEP", "1");
             logged(&log, &mut cargo, count::fuzzed)
         }
-        How::Lives(count) => {
+        RoundKind::Lives(count) => {
             let args = ["lives", &count.to_string(), "from", &done.to_string()].map(String::from);
             let (new, result) = logged(&log, &mut vopr::command(&args), Lives::of_log);
             lives.hours += new.hours;
             lives.faults += new.faults;
             (new.count, result)
         }
-        How::Mutants => {
+        RoundKind::Mutants => {
             let noticed = |log: &str| log.lines().filter(|l| l.contains(": noticed at ")).count();
             let tools = std::env::current_exe().unwrap_or_else(|_| "tools".into());
             let mut vopr = run::command(tools);
             let (count, result) = logged(&log, vopr.args(["vopr", "--mutants"]), noticed);
             (count as u64, result)
         }
-        How::NextBuild => match next_build::tests() {
+        RoundKind::NextBuild => match next_build::tests() {
             Ok(mut cargo) => {
                 let (counts, result) = logged(&log, &mut cargo, Counts::of_cargo);
                 (counts.passed, result)
             }
             Err(error) => (0, Err(error)),
         },
-        How::EtcdSuite => {
+        RoundKind::EtcdSuite => {
             let (counts, result) = etcd_suite::all(prepared);
             (counts.passed, result)
         }
-        How::Robustness => {
+        RoundKind::Robustness => {
             let (counts, result) = robustness::round(prepared);
             (counts.passed, result)
         }
-        How::Kubernetes => {
+        RoundKind::Kubernetes => {
             let (counts, result) = kubernetes::all(prepared);
             (counts.passed, result)
         }
-        How::InBrowsers { test, rounds } => {
+        RoundKind::InBrowsers { test, rounds } => {
             let mut node = node_tests(prepared, &[root::path(test)]);
             node.env("KVORUM_ROUNDS", rounds.to_string());
             logged(&log, &mut node, rounds_of_log)
         }
-        How::Scenes(step) => match scene_files(step) {
+        RoundKind::Scenes(step) => match scene_files(step) {
             Ok(files) => {
                 let mut node = node_tests(prepared, &files);
                 node.env("KVORUM_LONG", "1").env("KVORUM_BROWSER", step);
@@ -425,18 +430,22 @@ impl Long {
     fn is_once(&self) -> bool {
         matches!(
             self.how,
-            How::EtcdSuite | How::Kubernetes | How::Mutants | How::NextBuild | How::Scenes(_)
+            RoundKind::EtcdSuite
+                | RoundKind::Kubernetes
+                | RoundKind::Mutants
+                | RoundKind::NextBuild
+                | RoundKind::Scenes(_)
         )
     }
 
     fn needs(&self) -> &'static [Need] {
         match self.how {
-            How::InBrowsers { .. } | How::Kubernetes => IN_BROWSERS,
-            How::Scenes("webkit") => &[Need::WebKit, Need::Node, Need::Etcd, Need::Site],
-            How::Scenes(name) => {
+            RoundKind::InBrowsers { .. } | RoundKind::Kubernetes => IN_BROWSERS,
+            RoundKind::Scenes("webkit") => &[Need::WebKit, Need::Node, Need::Etcd, Need::Site],
+            RoundKind::Scenes(name) => {
                 STEPS.iter().find(|step| step.name == name).map_or(&[], |step| step.needs)
             }
-            How::EtcdSuite | How::Robustness => &[Need::Etcd],
+            RoundKind::EtcdSuite | RoundKind::Robustness => &[Need::Etcd],
             _ => &[],
         }
     }
@@ -530,7 +539,7 @@ fn write<'a>(file: &PathBuf, rows: impl Iterator<Item = &'a Row>) -> Result<()> 
 
 #[cfg(test)]
 mod tests {
-    use super::{How, LONGS, Lives, Row, parse, read, rounds_of_log, sum, write};
+    use super::{LONGS, Lives, RoundKind, Row, parse, read, rounds_of_log, sum, write};
 
     fn row(code: &str, count: u64, result: &str) -> Row {
         parse(&format!("mvcc-model\tc0ffee\t{code}\t{count}\tcases\t60\t{result}")).unwrap()
@@ -563,7 +572,7 @@ mod tests {
     #[test]
     fn every_fuzz_target_has_a_test() {
         let tests = include_str!("../../../sim/tests/fuzz/main.rs");
-        for long in LONGS.iter().filter(|long| matches!(long.how, How::Fuzz(_))) {
+        for long in LONGS.iter().filter(|long| matches!(long.how, RoundKind::Fuzz(_))) {
             let name = long.name.trim_start_matches("fuzz-");
             assert!(tests.contains(&format!("fn {name}()")), "{name}");
         }
