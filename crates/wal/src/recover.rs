@@ -112,16 +112,16 @@ pub fn recover<E>(
         let mut window = Window::new(*length, |at, into: &mut [u8]| read(segment, at, into));
         let log_id = fronts.last().map(|(header, _): &(SegmentHeader, u32)| header.log_id);
         match read_front(&mut window, segment, log_id)? {
-            Front::Begun(header, checksum) if fronts.len() == segment => {
+            HeaderRead::Begun(header, checksum) if fronts.len() == segment => {
                 fronts.push((header, checksum));
             }
             // A new segment is begun only when all earlier ones are synced, so their headers must
             // be valid.
-            Front::Begun(..) => {
+            HeaderRead::Begun(..) => {
                 let why = Refusal::SegmentHeader;
                 return Err(Refused { segment: fronts.len(), at: 0, why }.into());
             }
-            Front::Torn(torn) => recovered.torn = recovered.torn.or(torn),
+            HeaderRead::Torn(torn) => recovered.torn = recovered.torn.or(torn),
         }
     }
     for (segment, front) in fronts.iter().enumerate() {
@@ -219,7 +219,7 @@ pub fn fuzz_recover(segments: &[&[u8]]) {
 }
 
 /// The result of reading a segment's header.
-enum Front {
+enum HeaderRead {
     /// A valid header, and its checksum.
     Begun(SegmentHeader, u32),
     /// An unfinished header, and the bytes that a crash left of it.
@@ -231,7 +231,7 @@ fn read_front<E, R: FnMut(u64, &mut [u8]) -> Result<(), E>>(
     window: &mut Window<R>,
     segment: usize,
     log_id: Option<u64>,
-) -> Result<Front, RecoverError<E>> {
+) -> Result<HeaderRead, RecoverError<E>> {
     let refused = |at, why| Err(Refused { segment, at, why }.into());
     let bytes = window.get(0, SEGMENT_HEADER_BYTES).map_err(RecoverError::Read)?;
     let mut front = [0; SEGMENT_HEADER_BYTES];
@@ -241,7 +241,7 @@ fn read_front<E, R: FnMut(u64, &mut [u8]) -> Result<(), E>>(
             let found = header.version.max(FORMAT_VERSION + 1);
             return refused(8, Refusal::Version { found });
         }
-        return Ok(Front::Begun(header, checksum));
+        return Ok(HeaderRead::Begun(header, checksum));
     }
     // Nothing proves yet that the first file belongs to a log. An incomplete header has some of the
     // expected bytes, and zeros in place of the others.
@@ -259,7 +259,7 @@ fn read_front<E, R: FnMut(u64, &mut [u8]) -> Result<(), E>>(
     let last = front.iter().rposition(|byte| *byte != 0).map(|last| last as u64 + 1);
     let bytes = if behind.bytes > 0 { after + behind.bytes } else { last.unwrap_or(0) };
     let why = Damage::SegmentHeader;
-    Ok(Front::Torn((bytes > 0).then_some(Torn { segment, at: 0, bytes, why })))
+    Ok(HeaderRead::Torn((bytes > 0).then_some(Torn { segment, at: 0, bytes, why })))
 }
 
 /// A batch with valid checksums that follows the previous one.
