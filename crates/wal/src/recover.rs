@@ -12,7 +12,7 @@ use crate::format::{
     SEGMENT_HEADER_BYTES, SegmentHeader,
 };
 use crate::record::{FIRST_NUMBER, Record};
-use crate::scan::{Behind, Window, look_behind};
+use crate::scan::{TailScan, Window, look_behind};
 use crate::tail::{Indexes, Tail};
 
 /// The state of a log, recovered from all its batches.
@@ -397,7 +397,7 @@ fn find_torn_end(
     segment: usize,
     tail: &Tail,
     damage: Damage,
-    behind: &Behind,
+    behind: &TailScan,
 ) -> Result<Option<Torn>, Refused> {
     let at = tail.position;
     if let Some((later_at, later)) = behind.later {

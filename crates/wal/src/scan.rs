@@ -49,7 +49,7 @@ impl<E, R: FnMut(u64, &mut [u8]) -> Result<(), E>> Window<R> {
 
 /// The result of a search after the last valid batch.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Behind {
+pub(crate) struct TailScan {
     /// The number of bytes from there up to the last one that is not zero.
     pub(crate) bytes: u64,
     /// The position and the number of a batch that proves that batch `next` was synced.
@@ -63,8 +63,8 @@ pub(crate) fn look_behind<E, R: FnMut(u64, &mut [u8]) -> Result<(), E>>(
     log_id: u64,
     from: u64,
     next: u64,
-) -> Result<Behind, E> {
-    let mut behind = Behind::default();
+) -> Result<TailScan, E> {
+    let mut behind = TailScan::default();
     let mut at = from;
     while at < window.length() {
         // A header may begin in this piece and end in the next one.
