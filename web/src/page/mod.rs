@@ -160,7 +160,7 @@ pub(crate) struct Page {
     taking: StoredValue<u32>,
     requests: StoredValue<requests::Requests, LocalStorage>,
     channel: StoredValue<Option<Channel>, LocalStorage>,
-    rebinding: StoredValue<Option<rebind::Asker>, LocalStorage>,
+    rebinding: StoredValue<Option<rebind::Resolver>, LocalStorage>,
     /// The keys of the invitations by which members of this page join, by name.
     invited: StoredValue<LiteMap<String, String>>,
     /// The key of the private cluster that forms here, if others run the hub. All tabs of this

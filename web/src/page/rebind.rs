@@ -26,7 +26,7 @@ use crate::browser::{js, reader, storage, time};
 use crate::rules::rebind::Rebind;
 
 /// Resolves the promise of the hub's answer: with nothing, or with the reason of its refusal.
-pub(super) type Asker = Function;
+pub(super) type Resolver = Function;
 
 /// How many times the page tries to remove the directories, and the pause between. A Worker that
 /// was ended frees its files a moment later.
