@@ -11,7 +11,7 @@ use wasm_bindgen_futures::spawn_local;
 use super::{Keys, PATIENCE, Page};
 use crate::browser::time;
 use crate::rules::basis::{self, Basis};
-use crate::rules::draft::{Draft, Field, Wrong};
+use crate::rules::draft::{Draft, DraftError, Field};
 use crate::rules::outcome::{Outcome, Waits};
 use crate::rules::{bytes, command, outcome, text};
 
@@ -30,7 +30,7 @@ pub(crate) struct Editor {
     /// put.
     pub(crate) basis: RwSignal<Option<Basis>>,
     /// What is wrong in the fields.
-    pub(crate) wrong: RwSignal<Option<Wrong>>,
+    pub(crate) wrong: RwSignal<Option<DraftError>>,
     /// The outcome of the last put or read.
     pub(crate) outcome: RwSignal<Option<Outcome>>,
     /// Whether the editor covers the list, on a narrow screen.

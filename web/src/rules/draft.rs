@@ -29,7 +29,7 @@ pub enum Field {
 }
 
 /// An error in a draft: the field and the reason.
-pub type Wrong = (Field, String);
+pub type DraftError = (Field, String);
 
 impl Draft {
     /// A draft with this key and its value.
@@ -47,7 +47,7 @@ impl Draft {
     }
 
     /// The bytes to put.
-    pub fn pair(&self) -> Result<(Bytes, Bytes), Wrong> {
+    pub fn pair(&self) -> Result<(Bytes, Bytes), DraftError> {
         let key = self.bytes(Field::Key, &self.key)?;
         if key.is_empty() {
             return Err((Field::Key, "A key has at least one character.".into()));
@@ -55,7 +55,7 @@ impl Draft {
         Ok((key, self.bytes(Field::Value, &self.value)?))
     }
 
-    fn bytes(&self, field: Field, text: &str) -> Result<Bytes, Wrong> {
+    fn bytes(&self, field: Field, text: &str) -> Result<Bytes, DraftError> {
         if !self.escapes {
             return Ok(Bytes::copy_from_slice(text.as_bytes()));
         }
@@ -63,7 +63,7 @@ impl Draft {
     }
 
     /// Converts both fields to text with or without escapes.
-    pub fn respelled(&self, escapes: bool) -> Result<Self, Wrong> {
+    pub fn respelled(&self, escapes: bool) -> Result<Self, DraftError> {
         let key = self.bytes(Field::Key, &self.key)?;
         let value = self.bytes(Field::Value, &self.value)?;
         if escapes {
