@@ -11,14 +11,14 @@ use crate::page::{BulkChange, BulkUndo, Keys};
 use crate::rules::{bulk, bytes, command, text};
 
 /// The prefix, and the keys that were found.
-type Seen = Option<(String, RangeResponse)>;
+type Preview = Option<(String, RangeResponse)>;
 
 #[component]
 pub(super) fn DeleteMany() -> impl IntoView {
     let (page, keys) = (page(), expect_context::<Keys>());
     let undo = expect_context::<BulkUndo>();
     let prefix = RwSignal::new(keys.prefix.get_untracked());
-    let seen = RwSignal::new(Seen::None);
+    let seen = RwSignal::new(Preview::None);
     let result = RwSignal::new(None::<Result<String, String>>);
     // The answer may arrive after the form was closed.
     let show = move |text| drop(result.try_set(Some(text)));
