@@ -80,7 +80,7 @@ pub(crate) enum FromWorker {
     Formed(ClusterId),
     /// Messages that the member has sent or got: the sender and the receiver as frames name them,
     /// the kind, and the time.
-    Seen(Vec<(String, String, MessageKind, f64)>),
+    RecordedMessage(Vec<(String, String, MessageKind, f64)>),
     Left,
     Paused,
     Halted(String),
@@ -222,7 +222,9 @@ fn read(data: &JsValue) -> Option<FromWorker> {
             body: js::get(data, "body").dyn_into::<Uint8Array>().ok()?.to_vec(),
         },
         "formed" => FromWorker::Formed(ClusterId(js::get(data, "cluster").try_into().ok()?)),
-        "seen" => FromWorker::Seen(serde_wasm_bindgen::from_value(js::get(data, "messages")).ok()?),
+        "seen" => FromWorker::RecordedMessage(
+            serde_wasm_bindgen::from_value(js::get(data, "messages")).ok()?,
+        ),
         "left" => FromWorker::Left,
         "paused" => FromWorker::Paused,
         "halted" => FromWorker::Halted(reason()),

@@ -312,7 +312,7 @@ impl Page {
                 }
                 self.happen(name, MemberEvent::Stores(storage));
             }
-            FromWorker::Seen(messages) => self.saw(name, messages),
+            FromWorker::RecordedMessage(messages) => self.saw(name, messages),
             FromWorker::Left => self.happen(name, MemberEvent::Left),
             FromWorker::Paused => {
                 self.local.update(|reports| drop(reports.remove(name)));

@@ -8,10 +8,10 @@ use leptos::prelude::*;
 
 use super::Page;
 use crate::browser::worker::ToWorker;
-use crate::rules::flight::Seen;
+use crate::rules::flight::RecordedMessage;
 use crate::rules::scene::{Fault, FaultKind};
 
-type OnMessage = Box<dyn Fn(Seen)>;
+type OnMessage = Box<dyn Fn(RecordedMessage)>;
 
 /// The frozen members of this page, and the faults of links. Copies share the same state.
 #[derive(Clone, Copy)]
@@ -144,7 +144,7 @@ impl Page {
             // If both members are in this page, both report the message. Then the sender's report
             // counts.
             if from == by || !hosted.contains(&from) {
-                let seen = Seen { from, to, kind, at };
+                let seen = RecordedMessage { from, to, kind, at };
                 self.stage.watcher.with_value(|on_message| {
                     if let Some(on_message) = on_message {
                         on_message(seen);

@@ -15,7 +15,7 @@ const FLYING: usize = 60;
 
 /// A recorded message.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Seen {
+pub struct RecordedMessage {
     /// The name of the sender.
     pub from: String,
     /// The name of the receiver.
@@ -30,7 +30,7 @@ pub struct Seen {
 #[derive(Clone, Debug, Default)]
 pub struct Flights {
     /// Each message with its number and the start of its animation.
-    flying: VecDeque<(u64, f64, Seen)>,
+    flying: VecDeque<(u64, f64, RecordedMessage)>,
     count: u64,
     /// The time of the last drawn heartbeat, by sender and receiver.
     heartbeats: Vec<(String, String, f64)>,
@@ -48,7 +48,7 @@ impl Flights {
     }
 
     /// Handles a recorded message. Returns false if it is not drawn.
-    pub fn take(&mut self, now: f64, seen: Seen) -> bool {
+    pub fn take(&mut self, now: f64, seen: RecordedMessage) -> bool {
         if self.flying.len() >= FLYING || (is_heartbeat(seen.kind) && !self.is_due(now, &seen)) {
             return false;
         }
@@ -57,7 +57,7 @@ impl Flights {
         true
     }
 
-    fn is_due(&mut self, now: f64, seen: &Seen) -> bool {
+    fn is_due(&mut self, now: f64, seen: &RecordedMessage) -> bool {
         if self.still {
             return false;
         }
@@ -74,7 +74,7 @@ impl Flights {
     /// The current positions of the messages. Messages that have arrived are removed.
     pub fn messages(&mut self, now: f64) -> Vec<Message> {
         self.flying.retain(|(_, begun, _)| now < begun + FLIGHT_MS);
-        let message = |(id, begun, seen): &(u64, f64, Seen)| Message {
+        let message = |(id, begun, seen): &(u64, f64, RecordedMessage)| Message {
             id: *id,
             from: seen.from.clone(),
             to: seen.to.clone(),
@@ -89,8 +89,8 @@ impl Flights {
 mod tests {
     use super::*;
 
-    fn seen(kind: Kind) -> Seen {
-        Seen { from: "1".into(), to: "2".into(), kind, at: 0.0 }
+    fn seen(kind: Kind) -> RecordedMessage {
+        RecordedMessage { from: "1".into(), to: "2".into(), kind, at: 0.0 }
     }
 
     #[test]

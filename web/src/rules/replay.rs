@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 
 use litemap::LiteMap;
 
-use crate::rules::flight::Seen;
+use crate::rules::flight::RecordedMessage;
 use crate::rules::scene::{Kind, Member, Message, Role, Scene};
 
 /// The length of the recording, in milliseconds.
@@ -34,7 +34,7 @@ const MARGIN_MS: f64 = 700.0;
 enum Event {
     /// A member has changed, from the first state to the second.
     Changed(Box<(Member, Member)>),
-    Sent(Seen),
+    Sent(RecordedMessage),
 }
 
 /// The events of the last seconds.
@@ -62,7 +62,7 @@ impl Recorder {
     }
 
     /// Records a message.
-    pub fn sent(&mut self, seen: &Seen) {
+    pub fn sent(&mut self, seen: &RecordedMessage) {
         self.events.push_back((seen.at, Event::Sent(seen.clone())));
         self.forget(seen.at);
     }
@@ -85,8 +85,9 @@ impl Recorder {
             }
             Event::Sent(_) => false,
         })?;
-        let is_vote =
-            |(_, event): &(f64, Event)| matches!(event, Event::Sent(Seen { kind: Kind::Vote, .. }));
+        let is_vote = |(_, event): &(f64, Event)| {
+            matches!(event, Event::Sent(RecordedMessage { kind: Kind::Vote, .. }))
+        };
         // Votes that are much older belong to an earlier election.
         let mut first = events[..elected].iter().rposition(is_vote)?;
         while let Some(before) = events[..first].iter().rposition(is_vote) {
@@ -131,7 +132,7 @@ impl Replay {
                 _ => continue,
             };
             // The first entry of the new leader ends the election.
-            if let Event::Sent(Seen { kind: Kind::Append, .. }) = event {
+            if let Event::Sent(RecordedMessage { kind: Kind::Append, .. }) = event {
                 entries += 1;
                 if entries >= members.len() {
                     break;
@@ -192,8 +193,8 @@ mod tests {
         Member { name: name.into(), role, term, ..Member::default() }
     }
 
-    fn sent(from: &str, to: &str, kind: Kind, at: f64) -> Seen {
-        Seen { from: from.into(), to: to.into(), kind, at }
+    fn sent(from: &str, to: &str, kind: Kind, at: f64) -> RecordedMessage {
+        RecordedMessage { from: from.into(), to: to.into(), kind, at }
     }
 
     #[test]

@@ -7,7 +7,7 @@ use super::diagram::{Diagram, Part};
 use super::first_steps::FirstSteps;
 use crate::browser::{time, visit};
 use crate::page::Page;
-use crate::rules::flight::{Flights, Seen};
+use crate::rules::flight::{Flights, RecordedMessage};
 use crate::rules::live;
 use crate::rules::replay::{Recorder, Replay};
 use crate::rules::scene::{FaultKind, Member, Message, Scene};
@@ -87,7 +87,7 @@ impl Live {
         self.page.watch_messages(looks.then(|| Box::new(move |seen| self.saw(seen)) as _));
     }
 
-    fn saw(self, seen: Seen) {
+    fn saw(self, seen: RecordedMessage) {
         self.recorder.update_value(|recorder| recorder.sent(&seen));
         let drawn = self.flights.try_update_value(|flights| flights.take(time::epoch_ms(), seen));
         if drawn == Some(true) {
