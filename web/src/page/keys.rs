@@ -25,7 +25,7 @@ use super::rows::DRAW_MS;
 use super::{PATIENCE, Page};
 use crate::browser::time;
 use crate::rules::command;
-use crate::rules::key_table::{KeyTable, Touch};
+use crate::rules::key_table::{Connectivity, KeyTable};
 use crate::rules::outcome::{Answered, Waits};
 use crate::rules::scope::Scope;
 use crate::rules::throttle::Throttle;
@@ -109,8 +109,8 @@ impl Keys {
     }
 
     /// Whether the page reaches a member, and whether there is a leader.
-    pub(crate) fn touch(self) -> Touch {
-        Touch { reached: self.page.reached.get(), led: self.page.led.get() }
+    pub(crate) fn touch(self) -> Connectivity {
+        Connectivity { reached: self.page.reached.get(), led: self.page.led.get() }
     }
 
     /// The keys that the fields ask for.

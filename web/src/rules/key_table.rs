@@ -62,7 +62,7 @@ fn id(row: &Row) -> Bytes {
 
 /// The connection of the page to the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Touch {
+pub struct Connectivity {
     /// Whether the page can reach a member.
     pub reached: bool,
     /// Whether any member knows a leader.
@@ -250,7 +250,7 @@ impl KeyTable {
     }
 
     /// The caption above the rows.
-    pub fn caption(&self, touch: Touch) -> Option<Caption> {
+    pub fn caption(&self, touch: Connectivity) -> Option<Caption> {
         let Shown { scope, listing, answered } = self.shown.as_ref()?;
         let copy = scope.serializable.then(|| format!(" in member {}’s own copy", answered.by));
         let keys = text::sentence(&scope.keys()) + &copy.unwrap_or_default();
@@ -307,7 +307,7 @@ mod tests {
     use api::kv::{KeyValue, ResponseHeader};
     use api::watch::EventType;
 
-    const IN_TOUCH: Touch = Touch { reached: true, led: true };
+    const IN_TOUCH: Connectivity = Connectivity { reached: true, led: true };
 
     fn scope(prefix: &str, revision: &str) -> Scope {
         Scope::parse(prefix, revision, false).expect("it is good")
@@ -394,7 +394,9 @@ mod tests {
         let mut table = table(scope("", ""));
         let kv = KeyValue { key: "b".into(), mod_revision: 12, version: 1, ..KeyValue::default() };
         table.apply(vec![Event { kind: EventType::Put.into(), kv, prev_kv: None }]);
-        for touch in [Touch { reached: false, led: true }, Touch { reached: true, led: false }] {
+        for touch in
+            [Connectivity { reached: false, led: true }, Connectivity { reached: true, led: false }]
+        {
             let caption = table.caption(touch).expect("there are rows");
             assert_eq!(caption.kind, Kind::Behind);
             assert!(caption.text.starts_with("All keys as of revision 12."), "{}", caption.text);
