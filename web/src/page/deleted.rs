@@ -7,7 +7,7 @@ use leptos::prelude::*;
 
 use super::{PATIENCE, Page};
 use crate::browser::time;
-use crate::rules::outcome::{Answered, Outcome, Waits};
+use crate::rules::outcome::{Answered, Outcome, PendingRequest};
 use crate::rules::undo::{self, Step};
 use crate::rules::{bytes, command, text};
 
@@ -110,5 +110,5 @@ fn name(key: &[u8]) -> String {
 }
 
 fn waits(what: String) -> Outcome {
-    Outcome::Waits(Waits { what, since: time::now_ms() })
+    Outcome::PendingRequest(PendingRequest { what, since: time::now_ms() })
 }

@@ -12,7 +12,7 @@ use super::{Keys, PATIENCE, Page};
 use crate::browser::time;
 use crate::rules::basis::{self, Basis};
 use crate::rules::draft::{Draft, DraftError, Field};
-use crate::rules::outcome::{Outcome, Waits};
+use crate::rules::outcome::{Outcome, PendingRequest};
 use crate::rules::{bytes, command, outcome, text};
 
 /// How long to wait before the page looks what became of a put without an answer.
@@ -136,7 +136,8 @@ impl Editor {
     }
 
     fn waits(self, what: String) {
-        self.outcome.set(Some(Outcome::Waits(Waits { what, since: time::now_ms() })));
+        self.outcome
+            .set(Some(Outcome::PendingRequest(PendingRequest { what, since: time::now_ms() })));
     }
 
     /// Watches what others do with the key.

@@ -26,7 +26,7 @@ use super::{PATIENCE, Page};
 use crate::browser::time;
 use crate::rules::command;
 use crate::rules::key_table::{Connectivity, KeyTable};
-use crate::rules::outcome::{Answered, Waits};
+use crate::rules::outcome::{Answered, PendingRequest};
 use crate::rules::scope::Scope;
 use crate::rules::throttle::Throttle;
 
@@ -58,7 +58,7 @@ pub(crate) struct Keys {
     /// What the list shows.
     pub(crate) table: RwSignal<KeyTable>,
     /// The read that has no answer yet.
-    pub(crate) waits: RwSignal<Option<Waits>>,
+    pub(crate) waits: RwSignal<Option<PendingRequest>>,
     pub(super) work: StoredValue<Work, LocalStorage>,
 }
 
@@ -198,7 +198,7 @@ impl Keys {
             table.ask(asked.clone());
         });
         let Ok(scope) = asked else { return self.unwatch() };
-        self.waits.set(Some(Waits { what: scope.read(), since: time::now_ms() }));
+        self.waits.set(Some(PendingRequest { what: scope.read(), since: time::now_ms() }));
         let request = Request::Range(scope.range(FIRST_KEYS));
         let call = self.page.call(&request, PATIENCE, move |answer| {
             self.work.update_value(|work| work.call = None);

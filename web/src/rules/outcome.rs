@@ -14,7 +14,7 @@ const A_WHILE_MS: f64 = 1000.0;
 
 /// A request without an answer.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Waits {
+pub struct PendingRequest {
     /// A description of the request.
     pub what: String,
     /// When the request was sent, by the page's clock in milliseconds.
@@ -36,7 +36,7 @@ pub struct Answered {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Outcome {
     /// There is no answer yet.
-    Waits(Waits),
+    PendingRequest(PendingRequest),
     /// The request has succeeded. Has its description, and which member answered.
     Done(String, Answered),
     /// A write had no answer, but the key shows that it has succeeded. Has the whole text.
@@ -61,8 +61,8 @@ impl Answered {
 
 impl Outcome {
     /// The request, if it has no answer.
-    pub fn waits(&self) -> Option<&Waits> {
-        if let Self::Waits(waits) = self { Some(waits) } else { None }
+    pub fn waits(&self) -> Option<&PendingRequest> {
+        if let Self::PendingRequest(waits) = self { Some(waits) } else { None }
     }
 
     /// The description of a successful request.
@@ -91,7 +91,7 @@ impl Outcome {
     }
 }
 
-impl Waits {
+impl PendingRequest {
     /// The request and what it waits for, and in a second text for how long. The texts are separate
     /// so that screen readers do not read every second.
     pub fn text(&self, now: f64, awaited: &str) -> Option<(String, String)> {
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn the_text_of_a_wait_grows_with_its_time() {
-        let waits = Waits { what: "Put key1".into(), since: 1000.0 };
+        let waits = PendingRequest { what: "Put key1".into(), since: 1000.0 };
         let text = |now| waits.text(now, "a leader");
         assert_eq!(text(1090.0), None);
         assert_eq!(text(1300.0), Some(("Put key1: waiting…".into(), String::new())));

@@ -13,7 +13,7 @@ use crate::browser::{reader, visit};
 use crate::page::{Deleted, Editor, Page};
 use crate::rules::basis::Basis;
 use crate::rules::draft::{Draft, Field};
-use crate::rules::outcome::{Outcome, Waits};
+use crate::rules::outcome::{Outcome, PendingRequest};
 use crate::rules::{json, kube, link, yaml};
 
 /// Removes a failure once the cluster has a leader again, if this was the reason.
@@ -207,7 +207,7 @@ fn Delete() -> impl IntoView {
 
 /// The outcome of the put, or instructions before the first one.
 #[component]
-fn Feedback(waits: Signal<Option<Waits>>) -> impl IntoView {
+fn Feedback(waits: Signal<Option<PendingRequest>>) -> impl IntoView {
     let editor = expect_context::<Editor>();
     let done = move || editor.outcome.with(|outcome| outcome.as_ref().and_then(Outcome::done));
     let error = move || {

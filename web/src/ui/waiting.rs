@@ -7,13 +7,13 @@ use leptos::prelude::*;
 
 use super::context::page;
 use crate::browser::time;
-use crate::rules::outcome::{self, Waits};
+use crate::rules::outcome::{self, PendingRequest};
 
 /// The interval at which the time is updated.
 const TICK: Duration = Duration::from_millis(100);
 
 #[component]
-pub(super) fn Waiting(#[prop(into)] waits: Signal<Option<Waits>>) -> impl IntoView {
+pub(super) fn Waiting(#[prop(into)] waits: Signal<Option<PendingRequest>>) -> impl IntoView {
     let page = page();
     let now = RwSignal::new(0.0);
     let clock = StoredValue::new(None::<IntervalHandle>);
