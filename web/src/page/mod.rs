@@ -66,7 +66,7 @@ use crate::rules::plan::{self, Binding, Directories};
 use crate::rules::quorum::Quorum;
 use crate::rules::quota::StorageEstimate;
 use crate::rules::source::Source;
-use crate::rules::title::Here;
+use crate::rules::title::LocalMember;
 
 pub(crate) use alarms::Disarm;
 pub(crate) use branch::Branch;
@@ -305,11 +305,11 @@ impl Page {
     }
 
     /// The members that this page runs.
-    pub(crate) fn here(self) -> Vec<Here> {
+    pub(crate) fn here(self) -> Vec<LocalMember> {
         let names = self.lives.with(|lives| lives.keys().cloned().collect::<Vec<_>>());
         let here = |name: String| {
             let card = self.card(&name);
-            Here { name, text: card.text, leads: card.state == State::Leader }
+            LocalMember { name, text: card.text, leads: card.state == State::Leader }
         };
         names.into_iter().map(here).collect()
     }

@@ -4,7 +4,7 @@ use crate::rules::text;
 
 /// A member in the page.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Here {
+pub struct LocalMember {
     /// The member's name.
     pub name: String,
     /// The text for the member's state, as on its card.
@@ -14,7 +14,7 @@ pub struct Here {
 }
 
 /// The title. Browsers show only its beginning, so the part that distinguishes tabs is first.
-pub fn title(cluster: &str, here: &[Here]) -> String {
+pub fn title(cluster: &str, here: &[LocalMember]) -> String {
     let names: Vec<String> = here.iter().map(|member| member.name.clone()).collect();
     let who = text::sentence(&text::members(&names));
     match here {
@@ -25,7 +25,7 @@ pub fn title(cluster: &str, here: &[Here]) -> String {
 }
 
 /// Describes which member leads, or the states of the members if none does.
-fn role(members: &[Here]) -> String {
+fn role(members: &[LocalMember]) -> String {
     if let Some(leader) = members.iter().find(|member| member.leads) {
         return format!("{} leads", leader.name);
     }
@@ -38,8 +38,8 @@ fn role(members: &[Here]) -> String {
 mod tests {
     use super::*;
 
-    fn member(name: &str, text: &str) -> Here {
-        Here { name: name.into(), text: text.into(), leads: text == "leader" }
+    fn member(name: &str, text: &str) -> LocalMember {
+        LocalMember { name: name.into(), text: text.into(), leads: text == "leader" }
     }
 
     #[test]
