@@ -20,7 +20,7 @@ use crate::rules::listing::{KEYS, Listing, Value};
 use crate::rules::outcome::Answered;
 use crate::rules::scope::Scope;
 use crate::rules::text;
-use crate::rules::tree::{Meta, Row, What};
+use crate::rules::tree::{Meta, Row, RowKind};
 
 /// The table's state.
 #[derive(Clone, Debug, PartialEq)]
@@ -55,8 +55,8 @@ pub struct Line {
 
 fn id(row: &Row) -> Bytes {
     match row.what {
-        What::Key(_) => super::scope::key_after(&row.key),
-        What::Folder { .. } => row.key.clone(),
+        RowKind::Key(_) => super::scope::key_after(&row.key),
+        RowKind::Folder { .. } => row.key.clone(),
     }
 }
 
@@ -219,7 +219,7 @@ impl KeyTable {
     pub fn lines(&self, from: usize, count: usize) -> LiteMap<Bytes, Line> {
         let Some(listing) = self.listing() else { return LiteMap::new() };
         let line = |row: Row| {
-            let value = listing.value(&row.key).filter(|_| matches!(row.what, What::Key(_)));
+            let value = listing.value(&row.key).filter(|_| matches!(row.what, RowKind::Key(_)));
             Line { id: id(&row), value: value.cloned(), row }
         };
         let lines = listing.tree().window(from, count).into_iter().map(line);

@@ -17,7 +17,7 @@ use api::kv::{KeyValue, RangeResponse};
 use api::watch::{Event, EventType};
 
 use crate::rules::bytes::{self, Readable};
-use crate::rules::tree::{Meta, Row, Tree, What};
+use crate::rules::tree::{Meta, Row, RowKind, Tree};
 
 /// The most keys in the list. They take about 100 MB of memory.
 pub const KEYS: usize = 1_000_000;
@@ -184,10 +184,10 @@ impl Listing {
             self.values.retain(|key, _| seen.contains(key));
         }
         let lacks = |row: &&Row| match row.what {
-            What::Key(meta) => {
+            RowKind::Key(meta) => {
                 self.values.get(&row.key).is_none_or(|v| v.mod_revision < meta.mod_revision)
             }
-            What::Folder { .. } => false,
+            RowKind::Folder { .. } => false,
         };
         rows.iter().filter(lacks).map(|row| row.key.clone()).collect()
     }

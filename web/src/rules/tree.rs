@@ -33,12 +33,12 @@ pub struct Row {
     /// The number of folders that contain the row.
     pub depth: usize,
     /// Whether the row is a key or a folder.
-    pub what: What,
+    pub what: RowKind,
 }
 
 /// A key or a folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum What {
+pub enum RowKind {
     /// A key.
     Key(Meta),
     /// A folder.
@@ -375,8 +375,8 @@ impl Window {
         self.path.extend_from_slice(&entry.name);
         if !self.skips(1) {
             let what = match &entry.node {
-                Node::Key(meta) => What::Key(*meta),
-                Node::Folder(folder) => What::Folder { open: folder.open, keys: folder.keys },
+                Node::Key(meta) => RowKind::Key(*meta),
+                Node::Folder(folder) => RowKind::Folder { open: folder.open, keys: folder.keys },
             };
             self.rows.push(Row { key: Bytes::copy_from_slice(&self.path), name, depth, what });
         }
@@ -410,8 +410,8 @@ mod tests {
         let draw = |row: &Row| {
             let name = String::from_utf8_lossy(&row.key[row.name..]).into_owned();
             let keys = match row.what {
-                What::Folder { keys, .. } => format!(" {keys}"),
-                What::Key(_) => String::new(),
+                RowKind::Folder { keys, .. } => format!(" {keys}"),
+                RowKind::Key(_) => String::new(),
             };
             "  ".repeat(row.depth) + &name + &keys
         };
@@ -476,8 +476,8 @@ mod tests {
             }
             let all = tree.window(0, usize::MAX);
             let shown = all.iter().filter_map(|row| match row.what {
-                What::Key(meta) => Some((row.key.to_vec(), meta.mod_revision)),
-                What::Folder { .. } => None,
+                RowKind::Key(meta) => Some((row.key.to_vec(), meta.mod_revision)),
+                RowKind::Folder { .. } => None,
             });
             let hidden = |key: &str| closed.iter().any(|folder: &String| key.starts_with(folder));
             let expected = keys.iter().filter(|(key, _)| !hidden(key));
@@ -487,7 +487,7 @@ mod tests {
             let from = random(all.len() as u64 + 1) as usize;
             assert_eq!(tree.window(from, 9), all[from..all.len().min(from + 9)]);
             assert!(all.iter().enumerate().all(|(n, row)| {
-                let is_key = matches!(row.what, What::Key(_));
+                let is_key = matches!(row.what, RowKind::Key(_));
                 tree.top.position(&row.key, is_key) == Some(n)
             }));
         }

@@ -11,7 +11,7 @@ use super::sorted::sorted;
 use crate::browser::visit;
 use crate::page::{Editor, Keys};
 use crate::rules::key_table::{KeyTable, Line};
-use crate::rules::tree::What;
+use crate::rules::tree::RowKind;
 use crate::rules::{bytes, text};
 
 /// The height of a row, for a mouse and for touch.
@@ -110,8 +110,8 @@ impl List {
     fn choose(self, line: &Line) {
         self.cursor.set(Some(line.id.clone()));
         match line.row.what {
-            What::Key(_) => self.editor.open(line.row.key.clone()),
-            What::Folder { open, .. } => self.fold(line, !open),
+            RowKind::Key(_) => self.editor.open(line.row.key.clone()),
+            RowKind::Folder { open, .. } => self.fold(line, !open),
         }
     }
 
@@ -136,8 +136,8 @@ impl List {
         };
         let now = at.and_then(line);
         let folder = now.as_ref().and_then(|line| match line.row.what {
-            What::Folder { open, .. } => Some(open),
-            What::Key(_) => None,
+            RowKind::Folder { open, .. } => Some(open),
+            RowKind::Key(_) => None,
         });
         let to = match (event.key().as_str(), at, folder) {
             ("ArrowDown", Some(at), _) => at + 1,
@@ -194,11 +194,11 @@ fn Row(id: Bytes, list: List) -> impl IntoView {
     let depth = format!("--depth: {}", row.depth);
     let name = shown(&row.key[row.name..]);
     let level = (row.depth + 1).to_string();
-    if let What::Folder { .. } = row.what {
+    if let RowKind::Folder { .. } = row.what {
         let what = move || {
             line.with(|line| match line.as_ref()?.row.what {
-                What::Folder { open, keys } => Some((open, keys)),
-                What::Key(_) => None,
+                RowKind::Folder { open, keys } => Some((open, keys)),
+                RowKind::Key(_) => None,
             })
         };
         return view! {
@@ -222,8 +222,8 @@ fn Row(id: Bytes, list: List) -> impl IntoView {
     let flash = move || line.with(|line| flash(line.as_ref()));
     let revision = move || {
         line.with(|line| match line.as_ref()?.row.what {
-            What::Key(meta) => Some(meta.mod_revision),
-            What::Folder { .. } => None,
+            RowKind::Key(meta) => Some(meta.mod_revision),
+            RowKind::Folder { .. } => None,
         })
     };
     view! {
