@@ -141,13 +141,13 @@ async fn other_files_are_opened_in_time_and_removed_when_nobody_uses_them() {
 }
 
 /// A host that records the calls of its member.
-struct Notes {
+struct RecordingHost {
     host: Host,
     replies: Array,
     halted: Array,
 }
 
-fn host() -> Notes {
+fn host() -> RecordingHost {
     let host = Object::new();
     let note = |name: &str, body: &str| {
         let list = Array::new();
@@ -161,7 +161,7 @@ fn host() -> Notes {
     }
     let replies = note("reply", "return (session, body) => list.push(body)");
     let halted = note("halted", "return (reason) => list.push(reason)");
-    Notes { host: host.unchecked_into(), replies, halted }
+    RecordingHost { host: host.unchecked_into(), replies, halted }
 }
 
 fn options(member: &str) -> Options {
@@ -181,7 +181,7 @@ fn sync(member: &mut Member, now: f64) -> bool {
     waits
 }
 
-fn answer(notes: &Notes, at: u32) -> Response {
+fn answer(notes: &RecordingHost, at: u32) -> Response {
     let body = Uint8Array::new(&notes.replies.get(at)).to_vec();
     match ServerMessage::decode(&*body) {
         Ok(ServerMessage::Response(Answer { result: Ok(response), .. })) => response,
@@ -190,7 +190,7 @@ fn answer(notes: &Notes, at: u32) -> Response {
 }
 
 /// Starts a member, which forms a cluster of its own and leads it.
-fn start(disk: &Disk) -> (Member, Notes, f64) {
+fn start(disk: &Disk) -> (Member, RecordingHost, f64) {
     let notes = host();
     let mut member = Member::new(&options("1"), disk, notes.host.clone().unchecked_into(), 0.0)
         .expect("it starts");
