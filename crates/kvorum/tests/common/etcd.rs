@@ -84,6 +84,14 @@ impl Etcd {
         std::mem::replace(&mut self.dir, tempfile::tempdir().expect("a directory"))
     }
 
+    /// Stops the process by SIGTERM, and returns its directory.
+    pub(crate) fn stop(mut self) -> TempDir {
+        let sent = Command::new("kill").arg(self.child.id().to_string()).status();
+        assert!(sent.expect("there is a kill").success());
+        self.child.wait().expect("it is ours");
+        self.kill()
+    }
+
     /// The server's data directory.
     pub(crate) fn data(&self) -> PathBuf {
         self.dir.path().join("data")

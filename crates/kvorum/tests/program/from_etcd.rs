@@ -57,6 +57,16 @@ fn copy(from: &Path, to: &Path) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn a_server_continues_where_etcd_was_killed() {
+    continues_after(Etcd::kill).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the real etcd: cargo xtask test"]
+async fn a_server_continues_where_etcd_was_stopped() {
+    continues_after(Etcd::stop).await;
+}
+
+async fn continues_after(end: fn(Etcd) -> tempfile::TempDir) {
     let (etcd, etcdctl) = (program("ETCD", "etcd"), program("ETCDCTL", "etcdctl"));
     let first = Etcd::start(&etcd, &etcdctl);
     let server = || server::members(&["default"]).remove(0);
@@ -73,7 +83,7 @@ async fn a_server_continues_where_etcd_was_killed() {
         let answer = kv.put(put(&format!("last{i}"), "x")).await.expect("it writes").into_inner();
         last = answer.header.revision;
     }
-    let dir = first.kill();
+    let dir = end(first);
     let copied = tempfile::tempdir().expect("a directory");
     copy(&dir.path().join("data"), copied.path());
     let before = files(&dir.path().join("data/member"));
