@@ -60,7 +60,7 @@ async fn members_of_both_builds_work_together() {
     assert_eq!(hash(&servers[0]).await, hash(&servers[1]).await);
     assert_eq!(hash(&servers[1]).await, hash(&servers[2]).await);
 
-    // This build skips nothing: it ends, in words, and leaves its directory to the next one.
+    // This build skips nothing: it ends with an error, and leaves its directory to the next one.
     assert!(servers[2].terminate().success());
     let mut old = servers.remove(2).run_by(&this, Vec::new());
     old.start();

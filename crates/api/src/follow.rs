@@ -1,7 +1,7 @@
 //! What a cluster takes over from another one that it follows.
 //!
 //! etcd has no such messages. No client can send a [`FollowRequest`]: the server that follows makes
-//! them from the other cluster's backup, and from what a watch there tells.
+//! them from the other cluster's backup, and from the events of a watch there.
 
 use prost::Message;
 

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! Everything is made of rows, as etcd stores them. Rows are only read from committed changes, so
-//! whoever writes an object tells the truth, and objects may overlap. This crate knows no storage:
+//! even an old leader writes correct objects, and objects may overlap. This crate knows no storage:
 //! it turns names and bytes into data, and back.
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use crate::{Events as _, Member, ask, refusal, unknown};
 /// Waits until the caller is elected. Dropping the future withdraws the candidate.
 ///
 /// # Errors
-/// In etcd's words, if a call fails or the lease ends.
+/// etcd's error, if a call fails or the lease ends.
 pub async fn campaign(member: &impl Member, request: CampaignRequest) -> Result<CampaignResponse> {
     let CampaignRequest { name, lease, value } = request;
     let queue = Queue::new(member, &name);
@@ -29,7 +29,7 @@ pub async fn campaign(member: &impl Member, request: CampaignRequest) -> Result<
 /// Changes the value that the leader proclaims.
 ///
 /// # Errors
-/// In etcd's words, if a call fails or the caller does not lead.
+/// etcd's error, if a call fails or the caller does not lead.
 pub async fn proclaim(member: &impl Member, request: ProclaimRequest) -> Result<ProclaimResponse> {
     let ProclaimRequest { leader, value } = request;
     let LeaderKey { key, rev, lease, .. } = leader_key(leader)?;
@@ -40,7 +40,7 @@ pub async fn proclaim(member: &impl Member, request: ProclaimRequest) -> Result<
 /// Returns the current leader.
 ///
 /// # Errors
-/// In etcd's words, if a call fails or nobody leads.
+/// etcd's error, if a call fails or nobody leads.
 pub async fn leader(member: &impl Member, request: LeaderRequest) -> Result<LeaderResponse> {
     let (header, kv) = Queue::new(member, &request.name).first().await?;
     match kv.is_some() {
@@ -52,7 +52,7 @@ pub async fn leader(member: &impl Member, request: LeaderRequest) -> Result<Lead
 /// Gives up leadership.
 ///
 /// # Errors
-/// In etcd's words, if a call fails.
+/// etcd's error, if a call fails.
 pub async fn resign(member: &impl Member, request: ResignRequest) -> Result<ResignResponse> {
     let LeaderKey { key, rev, .. } = leader_key(request.leader)?;
     let answer: TxnResponse = ask(member, queue::deletion(&key, rev).into()).await?;
@@ -77,7 +77,7 @@ impl<M: Member> Observer<M> {
     /// Starts with the current leader, if there is one.
     ///
     /// # Errors
-    /// In etcd's words, if a call fails.
+    /// etcd's error, if a call fails.
     pub async fn new(member: M, request: LeaderRequest) -> Result<Self> {
         let name = request.name;
         let queue = Queue::new(&member, &name);
@@ -101,7 +101,7 @@ impl<M: Member> Observer<M> {
     /// The next answer.
     ///
     /// # Errors
-    /// In etcd's words, if the watch or a call fails. There is no answer after an error.
+    /// etcd's error, if the watch or a call fails. There is no answer after an error.
     pub async fn next(&mut self) -> Result<LeaderResponse> {
         loop {
             if let Some(answer) = self.answers.pop_front() {

@@ -27,7 +27,7 @@ pub fn version() -> String {
 /// that alarm.
 ///
 /// # Errors
-/// The problem, in etcd's words.
+/// The problem, with etcd's text.
 pub async fn health(member: &impl Member, query: &str) -> Result<(), String> {
     let is_serializable = has_pair(query, "serializable", "true");
     let failed = |error| format!("RANGE ERROR:{error}");

@@ -10,7 +10,7 @@ use crate::{Member, ask};
 /// Waits for a lock. Dropping the future stops waiting.
 ///
 /// # Errors
-/// In etcd's words, if a call fails or the lease ends.
+/// etcd's error, if a call fails or the lease ends.
 pub async fn lock(member: &impl Member, request: LockRequest) -> Result<LockResponse> {
     let queue = Queue::new(member, &request.name);
     let queued = queue.join(request.lease, Bytes::new()).await?;
@@ -21,7 +21,7 @@ pub async fn lock(member: &impl Member, request: LockRequest) -> Result<LockResp
 /// Releases a lock.
 ///
 /// # Errors
-/// In etcd's words, if a call fails.
+/// etcd's error, if a call fails.
 pub async fn unlock(member: &impl Member, request: UnlockRequest) -> Result<UnlockResponse> {
     let delete = DeleteRangeRequest { key: request.key, ..DeleteRangeRequest::default() };
     let answer: DeleteRangeResponse = ask(member, delete.into()).await?;

@@ -61,7 +61,7 @@ struct Cluster {
     now: u64,
     random: Random,
     members: BTreeMap<u32, Box<dyn Member>>,
-    /// What is on its way: from, to, and the frame.
+    /// Frames in flight, each with its sender and receiver.
     frames: VecDeque<(u32, u32, Vec<u8>)>,
     answers: Vec<(u64, Result<Response>)>,
     asked: u64,

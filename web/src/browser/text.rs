@@ -6,7 +6,7 @@ use web_sys::Response;
 
 use super::js;
 
-/// Reads a file by its path, relative to the page. The error is in words.
+/// Reads a file by its path, relative to the page. The error is a message for the user.
 pub(crate) async fn read(path: &str) -> Result<String, String> {
     let failed = |error: JsValue| format!("{path} cannot be read: {}", js::error_text(&error));
     let response = JsFuture::from(leptos::prelude::window().fetch_with_str(path)).await;

@@ -18,7 +18,7 @@ pub(crate) struct History {
     page: Page,
     /// The versions that were read, the newest first.
     pub(crate) versions: RwSignal<Vec<KeyValue>>,
-    /// Why there are no older versions, in words.
+    /// Why there are no older versions, as text.
     pub(crate) end: RwSignal<Option<String>>,
     /// Counts the keys that were shown: answers about an earlier one are ignored.
     turns: StoredValue<u64>,

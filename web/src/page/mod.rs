@@ -361,7 +361,7 @@ impl Page {
         self.lives.with(|lives| lives.values().find_map(why_in_memory))
     }
 
-    /// How this browser stores the data of this page's members, in words.
+    /// How this browser stores the data of this page's members, as text.
     pub(crate) fn quota(self) -> Option<String> {
         self.quota
             .with(|quota| quota.as_ref().map(StorageEstimate::text))

@@ -20,7 +20,7 @@ pub(crate) struct Stage {
     pub(crate) frozen: RwSignal<BTreeSet<String>>,
     /// The links that have faults.
     pub(crate) faults: RwSignal<Vec<Fault>>,
-    /// Gets the messages of this page's members. While there is nobody, Workers do not report them.
+    /// Gets the messages of this page's members. Without a listener, Workers do not report them.
     watcher: StoredValue<Option<OnMessage>, LocalStorage>,
 }
 

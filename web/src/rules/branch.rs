@@ -50,7 +50,7 @@ impl Record {
         Some(record)
     }
 
-    /// What was copied, in words.
+    /// What was copied, as text.
     pub fn describe(&self) -> String {
         let keys = if self.folder.is_empty() { "all keys" } else { &self.folder };
         format!("{keys} at revision {}", self.revision)

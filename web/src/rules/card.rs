@@ -75,7 +75,7 @@ pub enum Location {
 pub struct Card {
     /// The member's state.
     pub state: State,
-    /// The state in words.
+    /// The state, as text.
     pub text: String,
     /// More details: a reason, or what can be done.
     pub note: Option<String>,

@@ -10,7 +10,7 @@ pub fn is_unknown(result: Result<(), &Error>) -> bool {
     result.is_err_and(|error| error.code() == Code::Unavailable)
 }
 
-/// The result in words.
+/// The result, as text.
 pub fn text(revision: i64, result: Result<(), &Error>) -> Result<String, String> {
     match result {
         Ok(()) => Ok(format!("Compacted at revision {revision}: what is older is dropped.")),

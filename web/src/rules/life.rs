@@ -44,7 +44,7 @@ pub enum Phase {
     Paused,
     /// The member's Worker has crashed, and will be restarted.
     Crashed {
-        /// The reason, in words.
+        /// The reason, as text.
         reason: String,
     },
     /// The member has stopped itself, because continuing could lose data.
@@ -89,7 +89,7 @@ pub enum MemberEvent {
     Halted(String),
     /// The member could not start.
     Failed {
-        /// The reason, in words.
+        /// The reason, as text.
         reason: String,
         /// Whether another attempt may help.
         again: bool,

@@ -39,7 +39,7 @@ pub(super) enum Location {
 
 impl Location {
     /// Opens `s3://BUCKET/PREFIX`, `file:///DIR` or a directory. For a bucket, the variables
-    /// `AWS_…` tell the rest.
+    /// `AWS_…` have the other settings.
     pub(super) fn open(url: &str) -> Result<Self> {
         let Some((scheme, rest)) = url.split_once("://") else {
             return Ok(Self::Directory(url.into()));
@@ -245,7 +245,7 @@ fn create(path: &Path, bytes: &[u8]) -> Result<bool> {
         linked
     };
     let written = write();
-    // If it stays, nobody takes it for an object.
+    // A file that is left over is not listed as an object.
     let _ = fs::remove_file(&temporary);
     match written {
         Ok(()) => Ok(true),

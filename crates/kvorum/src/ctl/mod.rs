@@ -32,7 +32,7 @@ pub(crate) fn run_if_called_so() -> Option<ExitCode> {
     Some(run(name, args.collect()))
 }
 
-/// Runs a command line, whose arguments after `name` are `words`.
+/// Runs a command line, whose arguments after `name` are `args`.
 pub(crate) fn run(name: &str, args: Vec<OsString>) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,

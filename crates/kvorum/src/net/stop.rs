@@ -18,7 +18,7 @@ pub(crate) struct Stopper {
     ended: mpsc::Receiver<Infallible>,
 }
 
-/// Is told to stop. The [`Stopper`] waits until all of these are dropped.
+/// Receives the signal to stop. The [`Stopper`] waits until all of these are dropped.
 #[derive(Clone)]
 pub(crate) struct Stop {
     order: watch::Receiver<bool>,

@@ -82,7 +82,7 @@ async fn a_replica_has_the_history_of_etcd_and_takes_its_place() {
         sleep(Duration::from_millis(50)).await;
     }
 
-    // What etcd has compacted while the replica was away is missed by nobody.
+    // The replica catches up although etcd has compacted while it was away.
     ours.kill();
     for line in ["del a", "put c 2", "put c 3", "del turn", "put d 1", "put d 2"] {
         sender(line);

@@ -190,7 +190,7 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// Starts a member that must be refused: it runs, logs `words`, and does not serve.
+/// Starts a member that must be refused: it runs, logs `message`, and does not serve.
 async fn is_refused(server: &mut Server, message: &str) {
     let before = server.printed().len();
     server.start();

@@ -38,7 +38,7 @@ pub(crate) struct Replica {
     pub(super) last_watch: Mutex<BTreeMap<u64, oneshot::Receiver<()>>>,
     /// Tells the feed that a request waits for a revision.
     pub(super) progress_wanted: Notify,
-    /// How far behind this member is, in words.
+    /// How far behind this member is, as text.
     lag: Mutex<String>,
 }
 

@@ -186,7 +186,7 @@ impl Source {
     }
 }
 
-/// A read of one key that hardly anybody has: its answer tells the revision.
+/// A cheap read of an unlikely key, to get the revision from the header of its answer.
 fn smallest_key() -> RangeRequest {
     RangeRequest { key: Bytes::from_static(&[0]), count_only: true, ..<_>::default() }
 }
