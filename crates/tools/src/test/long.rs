@@ -3,7 +3,7 @@
 //!
 //! Each run adds a line to `tests/long-runs.tsv`. Its column `code` is a hash of the committed
 //! files that the test covers. The counts of lines with the same `code` are added up. If one of
-//! these files changes, the count starts again.
+//! these files changes, the next run replaces the old lines of that test.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -268,6 +268,13 @@ struct Row {
     result: String,
 }
 
+impl Row {
+    /// Whether `old` is a result of the same test for other code.
+    fn replaces(&self, old: &Self) -> bool {
+        self.name == old.name && self.code != old.code
+    }
+}
+
 /// Runs rounds for this many minutes, records them, and prints the totals.
 pub(crate) fn run(name: &str, minutes: u64) -> Result<ExitCode> {
     let long = LONGS.iter().find(|long| long.name == name).ok_or_else(|| {
@@ -275,8 +282,9 @@ pub(crate) fn run(name: &str, minutes: u64) -> Result<ExitCode> {
         anyhow!("there is no long form {name}; there are {}", names.join(", "))
     })?;
     let file = root::path("tests/long-runs.tsv");
-    let earlier = read(&file)?;
     let mut row = start(long)?;
+    let mut earlier = read(&file)?;
+    earlier.retain(|old| !row.replaces(old));
     report(long, &earlier, &row.code);
     let (begun, limit) = (Instant::now(), Duration::from_secs(minutes * 60));
     let mut result = Ok(());
@@ -555,6 +563,7 @@ mod tests {
         ];
         assert_eq!(sum(&rows, "mvcc-model", "new"), (3, 120));
         assert_eq!(sum(&rows, "wal-crash", "new"), (0, 0));
+        assert!(rows[1].replaces(&rows[0]) && !rows[1].replaces(&rows[3]));
     }
 
     #[test]
