@@ -53,6 +53,7 @@ scene('an object follows a prefix of an etcd that is too large for it', async (s
 
 scene('objects come back from a bucket, at any moment', async (stage) => {
   const env = { ...await startBucket(stage), KVORUM_ARCHIVE: 's3://bucket', KVORUM_ARCHIVE_INTERVAL: '200ms' };
+  env.KVORUM_ARCHIVE_KEY = 'k'.repeat(32);
   const first = stage.ends(await Workerd.start(env));
   await archived(first);
   await ctl(first, 'put', 'a', 'kept');

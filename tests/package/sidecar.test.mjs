@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { writeFile } from 'node:fs/promises';
 import { connect } from 'node:http2';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -100,7 +101,10 @@ scene('no client can make a member in Node follow', async (stage) => {
 scene('a cluster in Node comes back from a bucket', async (stage) => {
   const [project, env] = [await Project.create(stage.dir), await startBucket(stage)];
   const url = 's3://bucket/a b&c';
-  const flags = ['--in-memory', '--archive', url, '--archive-interval', '200ms'];
+  // This key is not UTF-8, like one from `head -c 32 /dev/urandom`.
+  const key = ['--archive-key-file', join(stage.dir, 'key')];
+  await writeFile(key[1], Buffer.alloc(32, 0x9f));
+  const flags = ['--in-memory', '--archive', url, '--archive-interval', '200ms', ...key];
   const first = await serve(stage, project, [...flags, '--members', '3'], env);
   await archived(first);
   await first.etcdctl.run('put', 'a', '1');
@@ -114,7 +118,7 @@ scene('a cluster in Node comes back from a bucket', async (stage) => {
   const second = await serve(stage, project, [...flags, '--members', '3'], env);
   assert.equal(await second.etcdctl.value('a'), '1');
   await archived(second);
-  const { stdout } = await promisify(execFile)(need('KVORUM_BIN'), ['ctl', 'archive', 'list', url], { env });
+  const { stdout } = await promisify(execFile)(need('KVORUM_BIN'), ['ctl', 'archive', 'list', url, ...key], { env });
   assert.deepEqual(stdout.match(/\d+ to \d+/g), ['1 to 2', '2 to 2'], 'the program reads both lineages');
 });
 

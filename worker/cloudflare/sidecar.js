@@ -36,7 +36,7 @@ export async function openSidecar(env, { load, S3, Upstream }) {
     url,
     interval: text('ARCHIVE_INTERVAL'),
     keep: text('ARCHIVE_KEEP'),
-    key: text('ARCHIVE_KEY'),
+    key: text('ARCHIVE_KEY') && new TextEncoder().encode(text('ARCHIVE_KEY')),
     restore: text('ARCHIVE_RESTORE'),
   } : undefined;
   const { Sidecar } = await load();

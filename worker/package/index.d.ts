@@ -458,8 +458,8 @@ export interface ArchiveOptions {
   interval?: string;
   /** What to keep, such as `48h,14d,8w`; by default everything. */
   keep?: string;
-  /** A key of at least 32 characters that encrypts the archive. */
-  key?: string;
+  /** A key of at least 32 bytes that encrypts the archive. */
+  key?: string | Uint8Array;
   /** The moment with which a cluster without data begins: a revision, a time, or the newest one. */
   restore?: boolean | number | bigint | string | Date;
 }

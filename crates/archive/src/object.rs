@@ -24,6 +24,7 @@ use crate::part::Part;
 pub const NONCE_BYTES: usize = 24;
 
 const MAGIC: &[u8] = b"KVRMARC";
+const BOM: &[u8] = "\u{feff}".as_bytes();
 const PLAIN: u8 = 1;
 const SEALED: u8 = 2;
 /// The fewest bytes of a secret from which a key is made.
@@ -32,7 +33,7 @@ const SECRET_BYTES: usize = 32;
 /// Why an object cannot be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Invalid {
-    /// It is something else's.
+    /// Another program has written the object.
     #[error("it is no object of an archive")]
     Foreign,
     /// A later version has written it.
@@ -51,21 +52,28 @@ pub enum Invalid {
 
 /// The key with which objects are encrypted.
 #[derive(Clone)]
-pub struct Key(XChaCha20Poly1305);
+pub struct Key {
+    cipher: XChaCha20Poly1305,
+    /// The cipher for the secret with a byte order mark, which earlier builds did not remove.
+    with_bom: XChaCha20Poly1305,
+}
 
 impl Key {
-    /// The key from a secret of the user's, without the white space around it.
+    /// The key from a secret of the user's, without a byte order mark and white space around it.
     ///
     /// # Errors
     /// If the secret is too short.
     pub fn new(secret: &[u8]) -> Result<Self, Invalid> {
-        let secret = secret.trim_ascii();
+        let text = secret.strip_prefix(BOM).unwrap_or(secret).trim_ascii_end();
+        let secret = text.trim_ascii_start();
         if secret.len() < SECRET_BYTES {
             return Err(Invalid::Short);
         }
-        let key: [u8; 32] =
-            Sha256::new().chain_update(b"kvorum archive 1").chain_update(secret).finalize().into();
-        Ok(Self(XChaCha20Poly1305::new(&CipherKey::from(key))))
+        let derive = |secret: &[u8]| {
+            let hash = Sha256::new().chain_update(b"kvorum archive 1").chain_update(secret);
+            XChaCha20Poly1305::new(&CipherKey::from(<[u8; 32]>::from(hash.finalize())))
+        };
+        Ok(Self { cipher: derive(secret), with_bom: derive(&[BOM, text].concat()) })
     }
 }
 
@@ -82,7 +90,7 @@ fn checksum(name: &str, part: &[u8]) -> u32 {
 /// The bytes of an object with this name, encrypted if there is a key. The nonce is random.
 #[must_use]
 pub fn seal(name: &str, part: &Part, key: Option<(&Key, [u8; NONCE_BYTES])>) -> Vec<u8> {
-    let Some((Key(cipher), nonce)) = key else {
+    let Some((Key { cipher, .. }, nonce)) = key else {
         let mut bytes = Vec::with_capacity(MAGIC.len() + 5 + part.encoded_len());
         bytes.extend_from_slice(MAGIC);
         bytes.extend_from_slice(&[PLAIN, 0, 0, 0, 0]);
@@ -113,12 +121,14 @@ pub fn open(name: &str, bytes: &Bytes, key: Option<&Key>) -> Result<Part, Invali
             bytes.slice_ref(part)
         }
         SEALED => {
-            let Key(cipher) = key.ok_or(Invalid::Locked)?;
+            let Key { cipher, with_bom } = key.ok_or(Invalid::Locked)?;
             let (nonce, sealed) =
                 rest.split_first_chunk::<NONCE_BYTES>().ok_or(Invalid::Damaged)?;
-            let payload = Payload { msg: sealed, aad: name.as_bytes() };
-            let part = cipher.decrypt(&XNonce::from(*nonce), payload);
-            part.map_err(|_| Invalid::Damaged)?.into()
+            let part = [cipher, with_bom].into_iter().find_map(|cipher| {
+                let payload = Payload { msg: sealed, aad: name.as_bytes() };
+                cipher.decrypt(&XNonce::from(*nonce), payload).ok()
+            });
+            part.ok_or(Invalid::Damaged)?.into()
         }
         _ => return Err(Invalid::Later),
     };
@@ -128,6 +138,19 @@ pub fn open(name: &str, bytes: &Bytes, key: Option<&Key>) -> Result<Part, Invali
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_key_file_may_be_saved_again_by_an_editor() {
+        let secret = "k".repeat(32);
+        let clean = Key::new(secret.as_bytes()).expect("a key");
+        let saved = Key::new(format!("\u{feff}{secret}\r\n").as_bytes()).expect("a key");
+        let hash: [u8; 32] = Sha256::digest(format!("kvorum archive 1\u{feff}{secret}")).into();
+        let earlier = Key { cipher: XChaCha20Poly1305::new(&hash.into()), ..clean.clone() };
+        for (writer, reader) in [(&clean, &saved), (&saved, &clean), (&earlier, &saved)] {
+            let sealed = seal("c/1", &Part::default(), Some((writer, [7; NONCE_BYTES])));
+            assert_eq!(open("c/1", &sealed.into(), Some(reader)), Ok(Part::default()));
+        }
+    }
 
     #[test]
     fn an_object_is_read_under_its_name_and_with_its_key_alone() {

@@ -39,7 +39,7 @@ export function sidecarOptions(values) {
   /** @param {string} name */
   const file = (name) => {
     const path = flag(name);
-    return path && readFileSync(path, 'utf8');
+    return path && readFileSync(path);
   };
   for (const name of Object.keys(SIDECAR_FLAGS)) {
     const [main] = name.split('-');

@@ -49,19 +49,21 @@ function following(options) {
 /** @param {import('../index.js').ArchiveOptions} options */
 function archiving(options) {
   checkOptions('archive', options, ['url', 'interval', 'keep', 'key', 'restore']);
-  const { url } = options;
+  const { url, key } = options;
   const scheme = /^(\w+):\/\//.exec(url)?.[1] ?? 'file';
   if (typeof url !== 'string' || !['s3', 'file'].includes(scheme)) {
     throw new TypeError('the url of an archive is s3://BUCKET/PREFIX or a directory');
   }
+  if (!(key === undefined || typeof key === 'string' || ArrayBuffer.isView(key))) {
+    throw new TypeError('the key of an archive is a string or a Uint8Array');
+  }
   const storage = scheme === 's3' ? new S3(url, process.env) : new Directory(url.replace('file://', ''));
   const texts = Object.entries(options).map(([name, value]) => [name, textOf(value)]);
-  return { ...Object.fromEntries(texts), storage };
+  return { ...Object.fromEntries(texts), storage, key: typeof key === 'string' ? new TextEncoder().encode(key) : key };
 }
 
 /** An option in the form of a flag. @param {unknown} value */
 function textOf(value) {
   if (value instanceof Date) return value.toISOString();
-  if (value instanceof Uint8Array) return new TextDecoder().decode(value);
   return value?.toString();
 }

@@ -53,7 +53,7 @@ extern "C" {
 
     /// The key that encrypts the archive.
     #[wasm_bindgen(method, getter)]
-    fn key(this: &ArchiveOptions) -> Option<String>;
+    fn key(this: &ArchiveOptions) -> Option<Vec<u8>>;
 
     /// The moment with which a new cluster begins, or `true` for the newest one.
     #[wasm_bindgen(method, getter)]
@@ -88,7 +88,7 @@ impl ArchiveOptions {
         memory_bytes: u64,
     ) -> Result<(archive::Settings, Option<RestorePoint>), String> {
         let wrong = |option: &str, why: String| format!("the archive's option {option}: {why}");
-        let key = self.key().map(|key| Key::new(key.as_bytes())).transpose();
+        let key = self.key().map(|key| Key::new(&key)).transpose();
         let key = key.map_err(|why| wrong("key", why.to_string()))?;
         let interval = parse_duration(self.interval().as_deref().unwrap_or("5s"));
         let interval = interval.map_err(|why| wrong("interval", why))?;
