@@ -92,7 +92,7 @@ fn table(site: Option<&Path>) -> String {
     if let Some(site) = site {
         list(site, "", &mut files);
         let build = site.join("build.json");
-        assert!(build.exists(), "{SITE} is no site: {} is missing", build.display());
+        assert!(build.exists(), "{SITE} is not a site: {} is missing", build.display());
     }
     let mut table = "&[\n".to_owned();
     for (name, path) in &files {

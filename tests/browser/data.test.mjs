@@ -190,7 +190,7 @@ scene('a backup is restored with its revisions, and what is none changes nothing
   await page.says(alert, /damaged/);
   await writeFile(damaged, 'a letter');
   await chooser.setInputFiles(damaged);
-  await page.says(alert, /no backup of etcd/);
+  await page.says(alert, /not a backup of etcd/);
 
   // Who thinks better of it, and begins anew, gets an empty cluster.
   await chooser.setInputFiles(file);

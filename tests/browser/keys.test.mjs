@@ -68,9 +68,9 @@ scene('the rows are always called what they are', async (stage) => {
   for (const [wrong, words] of [
     ['99999', /required revision is a future revision/],
     ['2', /^$/],
-    ['abc', /“abc” is no revision/],
-    ['-5', /“-5” is no revision/],
-    ['0', /“0” is no revision/],
+    ['abc', /“abc” is not a revision/],
+    ['-5', /“-5” is not a revision/],
+    ['0', /“0” is not a revision/],
   ]) {
     await at.fill(wrong);
     await tab.readingSays(words);
@@ -141,14 +141,14 @@ scene('bytes come back as they were', async (stage) => {
   await until('the put', async () => (await held('bin'))[1] === 2);
   assert.equal((await held('bin'))[0], binary.toString('latin1'));
   await escapes.click();
-  await tab.putSays(/no text/);
+  await tab.putSays(/not text/);
   assert.ok(await escapes.isChecked());
 
   // By etcdctl no such key can be typed; by the form it can.
   await tab.put(String.raw`k\xff\xfe`, String.raw`\x07`);
   await tab.row(String.raw`k\xff\xfe`, String.raw`\x07`);
   await tab.put('k\\xf', 'v');
-  await tab.putSays(/no escape/);
+  await tab.putSays(/not an escape/);
   assert.equal(await tab.page.evaluate(() => document.activeElement.id), 'key');
 
   // Text is text, also with backslashes in it.

@@ -139,5 +139,5 @@ scene('open restores any moment from an encrypted directory', async (stage) => {
       await open({ archive: { ...archive, ...wrong } }).catch(({ message }) => console.log(message));
     }
   `);
-  assert.match(printed, /^wrong\nwrong\nright\n.*is encrypted.*\n.*is no duration.*\n.*nearest one is interval\n$/);
+  assert.match(printed, /^wrong\nwrong\nright\n.*is encrypted.*\n.*is not a duration.*\n.*nearest one is interval\n$/);
 });

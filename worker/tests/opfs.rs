@@ -74,7 +74,7 @@ async fn pause() {
 }
 
 #[wasm_bindgen_test]
-async fn a_log_is_there_again() {
+async fn a_log_is_recovered() {
     let files = empty("log-test").await;
     let (mut log, recovered) = Log::open(disk(&files), LogOptions::new(7, 1024)).expect("opens");
     assert_eq!(recovered.entries, []);
@@ -96,7 +96,7 @@ async fn a_log_is_there_again() {
 }
 
 #[wasm_bindgen_test]
-async fn a_file_is_as_long_as_it_says() {
+async fn a_file_reports_its_length() {
     let files = empty("file-test").await;
     let file = disk(&files).open(FIRST_FILE).expect("OPFS opens it").expect("at once");
     file.write_at(10, b"abc").expect("there is room");
@@ -229,7 +229,7 @@ async fn a_member_keeps_what_it_acknowledged() {
 }
 
 #[wasm_bindgen_test]
-async fn what_is_moved_below_memory_is_there_again() {
+async fn flushed_data_is_recovered() {
     let files = empty("store-test").await;
     let (mut member, notes, mut now) = start(&disk(&files));
     // The size of all values exceeds the limit for changes in memory.
@@ -270,7 +270,7 @@ async fn what_is_moved_below_memory_is_there_again() {
 }
 
 #[wasm_bindgen_test]
-fn a_wrong_start_is_refused_in_words() {
+fn an_invalid_start_is_refused_with_a_reason() {
     let disk = Disk::in_memory();
     let refused = Member::new(&options("4"), &disk, host().host, 0.0);
     let text = format!("{:?}", JsValue::from(refused.err().expect("member 4 is none of them")));

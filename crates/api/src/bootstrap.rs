@@ -81,7 +81,10 @@ mod tests {
         let list = Some(Formation { token: "t".into(), ..Formation::default() });
         let mut vote = Vote::default();
         assert!(vote.heed(&Proposal { ballot: ballot(2), list: None }));
-        assert!(!vote.heed(&Proposal { ballot: ballot(1), list: list.clone() }), "an older one");
+        assert!(
+            !vote.heed(&Proposal { ballot: ballot(1), list: list.clone() }),
+            "an older ballot is refused"
+        );
         assert!(!vote.accepts(&ballot(1)));
         assert!(vote.heed(&Proposal { ballot: ballot(2), list: list.clone() }));
         assert!(!vote.heed(&Proposal { ballot: ballot(2), list }), "it has accepted it before");

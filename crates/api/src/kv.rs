@@ -111,17 +111,17 @@ pub struct RangeRequest {
     /// Whether to return only the count.
     #[prost(bool, tag = "9")]
     pub count_only: bool,
-    /// Leave out pairs that were changed before this revision; 0 is no bound. They are still part
+    /// Leave out pairs that were changed before this revision; 0 means no bound. They are still part
     /// of the count.
     #[prost(int64, tag = "10")]
     pub min_mod_revision: i64,
-    /// Leave out pairs that were changed after this revision; 0 is no bound.
+    /// Leave out pairs that were changed after this revision; 0 means no bound.
     #[prost(int64, tag = "11")]
     pub max_mod_revision: i64,
-    /// Leave out pairs that were created before this revision; 0 is no bound.
+    /// Leave out pairs that were created before this revision; 0 means no bound.
     #[prost(int64, tag = "12")]
     pub min_create_revision: i64,
-    /// Leave out pairs that were created after this revision; 0 is no bound.
+    /// Leave out pairs that were created after this revision; 0 means no bound.
     #[prost(int64, tag = "13")]
     pub max_create_revision: i64,
 }

@@ -57,7 +57,7 @@ mod tests {
     const HOUR_MS: u64 = 60 * 60 * 1000;
 
     #[test]
-    fn what_a_kept_moment_needs_stays() {
+    fn objects_that_a_kept_moment_needs_are_kept() {
         // A state every six hours for 30 days, and changes every hour; a revision an hour.
         let state = |hour: u64| {
             let state = StateName { revision: hour as i64, random: 1 };

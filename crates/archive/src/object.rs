@@ -34,7 +34,7 @@ const SECRET_BYTES: usize = 32;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Invalid {
     /// Another program has written the object.
-    #[error("it is no object of an archive")]
+    #[error("it is not an object of an archive")]
     Foreign,
     /// A later version has written it.
     #[error("a later version of Kvorum has written it: use that version")]

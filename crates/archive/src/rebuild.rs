@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn each_moment_can_be_had() {
+    fn each_moment_can_be_restored() {
         assert_eq!(rebuild(RestorePoint::Newest), (12, 12, vec![12]));
         assert_eq!(rebuild(RestorePoint::Revision(9)), (9, 9, vec![9]));
         assert_eq!(rebuild(RestorePoint::Revision(8)), (8, 8, vec![5, 9]));

@@ -19,7 +19,7 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Invalid {
     /// The file is not a backup.
-    #[error("this is no backup of etcd; `etcdctl snapshot save FILE` writes one")]
+    #[error("this is not a backup of etcd; `etcdctl snapshot save FILE` writes one")]
     Foreign,
     /// A page is damaged.
     #[error("the backup is damaged: page {0} cannot be read")]

@@ -132,7 +132,7 @@ fn receive(client: &mut Client, response: WatchResponse) {
 #[test]
 fn bytes_of_one_revision() {
     let out = one_revision(&mut up(), HELD_BYTES);
-    assert!(matches!(out[..], [Output::Watch { .. }]), "only that it is created");
+    assert!(matches!(out[..], [Output::Watch { .. }]), "the response only confirms the creation");
 
     let out = one_revision(&mut up(), HELD_BYTES + 4_000_000);
     let [_, Output::Send { body, .. }, Output::Watch { response, .. }] = &out[..] else {
@@ -143,7 +143,7 @@ fn bytes_of_one_revision() {
     assert!(response.canceled);
 
     let out = one_revision_of_a_stream(&mut up(), ANSWER_BYTES);
-    assert!(matches!(out[..], [Output::Stream { .. }]), "only that it is created");
+    assert!(matches!(out[..], [Output::Stream { .. }]), "the response only confirms the creation");
 
     let out = one_revision_of_a_stream(&mut up(), ANSWER_BYTES + 4_000_000);
     let [_, Output::Send { body, .. }, Output::Stream { result: Err(error), .. }] = &out[..] else {

@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn some_commands_run_on() {
+    fn some_commands_run_until_interrupted() {
         for line in ["watch a", "lock l", "elect e me", "lease keep-alive 1"] {
             assert!(runs_on(&words(line)), "{line}");
         }

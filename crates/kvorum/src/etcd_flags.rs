@@ -294,7 +294,7 @@ impl Flags<'_> {
                     given.insert(name.into(), of_go(switch, &value));
                 }
                 Some(_) => {}
-                None => notes.push(format!("{variable} is no variable that etcd knows")),
+                None => notes.push(format!("{variable} is not a variable that etcd knows")),
             }
         }
         given
@@ -458,7 +458,7 @@ mod tests {
         ];
         let notes = line(&unused, &[("ETCD_PORT", "1")]).expect("it runs").notes;
         let words = "these flags change nothing in Kvorum: --max-wals, --memory-mlock, --pre-vote";
-        assert_eq!(notes, ["ETCD_PORT is no variable that etcd knows", words]);
+        assert_eq!(notes, ["ETCD_PORT is not a variable that etcd knows", words]);
         for (flag, code, why) in [
             ("--discovery=http://h", 1, "--initial-cluster"),
             ("--foo=1", 2, "flag provided but not defined: -foo"),

@@ -12,7 +12,7 @@ use crate::args::Args;
 pub(crate) fn completion(shell: Shell) -> Result<()> {
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut Args::command(), "kvorum", &mut script);
-    // It is no error if a reader such as `head` closes the pipe early.
+    // It is not an error if a reader such as `head` closes the pipe early.
     match std::io::Write::write_all(&mut std::io::stdout(), &script) {
         Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => Err(error.into()),
         _ => Ok(()),

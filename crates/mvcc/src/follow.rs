@@ -209,7 +209,7 @@ mod tests {
         assert_eq!((store.lease(7), store.revision()), (Some(60), 9));
         let damaged = HistoryRow { key: "short".into(), value: Bytes::new() };
         let ended = FollowRequest { ended: vec![7], ..part(&[damaged], false) };
-        store.follow(&ended).expect_err("it is no row");
+        store.follow(&ended).expect_err("it is not a row");
         assert_eq!(store.lease(7), Some(60));
         store.follow(&FollowRequest { rows: Vec::new(), ..ended }).expect("it is right");
         assert_eq!(store.lease(7), None);

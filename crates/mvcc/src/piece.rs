@@ -114,7 +114,7 @@ impl Summary {
     /// Decodes a summary.
     ///
     /// # Errors
-    /// If the bytes are no valid summary.
+    /// If the bytes are not a valid summary.
     pub fn read(bytes: &[u8]) -> Result<Self> {
         let damaged = |why: String| Damage(format!("the summary of a store cannot be read: {why}"));
         let summary = Self::decode(bytes).map_err(|error| damaged(error.to_string()))?;

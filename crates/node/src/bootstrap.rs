@@ -213,6 +213,6 @@ mod tests {
         let decided = decide(&mut one, old, &mut [("a", &mut a), ("b", &mut b)], &first);
         assert_eq!(decided, None);
         let next = one.propose((600, 0), TWO_OF_THREE, ("a", &a), || second);
-        assert!(next.is_some_and(|next| next.ballot.round == 10), "it has heard of the newer one");
+        assert!(next.is_some_and(|next| next.ballot.round == 10), "it knows of the newer ballot");
     }
 }

@@ -109,7 +109,7 @@ pub struct IdentifiedRequest {
 /// no command, and stays as it is.
 ///
 /// # Errors
-/// If `payload` is no entry of raft, or `read` cannot decode its command.
+/// If `payload` is not an entry of raft, or `read` cannot decode its command.
 pub fn entry(
     payload: &Bytes,
     read: impl FnOnce(&[u8]) -> Result<IdentifiedRequest, String>,

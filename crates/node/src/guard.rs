@@ -65,7 +65,7 @@ impl Guard<'_> {
         // The sender has completed its handshake, and was not removed. It may be a new member that
         // is not in this log yet.
         if message.from == self.id {
-            return Err("its sender is no other member");
+            return Err("its sender is not another member");
         }
         if message.term == 0 && message.msg_type() != MessageType::MsgReadIndex {
             return Err("it has no term");

@@ -292,7 +292,7 @@ mod tests {
         let conf = ConfState { learners: vec![2], ..ConfState::default() };
         log.set_base(LogPosition { index: 6, term: 3 }, conf);
         assert_eq!(log.snapshot(0, 2).map(|s| s.get_metadata().index), Ok(6));
-        assert!(log.snapshot(7, 2).is_err(), "too old for who asks");
-        assert!(log.snapshot(0, 3).is_err(), "it does not know of who asks");
+        assert!(log.snapshot(7, 2).is_err(), "too old for the follower that asks");
+        assert!(log.snapshot(0, 3).is_err(), "it does not list the follower that asks");
     }
 }

@@ -510,17 +510,17 @@ mod tests {
         assert!(follow(&mut members, two, "a", false));
         assert!(!follow(&mut members, two, "a", false), "the name is taken");
         assert!(follow(&mut members, two, "b", false));
-        assert!(!follow(&mut members, two, "c", false), "it was for two");
+        assert!(!follow(&mut members, two, "c", false), "the invitation had two uses");
         members = Members::default();
         let one = invite(&mut members, 2, open(0, 5)).expect("there is room");
         members.lease_ended(6);
         assert!(members.expects_new_member());
         members.lease_ended(5);
-        assert!(!follow(&mut members, one, "c", false), "its time is over");
+        assert!(!follow(&mut members, one, "c", false), "the invitation has expired");
         let one = invite(&mut members, 3, open(1, 0)).expect("there is room");
         let back = MemberRemoveRequest { id: one.0 }.into();
         assert_eq!(members.apply(RULES, RequestId::default(), &back), Ok(one));
-        assert!(!follow(&mut members, one, "c", false), "it was taken back");
+        assert!(!follow(&mut members, one, "c", false), "the invitation was revoked");
         for sequence in 0..limits::INVITATIONS as u64 {
             invite(&mut members, sequence, open(1, 0)).expect("there is room");
         }

@@ -592,6 +592,6 @@ mod tests {
         assert!(formed.may_refuse("2", None), "of a cluster, an unformed one");
         assert!(!formed.may_refuse("2", Some(ClusterId(8))), "of another cluster");
         assert!(!formed.may_refuse("3", Some(ClusterId(7))), "of no known name");
-        assert!(!met(None).may_refuse("2", None), "who has not formed itself");
+        assert!(!met(None).may_refuse("2", None), "a member that has not formed a cluster");
     }
 }

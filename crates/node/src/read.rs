@@ -268,12 +268,12 @@ mod tests {
         reads.add(read(1, 1, 9000)).expect("there is room");
         let first = ask(&mut reads, 0, 1).expect("a read waits");
         reads.add(read(2, 1, 9000)).expect("there is room");
-        assert_eq!(ask(&mut reads, 499, 1), None, "a question is under way");
+        assert_eq!(ask(&mut reads, 499, 1), None, "a ReadIndex request is in flight");
         let second = ask(&mut reads, 500, 1).expect("it has lasted long");
         let third = ask(&mut reads, 501, 2).expect("there is another leader");
         assert!(first != second && second != third);
         reads.confirm(&first, 5);
-        assert_eq!(ready(&mut reads, 5), 1, "the second read began after the first question");
+        assert_eq!(ready(&mut reads, 5), 1, "the second read began after the first request");
         reads.confirm(&first, 5);
         assert_eq!(ready(&mut reads, 5), 0);
         reads.confirm(&third, 5);

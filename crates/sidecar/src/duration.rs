@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// Reads a duration as Go and etcd's flags write it: `10m`, `1h30m`, `1.5s`, `100ms`.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("{text:?} is no duration such as 10m, 1.5s or 100ms");
+    let wrong = || format!("{text:?} is not a duration such as 10m, 1.5s or 100ms");
     let (mut total, mut rest) = (Duration::ZERO, text);
     while rest != "0" {
         let unit_at = rest.find(|c: char| !c.is_ascii_digit() && c != '.').ok_or_else(wrong)?;

@@ -223,7 +223,7 @@ impl Trace {
 
     fn sent(&mut self, now: u64, machine: &str, bytes: &[u8]) {
         let Ok(frame) = Frame::decode(bytes) else {
-            return self.lines.push(format!("{now:>5} {machine} sends what is no frame"));
+            return self.lines.push(format!("{now:>5} {machine} sends what is not a frame"));
         };
         match frame {
             Frame::Register(register) => {

@@ -30,7 +30,7 @@ fn a_failed_run() {
     let end = format!("FAILED seed {seed}: safety, ");
     let (account, end) = message.split_once(&end).expect("it says what was broken");
     let lines = account.lines().filter(|line| line.contains(" append ")).count();
-    assert!(lines > 0, "nothing is told of the life:\n{account}");
+    assert!(lines > 0, "the run is not reported:\n{account}");
     assert!(end.ends_with(&format!("replay with: cargo xtask vopr {seed}\n")), "{end}");
 }
 

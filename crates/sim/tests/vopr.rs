@@ -68,7 +68,7 @@ fn traces_are_unchanged() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/traces.txt");
         fs::write(path, &now).unwrap();
     } else {
-        assert_eq!(pinned, now, "the product does other things than before: UPDATE_GOLDENFILES=1");
+        assert_eq!(pinned, now, "the traces have changed; UPDATE_GOLDENFILES=1 records them");
     }
 }
 

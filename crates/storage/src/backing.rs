@@ -174,7 +174,7 @@ fn read_header(file: &impl File) -> Result<Header, FileError> {
             header.format
         ))),
         None => Err(FileError::other(
-            "the store's file has no header that holds: it is damaged, or something else's. \
+            "the store's file has no valid header: it is damaged, or something else's. \
              Nothing was changed; keep a copy of this directory and replace this member",
         )),
     }

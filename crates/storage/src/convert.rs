@@ -11,7 +11,7 @@ use crate::store_worker::KIND;
 /// bytes. Rows and index stay unchanged.
 ///
 /// # Errors
-/// If the file fails or is no complete store, or `convert` fails.
+/// If the file fails or is not a complete store, or `convert` fails.
 pub fn convert_summary<D>(
     directory: &D,
     generation: u64,

@@ -190,7 +190,7 @@ impl Runner for Script {
                 self.file(args.take_key("file"))?.flip(at, bit);
             }
             "set_len" => self.file(None)?.set_len(args.next_pos().unwrap_or("0").parse()?)?,
-            other => return Err(format!("{other} is no command").into()),
+            other => return Err(format!("{other} is not a command").into()),
         }
         args.reject_next()?;
         Ok(String::new())

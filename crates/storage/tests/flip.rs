@@ -30,7 +30,7 @@ fn open_flipped(image: &Image, file: &str, at: usize, bit: u8) -> Option<Recover
     match Log::open(directory.clone(), LogOptions::new(99, RESERVE)) {
         Ok((_, recovered)) => Some(recovered),
         Err(LogError::Refused { .. }) => {
-            assert_eq!(directory.image(), flipped, "refused, and touched");
+            assert_eq!(directory.image(), flipped, "the log was refused, but also changed");
             None
         }
         Err(error) => panic!("bit {bit} of byte {at}: {error}"),
@@ -70,7 +70,7 @@ fn every_flipped_bit_is_detected_or_harmless() {
             let count = model.prefix(&recovered);
             assert!(count >= proven, "bit {bit} of byte {at} lost batch {}", count + 1);
             if count < 7 {
-                assert!(recovered.torn.is_some(), "bit {bit} of byte {at}: no word");
+                assert!(recovered.torn.is_some(), "bit {bit} of byte {at} is not reported");
                 assert!(ends[count] <= at as u64 && (at as u64) < ends[count + 1]);
                 cut += 1;
             } else {

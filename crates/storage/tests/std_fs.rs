@@ -69,7 +69,7 @@ fn a_directory_has_one_owner() {
     again.open("some").expect("a file");
     assert_eq!(again.names().expect("it can be listed"), ["some"]);
     again.remove("some").expect("it is there");
-    again.remove("some").expect("that it is gone is no error");
+    again.remove("some").expect("a missing file is not an error");
 }
 
 #[test]

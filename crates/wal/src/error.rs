@@ -131,7 +131,7 @@ pub enum Refusal {
     Damaged {
         /// The number of the damaged batch.
         number: u64,
-        /// The reason why the bytes at its position are no valid batch.
+        /// The reason why the bytes at its position are not a valid batch.
         damage: Damage,
         /// The number of the later batch.
         later: u64,
@@ -145,7 +145,7 @@ pub enum Refusal {
     Lost {
         /// The number of the missing batch.
         number: u64,
-        /// The reason why the bytes at its position are no valid batch.
+        /// The reason why the bytes at its position are not a valid batch.
         damage: Damage,
     },
     /// A segment is missing, and its entries with it.

@@ -181,7 +181,7 @@ fn check_entries(tail: &Tail, recovered: &Recovered) -> Result<(), Refused> {
 /// [`recover`] for one segment in memory.
 ///
 /// # Errors
-/// If the segment is no log that this program can continue.
+/// If the segment is not a log that this program can continue.
 pub fn recover_bytes(bytes: &[u8]) -> Result<(Recovered, Option<Tail>), Refused> {
     recover_segments(&[bytes])
 }
@@ -189,7 +189,7 @@ pub fn recover_bytes(bytes: &[u8]) -> Result<(Recovered, Option<Tail>), Refused>
 /// [`recover`] for segments in memory.
 ///
 /// # Errors
-/// If the segments are no log that this program can continue.
+/// If the segments are not a log that this program can continue.
 pub fn recover_segments(segments: &[&[u8]]) -> Result<(Recovered, Option<Tail>), Refused> {
     let read = |segment: usize, at: u64, into: &mut [u8]| {
         let at = at as usize;

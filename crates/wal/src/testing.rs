@@ -279,7 +279,7 @@ impl Script {
             },
             ("cut", Some(at), None) => file.truncate(at),
             ("grow", None, Some(bytes)) => file.resize(file.len() + bytes, 0),
-            _ => return Err(format!("{name} with these arguments is no command").into()),
+            _ => return Err(format!("{name} with these arguments is not a command").into()),
         }
         Ok(())
     }

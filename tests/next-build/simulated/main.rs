@@ -129,7 +129,7 @@ impl Cluster {
             if let Some(found) = so(self) {
                 return found;
             }
-            assert!(self.now < end, "it does not come to it");
+            assert!(self.now < end, "the condition is never met");
             self.step();
         }
     }

@@ -33,7 +33,7 @@ fn guard(words: &[String]) -> Result<Compare, String> {
     };
     let number = || {
         let wrong = |_| {
-            format!("“{}” is no number, which “{target}” is held against.", text::short(operand))
+            format!("“{}” is not a number, which “{target}” is held against.", text::short(operand))
         };
         match operand.trim() {
             "" => Ok(0),
@@ -120,7 +120,7 @@ mod tests {
     #[test]
     fn errors_are_reported() {
         let wrong = |guard: &str, op: &str| txn(&[words(guard)], &[words(op)], &[]).unwrap_err();
-        assert!(wrong("a|version|=|x", "get|a|").contains("“x” is no number"));
+        assert!(wrong("a|version|=|x", "get|a|").contains("“x” is not a number"));
         assert!(wrong("a|version|=|", "get||").contains("needs a key"));
     }
 }

@@ -136,7 +136,9 @@ fn hex(digit: u8) -> Option<u8> {
 
 fn no_escape(text: &str) -> String {
     let shown: String = text.chars().take(if text.starts_with('x') { 3 } else { 1 }).collect();
-    format!(r"\{shown} is no escape. A byte is \x and two digits from 0 to f, a backslash is \\.")
+    format!(
+        r"\{shown} is not an escape. A byte is \x and two digits from 0 to f, a backslash is \\."
+    )
 }
 
 #[cfg(test)]

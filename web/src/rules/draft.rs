@@ -70,7 +70,7 @@ impl Draft {
             return Ok(Self::escapes(&key, &value));
         }
         let no_text =
-            || (Field::Escapes, "These bytes are no text: only escapes show them.".into());
+            || (Field::Escapes, "These bytes are not text: only escapes show them.".into());
         Self::text(&key, &value).ok_or_else(no_text)
     }
 }
@@ -112,7 +112,7 @@ mod tests {
         assert_eq!(draft(b"json", br"a\x41").value, r"a\x41");
         let binary = draft(b"bin", b"\\\xff");
         assert_eq!((binary.value.as_str(), binary.escapes), (r"\\\xff", true));
-        let (field, _) = binary.respelled(false).expect_err("it is no text");
+        let (field, _) = binary.respelled(false).expect_err("it is not text");
         assert_eq!(field, Field::Escapes);
     }
 

@@ -146,14 +146,14 @@ impl Reader {
         }
         match (self.ended, self.lines) {
             (true, _) if self.part.is_empty() => Ok(self.keys),
-            (false, 0) => Err("This is no file of an exported cluster.".into()),
+            (false, 0) => Err("This is not an export fileed cluster.".into()),
             _ => Err("The file is cut off: its last line is missing. Export it again.".into()),
         }
     }
 
     fn wrong(&self, why: &str) -> String {
         match self.lines {
-            1 => format!("This is no file of an exported cluster: {why}."),
+            1 => format!("This is not an export fileed cluster: {why}."),
             line => format!("Line {line} is damaged: {why}."),
         }
     }
@@ -172,9 +172,9 @@ impl Reader {
         if self.lines == 1 {
             return Ok(None);
         }
-        let pair: Pair = serde_json::from_slice(line).map_err(|_| "it is no key".to_owned())?;
+        let pair: Pair = serde_json::from_slice(line).map_err(|_| "it is not a key".to_owned())?;
         self.keys += 1;
-        let bytes = |text: &str| STANDARD.decode(text).map_err(|_| "it is no base64".to_owned());
+        let bytes = |text: &str| STANDARD.decode(text).map_err(|_| "it is not base64".to_owned());
         Ok(Some((bytes(&pair.key)?.into(), bytes(&pair.value)?.into())))
     }
 
@@ -194,7 +194,8 @@ impl Reader {
     }
 
     fn last(&mut self, line: &[u8]) -> Result<(), String> {
-        let end: End = serde_json::from_slice(line).map_err(|_| "it is no end".to_owned())?;
+        let end: End =
+            serde_json::from_slice(line).map_err(|_| "it is not a valid last line".to_owned())?;
         if end.keys != self.keys.to_string() {
             return Err(format!("it tells of {} keys, and {} are there", end.keys, self.keys));
         }
@@ -308,8 +309,8 @@ mod tests {
     #[test]
     fn other_files_are_refused_with_a_reason() {
         let message = |file: &str| read(file.as_bytes(), 64).expect_err("refuses");
-        assert_eq!(message(""), "This is no file of an exported cluster.");
-        assert!(message("PK\x03\x04\n").starts_with("This is no file of an exported cluster: "));
+        assert_eq!(message(""), "This is not an export fileed cluster.");
+        assert!(message("PK\x03\x04\n").starts_with("This is not an export fileed cluster: "));
         let newer = file().replace("\"version\":1,\"cl", "\"version\":2,\"cl");
         assert!(message(&newer).contains("version 2"), "{}", message(&newer));
         let cut = file().lines().take(2).map(|line| format!("{line}\n")).collect::<String>();

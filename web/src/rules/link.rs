@@ -32,7 +32,7 @@ pub fn escaped(bytes: &[u8]) -> String {
     text
 }
 
-/// Reads an escaped text; `None` if an escape is incomplete, or the bytes are no text.
+/// Reads an escaped text; `None` if an escape is incomplete, or the bytes are not text.
 pub fn unescaped_text(text: &str) -> Option<String> {
     String::from_utf8(unescaped(text)?).ok()
 }

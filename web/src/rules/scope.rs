@@ -24,7 +24,7 @@ impl Scope {
             "" => None,
             text => match text.parse() {
                 Ok(number) if number > 0 => Some(number),
-                _ => return Err(format!("“{}” is no revision: {RULE}", text::short(text))),
+                _ => return Err(format!("“{}” is not a revision: {RULE}", text::short(text))),
             },
         };
         Ok(Self { prefix: prefix.into(), revision, serializable })
@@ -104,7 +104,7 @@ mod tests {
         assert_eq!(revision(" 4 "), Ok(Some(4)));
         for text in ["abc", "-5", "0", "1.5", "99999999999999999999"] {
             let wrong = revision(text).expect_err(text);
-            assert!(wrong.starts_with(&format!("“{text}” is no revision")), "{wrong}");
+            assert!(wrong.starts_with(&format!("“{text}” is not a revision")), "{wrong}");
         }
     }
 

@@ -108,7 +108,7 @@ fn puts(log: &Log, index: u64) -> Vec<(u64, u64, String)> {
     let entries = log.behind(index).expect("they can be read").into_iter();
     let put = |entry: Entry| {
         let Change::Command(Command { request: Request::Put(put), .. }) = entry.change else {
-            panic!("it is no put: {:?}", entry.change)
+            panic!("it is not a put: {:?}", entry.change)
         };
         let value = String::from_utf8(put.value.into()).expect("text");
         (entry.at.index, entry.at.term, value)

@@ -32,7 +32,7 @@ impl Address {
             Some(("https", address)) => (true, false, address),
             Some(("unix", path)) => (false, true, path),
             Some(("unixs", path)) => (true, true, path),
-            Some((other, _)) => return Err(format!("{text}: {other}:// is no http://")),
+            Some((other, _)) => return Err(format!("{text}: {other}:// is not http://")),
         };
         let address = address.trim_end_matches('/').to_owned();
         let tls = match speaks_tls {

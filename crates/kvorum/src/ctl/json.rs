@@ -130,7 +130,7 @@ impl Gateway {
         Ok(())
     }
 
-    /// Sends a request, and returns the answer if that is no error.
+    /// Sends a request, and returns the answer if that is not an error.
     async fn send<M: Method>(
         &self,
         request: &M::Request,

@@ -108,7 +108,7 @@ fn lock(dir: &Path) -> Result<File> {
 
 fn read(bytes: &[u8]) -> Result<BTreeMap<String, ClusterId>> {
     let AnyVersion { version } =
-        serde_json::from_slice(bytes).context("it is no file of bindings")?;
+        serde_json::from_slice(bytes).context("it is not a file of bindings")?;
     if version != VERSION {
         bail!("it is of version {version}; this program reads version {VERSION}");
     }
@@ -119,7 +119,7 @@ fn read(bytes: &[u8]) -> Result<BTreeMap<String, ClusterId>> {
 fn read_id(text: &str) -> Result<ClusterId> {
     match u64::from_str_radix(text, 16) {
         Ok(id) if id != 0 => Ok(ClusterId(id)),
-        _ => bail!("it is damaged: {text:?} is no cluster id"),
+        _ => bail!("it is damaged: {text:?} is not a cluster id"),
     }
 }
 
@@ -166,8 +166,8 @@ mod tests {
     fn an_unreadable_file_is_refused_and_kept() {
         let dir = tempfile::tempdir().expect("a directory");
         let wrong: [(&str, &str); 5] = [
-            ("", "no file of bindings"),
-            ("{\"version\":1", "no file of bindings"),
+            ("", "not a file of bindings"),
+            ("{\"version\":1", "not a file of bindings"),
             ("{\"version\":2,\"more\":1}", "version 2"),
             ("{\"version\":1,\"bindings\":{\"a\":\"0\"}}", "no cluster id"),
             ("{\"version\":1,\"bindings\":{\"a\":7}}", "damaged"),

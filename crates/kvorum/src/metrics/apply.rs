@@ -41,7 +41,7 @@ mod tests {
         };
         assert!(
             !turn(0, 40, 9, 3) && !turn(40, 80, 9, 6) && !turn(80, 120, 9, 9),
-            "three quick ones"
+            "three quick entries are not slow"
         );
         assert!(!turn(9000, 9040, 10, 9) && !turn(9040, 9080, 10, 9), "it is not done yet");
         assert!(turn(9080, 9120, 10, 10), "one in three turns");

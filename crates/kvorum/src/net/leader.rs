@@ -82,15 +82,15 @@ mod tests {
     #[test]
     fn there_is_no_leader_once_all_members_report_none() {
         let mut leaders = Leaders::new(1000);
-        assert!(!leaders.is_none(), "nobody is there");
+        assert!(!leaders.is_none(), "no member is connected");
         leaders.present(0, "a".into());
         leaders.present(0, "b".into());
         leaders.reported(0, &report("a", Role::Candidate, None));
-        assert!(!leaders.is_none(), "b has not said anything");
+        assert!(!leaders.is_none(), "b has not reported yet");
         leaders.reported(0, &report("b", Role::Follower, Some("c")));
         assert!(!leaders.is_none());
         leaders.reported(0, &report("b", Role::Refused("wiped".into()), Some("c")));
-        assert!(leaders.is_none(), "whom b knows is no use");
+        assert!(leaders.is_none(), "the leader that b knows does not count");
         leaders.reported(0, &report("a", Role::Leader, Some("a")));
         leaders.present(0, "a".into());
         assert!(!leaders.is_none());

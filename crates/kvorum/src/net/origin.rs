@@ -415,7 +415,7 @@ mod tests {
             assert!(matches!(verdict, Verdict::WrongHost(_)), "{path}: {verdict:?}");
         }
         let seen = judge(&server, "/metrics", &[foreign, ("accept", "text/html")]);
-        assert_eq!(seen, Verdict::Serve, "somebody looks at it");
+        assert_eq!(seen, Verdict::Serve, "a user may open the page");
 
         // The port is mapped, as by `docker -p 12379:2379`.
         let mapped = ("host", "127.0.0.1:12379");

@@ -191,10 +191,10 @@ mod tests {
         let (queue, mut queued) = queue(FULL);
         let mut became_writable = || queued.try_next().expect("a frame").became_writable;
         assert_eq!(queue.send(bytes(FULL / 2)), Fill::Unchanged);
-        assert_eq!(queue.send(bytes(FULL / 2)), Fill::Unchanged, "at the edge");
+        assert_eq!(queue.send(bytes(FULL / 2)), Fill::Unchanged, "exactly at the limit");
         assert_eq!(queue.send(bytes(1)), Fill::Full);
         assert!(!became_writable(), "more than half is there");
-        assert!(became_writable() && !became_writable(), "told once");
+        assert!(became_writable() && !became_writable(), "it is reported only once");
 
         // A frame that is added later makes the notification obsolete.
         assert_eq!(queue.send(bytes(FULL)), Fill::Unchanged, "nobody has looked yet");

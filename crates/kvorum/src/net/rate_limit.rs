@@ -61,7 +61,7 @@ mod tests {
         assert_eq!(
             limit.pause_after(later, second),
             Duration::ZERO,
-            "a pause gives all of it back"
+            "a pause restores the whole burst"
         );
     }
 }

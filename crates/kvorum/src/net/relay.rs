@@ -331,8 +331,12 @@ mod tests {
         let headers = |names: &'static str| {
             HeaderMap::from_iter([("x-forwarded-for".parse().unwrap(), names.parse().unwrap())])
         };
-        assert_eq!(caller(near, &headers("192.0.2.2, 192.0.2.1")), far, "the last one is its word");
-        assert_eq!(caller(other, &headers("192.0.2.1")), other, "anybody can write that");
+        assert_eq!(
+            caller(near, &headers("192.0.2.2, 192.0.2.1")),
+            far,
+            "the last address is the one from the proxy"
+        );
+        assert_eq!(caller(other, &headers("192.0.2.1")), other, "any client can forge this header");
         assert_eq!(caller(near, &headers("nobody")), near);
         assert_eq!(caller(near, &HeaderMap::new()), near);
     }

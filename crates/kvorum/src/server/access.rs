@@ -10,7 +10,7 @@ pub(crate) struct AccessArgs {
     #[arg(long, value_delimiter = ',', value_name = "ORIGINS")]
     pub(crate) cors: Vec<String>,
     /// Host names that HTTP/1 requests in clear text may use for this server, without ports and
-    /// separated by commas; `*` allows any. Browsers may use a name that is no address of the
+    /// separated by commas; `*` allows any. Browsers may use a name that is not an address of the
     /// server only if it is listed here
     #[arg(long, value_delimiter = ',', value_name = "HOSTS", default_value = "*")]
     pub(crate) host_whitelist: Vec<String>,

@@ -56,7 +56,7 @@ impl Retention {
             (_, Some(number)) if number < 0 => return Err(wrong(format!("{text} is negative"))),
             (Mode::Revision, Some(number)) => Some(Self::Revisions(number)),
             (Mode::Revision, None) => {
-                return Err(wrong(format!("{text:?} is no number of revisions")));
+                return Err(wrong(format!("{text:?} is not a number of revisions")));
             }
             (Mode::Periodic, Some(hours)) => {
                 let hours = u32::try_from(hours).map_err(|error| wrong(error.to_string()))?;
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn so_many_revisions_are_kept() {
+    fn a_number_of_revisions_is_kept() {
         let hundred = compactions("100", Mode::Revision, 115);
         assert_eq!(hundred, [(100, 1), (105, 6), (110, 11), (115, 16)]);
     }

@@ -530,7 +530,8 @@ struct Invited {
 }
 
 fn parse_invitation(link: &str) -> Result<Invited, String> {
-    let (page, params) = link.split_once(['?', '#']).ok_or("this is no link of an invitation")?;
+    let (page, params) =
+        link.split_once(['?', '#']).ok_or("this is not a link of an invitation")?;
     let value = |name: &str| {
         let mut pairs = params.split(['&', '#']).filter_map(|pair| pair.split_once('='));
         pairs.find_map(|(known, value)| (known == name).then_some(value))

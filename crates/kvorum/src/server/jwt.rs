@@ -216,13 +216,13 @@ impl Key {
                 "EC PRIVATE KEY" => p521::SecretKey::from_sec1_der(&der).ok(),
                 _ => p521::SecretKey::from_pkcs8_der(&der).ok(),
             };
-            let key = key.context("priv-key: it is no key on the curve P-521")?;
+            let key = key.context("priv-key: it is not a key on the curve P-521")?;
             Ok::<_, anyhow::Error>(p521::ecdsa::SigningKey::from(key))
         };
         let private = private.map(read).transpose()?;
         let read = |file: &[u8]| {
             p521::ecdsa::VerifyingKey::from_sec1_bytes(&public_key(file)?)
-                .map_err(|_| anyhow!("pub-key: it is no key on the curve P-521"))
+                .map_err(|_| anyhow!("pub-key: it is not a key on the curve P-521"))
         };
         let public = public.map(read).transpose()?;
         let public = match (public, &private) {
@@ -305,7 +305,7 @@ fn pem(file: &[u8]) -> Result<(String, Vec<u8>)> {
     // OpenSSL writes the parameters of the curve before the key.
     let file = tls::text(file);
     let mut parts = Pem::iter_from_buffer(&file).map_while(Result::ok);
-    let part = parts.find(|part| part.label != "EC PARAMETERS").context("it is no PEM file")?;
+    let part = parts.find(|part| part.label != "EC PARAMETERS").context("it is not a PEM file")?;
     Ok((part.label, part.contents))
 }
 
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_read_by_who_has_the_public_key() {
+    fn the_public_key_verifies_a_token() {
         let methods = [
             ("ES256", &PKCS_ECDSA_P256_SHA256),
             ("ES384", &PKCS_ECDSA_P384_SHA384),
@@ -401,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn another_method_is_not_taken() {
+    fn a_token_with_another_signing_method_is_refused() {
         let pair = KeyPair::generate().expect("a key").public_key_pem();
         let reader = jwt("ES256", Some(&pair), None).expect("reads");
         // The forger uses the public key, which everybody knows, as a secret.
@@ -414,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_options_are_told() {
+    fn invalid_options_are_reported() {
         let error = |options: &str| Jwt::new(options).map(drop).expect_err(options).to_string();
         assert!(error("sign-method").contains("invalid auth options"));
         assert!(error("sign-method=RS1").contains("invalid auth signature method"));

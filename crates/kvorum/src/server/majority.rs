@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn people_hear_who_is_missing() {
+    fn missing_members_are_reported() {
         let peer = |name: &str, link| PeerReport { name: name.into(), link };
         let mut report = MemberReport::default();
         assert_eq!(warning(&report), None, "it is alone");
@@ -83,10 +83,10 @@ mod tests {
         assert!(text.contains("1 of 2") && text.contains("away: b. "), "{text}");
         assert!(text.contains("--force-new-cluster"), "{text}");
         report.observers = vec!["b".into()];
-        assert_eq!(warning(&report), None, "a guest counts for nothing");
+        assert_eq!(warning(&report), None, "a guest does not count towards the majority");
         report.observers.clear();
         report.peers.push(peer("c", LinkState::Up));
-        assert_eq!(warning(&report), None, "two of three are one");
+        assert_eq!(warning(&report), None, "two of three are a majority");
         report.peers[1].link = LinkState::Greeting;
         let text = warning(&report).expect("one of three is none");
         assert!(text.contains("1 of 3") && text.contains("cluster knows: c."), "{text}");

@@ -34,7 +34,7 @@ struct Flags {
 
 /// Opens a directory. The copy is removed when the result is dropped.
 pub(crate) async fn open<'a>(dir: &Path) -> Result<ReadRange<'a>> {
-    ensure!(!disk::is_empty(dir) || restore::is_due(dir), "it is no data directory of a member");
+    ensure!(!disk::is_empty(dir) || restore::is_due(dir), "it is not a data directory of a member");
     let copy = tempfile::tempdir().context("cannot make a temporary directory")?;
     let data = copy.path().join("data");
     copy_files(dir, &data)?;

@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_count_up_to_the_largest_limits() {
+    fn flags_apply_up_to_the_largest_limits() {
         assert_eq!(limits(&[]), RequestLimits::DEFAULT);
         let most = ["--max-request-bytes=10485760", "--max-txn-ops=10000"];
         assert_eq!(limits(&most), RequestLimits::MAX);

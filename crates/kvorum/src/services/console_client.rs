@@ -137,7 +137,7 @@ impl ConsoleClient {
             Ok(Frame::Report(report)) => leaders.reported(now, &report),
             // Other frames are not for consoles.
             Ok(_) => {}
-            Err(error) => tracing::error!("the relay sent what is no frame: {error}"),
+            Err(error) => tracing::error!("the relay sent an invalid frame: {error}"),
         }
     }
 

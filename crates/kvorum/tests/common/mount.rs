@@ -47,7 +47,7 @@ impl Mount {
         if mount.is_none() {
             let message =
                 "SKIPPED: full disks; users may mount nothing here (unshare --user --mount)";
-            writeln!(std::io::stderr(), "{message}").expect("it can be said");
+            writeln!(std::io::stderr(), "{message}").expect("stderr is writable");
         }
         mount
     }

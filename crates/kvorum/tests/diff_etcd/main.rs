@@ -48,7 +48,7 @@ struct Difference {
 #[ignore = "needs the real etcd: `cargo xtask test` brings it"]
 async fn random_programs_get_the_same_answers_as_from_etcd() {
     let number = |name: &str, default: u64| match std::env::var(name) {
-        Ok(text) => text.parse().unwrap_or_else(|_| panic!("{name}={text} is no number")),
+        Ok(text) => text.parse().unwrap_or_else(|_| panic!("{name}={text} is not a number")),
         Err(_) => default,
     };
     let (ops, seed) = (number("KVORUM_DIFF_OPS", 6_000), number("KVORUM_DIFF_SEED", 1));

@@ -131,7 +131,7 @@ async fn a_moment_before_a_wrong_deletion_comes_back_from_a_bucket() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_acknowledged_comes_back_when_all_disks_are_lost() {
+async fn acknowledged_writes_are_restored_after_all_disks_are_lost() {
     let mut bucket = Bucket::start(server::free_port());
     let url = "s3://bucket";
     let members = server::members(&["a", "b", "c"]).into_iter();
@@ -271,7 +271,7 @@ async fn compacted_history_stays_until_it_is_archived() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_empty_member_begins_with_the_archive_only_if_it_is_told() {
+async fn an_empty_member_restores_the_archive_only_with_the_flag() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = |name: &str| dir.path().join(name).display().to_string();
     std::fs::write(path("key"), "0123456789abcdef0123456789abcdef\n").expect("writes");
@@ -298,7 +298,7 @@ async fn an_empty_member_begins_with_the_archive_only_if_it_is_told() {
     let list = archive(&[], &["list", &url, "--archive-key-file", &key]);
     assert_eq!(text(&list).lines().count(), 3, "two clusters: {}", text(&list));
 
-    // A cluster with data of its own is no continuation.
+    // A cluster with data of its own is not a continuation.
     let mut other = server::one().await;
     other.kill();
     let mut other = other.with(&flags);

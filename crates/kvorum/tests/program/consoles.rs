@@ -107,7 +107,7 @@ async fn consoles_that_ask_too_much_get_an_error() {
     let refusal = 'asking: loop {
         greedy.send(Message::binary(asks.clone())).await.expect("the console keeps its link");
         asked += asks.len();
-        assert!(asked < 400 * MIB, "nobody says no");
+        assert!(asked < 400 * MIB, "no request is refused");
         // Reads all frames that have arrived.
         while let Ok(bytes) = timeout(Duration::from_millis(1), receive(&mut greedy)).await {
             match Frame::decode(&bytes).expect("a frame") {

@@ -27,7 +27,7 @@ async fn put_until_refused(server: &Server, prefix: &str, bytes: usize) -> (usiz
         }
         assert!(n < 5000, "it is never full");
     }
-    unreachable!("it is full before")
+    unreachable!("the loop returns when the disk is full")
 }
 
 async fn count(server: &Server, prefix: &str, end: &str) -> i64 {
@@ -85,7 +85,7 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     }
     assert_eq!(alarms(&server).await[0].alarm, pb::AlarmType::NoSpace as i32);
     assert!(server.printed().contains("etcdctl alarm disarm"), "{}", server.printed());
-    assert!(!server.has_ended(), "raft's own records had room: the alarm is one");
+    assert!(!server.has_ended(), "the log reserves space for entries such as the alarm");
     assert_eq!(count(&server, "k", "l").await, acknowledged as i64);
 
     // A start also needs some space.
@@ -202,7 +202,7 @@ async fn fill_one_disk(bytes: usize) {
         assert_eq!(error.message(), NO_SPACE);
         all_there(server, &keys).await;
     }
-    assert_ne!(leader(&servers).await, 0, "who can write leads");
+    assert_ne!(leader(&servers).await, 0, "the member with the full disk must not lead");
     mount.clear();
     // The member with the full disk has to notice that there is space again.
     for server in &servers {
@@ -275,7 +275,7 @@ async fn settled(names: &[&str]) -> (Vec<Server>, Vec<String>) {
     let last = servers.last_mut().expect("there is one");
     let store = last.data().join("store-00000001");
     while fs::metadata(&store).map_or(0, |meta| meta.len()) < 500_000 {
-        assert!(since.elapsed() < WAIT, "nothing is moved to the store's file");
+        assert!(since.elapsed() < WAIT, "nothing is flushed to the store's file");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert_eq!(last.terminate().code(), Some(0));
@@ -336,7 +336,7 @@ async fn one_copy_of_the_stores_header_is_enough() {
     flip(&store, 100);
     flip(&store, 8192 + 100);
     let printed = refused(&mut servers[2], &store);
-    assert!(printed.contains("no header that holds"), "{printed}");
+    assert!(printed.contains("no valid header"), "{printed}");
     assert!(printed.contains("replace this member"), "{printed}");
     for at in [100, 8192 + 100] {
         fs::write(&store, &good).expect("writes");
@@ -426,7 +426,11 @@ async fn damage_shows(server: &mut Server, keys: &[String]) -> Option<String> {
             let (_, printed) = server.ends();
             return Some(printed[before..].to_owned());
         }
-        assert!(since.elapsed() < WAIT, "neither: {}", &server.printed()[before..]);
+        assert!(
+            since.elapsed() < WAIT,
+            "neither all keys nor a report of damage: {}",
+            &server.printed()[before..]
+        );
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }

@@ -71,8 +71,11 @@ async fn a_server_reports_readiness_and_ends_by_its_signal() {
         assert!(["level", "ts", "caller", "msg"].into_iter().all(has), "{line}");
     }
     assert!(log.contains("change nothing in Kvorum: --max-wals"), "{log}");
-    assert_eq!(end(&mut child), Some(15), "as etcd it dies of the signal after all");
-    assert!(dir.path().join(format!("{name}.etcd")).is_dir(), "where etcd has its data");
+    assert_eq!(end(&mut child), Some(15), "like etcd, the process ends by the signal");
+    assert!(
+        dir.path().join(format!("{name}.etcd")).is_dir(),
+        "the data is in etcd's default directory"
+    );
 }
 
 #[test]

@@ -23,7 +23,7 @@ async fn without_a_member_a_call_fails_at_once_with_advice() {
     let channel = channel(&hub).await;
     let since = Instant::now();
     let put = pb::PutRequest { key: "k".into(), ..Default::default() };
-    let error = KvClient::new(channel.clone()).put(put).await.expect_err("nobody is there");
+    let error = KvClient::new(channel.clone()).put(put).await.expect_err("no member is connected");
     assert_eq!(error.code(), Code::Unavailable);
     assert!(error.message().contains(&format!("http://{}/", hub.address())), "{error}");
 
@@ -37,7 +37,7 @@ async fn without_a_member_a_call_fails_at_once_with_advice() {
     let requests = tokio_stream::iter([pb::WatchRequest::Create(create)]);
     let mut answers =
         WatchClient::new(channel).watch(requests).await.expect("a stream").into_inner();
-    let error = answers.message().await.expect_err("nobody is there");
+    let error = answers.message().await.expect_err("no member is connected");
     assert_eq!(error.code(), Code::Unavailable);
     assert!(since.elapsed() < Duration::from_secs(2), "{:?}", since.elapsed());
 }

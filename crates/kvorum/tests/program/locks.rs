@@ -79,12 +79,12 @@ async fn a_lock_outlives_the_member_that_served_it() {
 
     let mut client = locks(&servers[2]);
     let mut waiting = tokio::spawn(async move { client.lock(lock(second)).await });
-    assert!(timeout(MOMENT, &mut waiting).await.is_err(), "one holds it");
+    assert!(timeout(MOMENT, &mut waiting).await.is_err(), "the lock is held");
     servers[2].kill();
     waiting.await.expect("no panic").expect_err("its member is gone");
     let mut client = locks(&servers[1]);
     let mut waiting = tokio::spawn(async move { client.lock(lock(second)).await });
-    assert!(timeout(MOMENT, &mut waiting).await.is_err(), "one still holds it");
+    assert!(timeout(MOMENT, &mut waiting).await.is_err(), "the lock is still held");
     locks(&servers[0]).unlock(UnlockRequest { key: held.key }).await.expect("it is ours");
     let held = timeout(WAIT, waiting).await.expect("it is free").expect("no panic");
     assert_eq!(held.expect("it is free").into_inner().key, format!("l/{second:x}"));

@@ -64,7 +64,7 @@ async fn leadership_is_transferred_to_the_requested_member() {
 
     let error = ask(&servers[next], target_id).await.expect_err("it does not lead");
     assert_eq!(code_and_text(error), (Code::FailedPrecondition, "etcdserver: not leader".into()));
-    let error = ask(&servers[old], 1).await.expect_err("it is no member");
+    let error = ask(&servers[old], 1).await.expect_err("it is not a member");
     let message = "etcdserver: bad leader transferee";
     assert_eq!(code_and_text(error), (Code::FailedPrecondition, message.into()));
 

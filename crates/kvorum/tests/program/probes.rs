@@ -231,7 +231,7 @@ async fn traffic_to_peers_is_counted_by_their_ids() {
     };
     servers[2].kill();
     while value(&page(&address, "/metrics").await, &failures) <= before {
-        assert!(since.elapsed() < WAIT, "nobody misses it");
+        assert!(since.elapsed() < WAIT, "the dead socket is not detected");
         sleep(Duration::from_millis(100)).await;
     }
 }

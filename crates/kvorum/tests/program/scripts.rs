@@ -53,7 +53,7 @@ async fn environment_variables_set_global_flags() {
         piped(command.env("ETCDCTL_PREFIX", "/x"), "")
     };
     assert_eq!(text(&ctl(&["put", "t1", "v"]).stdout), "OK\n");
-    assert_eq!(text(&ctl(&["get", "t"]).stdout), "", "the variable is not --prefix");
+    assert_eq!(text(&ctl(&["get", "t"]).stdout), "", "variables set only global flags");
     let got = ctl(&["get", "--prefix", "t"]);
     assert_eq!(text(&got.stdout), "t1\nv\n", "{}", text(&got.stderr));
     let twice = ctl(&["get", "t1", "--endpoints", &server.address()]);
@@ -98,7 +98,11 @@ async fn diff_shows_what_has_changed() {
 
     let dir = other.data().display().to_string();
     run(ETCDCTL.as_ref(), &other.address(), &["put", "c", "1"], b"");
-    assert_eq!(ctl(&["diff", "--to-data-dir", &dir]).0, Some(128), "its server runs");
+    assert_eq!(
+        ctl(&["diff", "--to-data-dir", &dir]).0,
+        Some(128),
+        "a directory that is in use is refused"
+    );
     other.kill();
     let only_here = "- \"b\" \"two\\nlines\"\n";
     assert_eq!(ctl(&["diff", "--to-data-dir", &dir]), (Some(1), only_here.into()));

@@ -13,7 +13,7 @@ use crate::common::WAIT;
 use crate::common::server::{Load, Server, all_there, get, leader, members, one, put, three};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_one_member_acknowledged_survives_a_kill() {
+async fn acknowledged_writes_of_one_member_survive_a_kill() {
     let mut server = one().await;
     let mut kv = server.kv();
     for n in 0..20 {
@@ -150,7 +150,7 @@ async fn copied(which: usize) {
     twin.kill();
     is_refused(&mut twin, OLDER).await;
     servers[2 - which].kill();
-    let read = servers[1].kv().range(get("a")).await.expect_err("one of three is no majority");
+    let read = servers[1].kv().range(get("a")).await.expect_err("one of three is not a majority");
     assert_eq!(read.code(), Code::Unavailable, "{read}");
 }
 

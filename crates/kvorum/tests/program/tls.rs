@@ -142,11 +142,11 @@ async fn clients_and_peers_need_valid_certificates() {
     for name in ["alice", "bob"] {
         assert_eq!(put(name).out, "OK\n", "{name}");
     }
-    assert_eq!(put("ca").out, "OK\n", "the very certificate that is trusted");
+    assert_eq!(put("ca").out, "OK\n", "the trusted certificate itself is accepted");
     assert_ne!(put("").code, Some(0), "without a certificate");
     assert!(servers[1].printed().contains("rejected connection on client endpoint"));
     authority.revoke(&[3]);
-    assert_ne!(put("bob").code, Some(0), "his is revoked");
+    assert_ne!(put("bob").code, Some(0), "a revoked certificate is refused");
     assert_eq!(put("alice").out, "OK\n");
 
     // The server's certificate is replaced by one of another authority.

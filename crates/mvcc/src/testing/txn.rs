@@ -47,7 +47,7 @@ fn op(line: &str, defined: &BTreeMap<String, TxnRequest>) -> Result<RequestOp> {
         Request::Range(range) => RequestOp::Range(range),
         Request::Put(put) => RequestOp::Put(put),
         Request::DeleteRange(delete) => RequestOp::DeleteRange(delete),
-        _ => return Err(format!("{name:?} is no operation of a transaction").into()),
+        _ => return Err(format!("{name:?} is not an operation of a transaction").into()),
     };
     args.finish()?;
     Ok(op)
@@ -55,7 +55,7 @@ fn op(line: &str, defined: &BTreeMap<String, TxnRequest>) -> Result<RequestOp> {
 
 /// Reads `mod(a..c) > 3`.
 fn compare(text: &str) -> Result<Compare> {
-    let wrong = || format!("{text:?} is no comparison");
+    let wrong = || format!("{text:?} is not a comparison");
     let (target, rest) = text.split_once('(').ok_or_else(wrong)?;
     let (keys, rest) = rest.split_once(')').ok_or_else(wrong)?;
     let (result, operand) = rest.trim_start().split_once(' ').ok_or_else(wrong)?;

@@ -187,7 +187,7 @@ impl Clients {
                 prop_assert!(seen.request.start_revision <= revision, "progress before its start");
             }
         } else {
-            prop_assert!(!response.events.is_empty(), "an answer that says nothing");
+            prop_assert!(!response.events.is_empty(), "an empty response");
             let last = response.events.last().map_or(0, |event| event.kv.mod_revision);
             prop_assert!(revision >= last);
             let seen = self.watches.get_mut(&(session, id));

@@ -80,7 +80,7 @@ fn nested_operations_are_checked() {
         let inner = then(vec![op]);
         assert_eq!(check(inner.clone()), DENIED, "{inner:?}");
         let other = TxnRequest { failure: inner.success.clone(), ..TxnRequest::default() };
-        assert_eq!(check(other), DENIED, "the way that it may not go");
+        assert_eq!(check(other), DENIED, "the branch that is not taken is checked, too");
         assert_eq!(check(then(vec![then(vec![inner.clone().into()]).into()])), DENIED);
     }
     let version = TargetUnion::Version(0);

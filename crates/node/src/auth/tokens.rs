@@ -123,7 +123,7 @@ mod tests {
         assert_eq!(tokens.user("t", 18, 10), Some("ann"));
         assert_eq!(tokens.user("t", 28, 10), None);
         tokens.add(2, "u".into(), "bob", (28, 10));
-        assert_eq!(tokens.known.len(), 1, "the void one is gone");
+        assert_eq!(tokens.known.len(), 1, "the invalid token is removed");
         tokens.forget("bob");
         assert_eq!(tokens.user("u", 28, 10), None);
     }

@@ -44,7 +44,7 @@ pub(super) fn apply(store: &mut Store, alarms: &mut Alarms, request: &Request) -
             response.header.revision = store.revision();
             Ok(Response::Alarm(response))
         }
-        _ => Err(Error::Damaged(format!("an entry holds what is no change: {request:?}"))),
+        _ => Err(Error::Damaged(format!("an entry holds what is not a change: {request:?}"))),
     }
 }
 

@@ -30,7 +30,11 @@ pub fn parse_keep(text: &str) -> Result<Retention, String> {
             Some('h') => (rule.trim_end_matches('h'), &mut keep.all_ms, 1),
             Some('d') => (rule.trim_end_matches('d'), &mut keep.days_ms, 24),
             Some('w') => (rule.trim_end_matches('w'), &mut keep.weeks_ms, 24 * 7),
-            _ => return Err(format!("{rule:?} is no number of hours, days or weeks, such as 48h")),
+            _ => {
+                return Err(format!(
+                    "{rule:?} is not a number of hours, days or weeks, such as 48h"
+                ));
+            }
         };
         let number: u32 = number.parse().map_err(|error| format!("{rule:?}: {error}"))?;
         *kind = u64::from(number) * hours * HOUR_MS;

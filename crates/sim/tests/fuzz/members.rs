@@ -189,7 +189,7 @@ impl<'a> Forger<'a> {
         if role == Role::Candidate {
             let until = this.cluster.now() + PATIENCE_MS;
             let stands = |cluster: &Cluster| role_of(cluster, &machine) == Some(Shown::Candidate);
-            assert!(this.cluster.run_to(until, stands), "it does not stand");
+            assert!(this.cluster.run_to(until, stands), "it does not campaign");
         }
         this
     }

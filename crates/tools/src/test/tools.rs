@@ -181,7 +181,7 @@ fn find_or_install(
     if let Some(named) = std::env::var_os(variable) {
         let named = PathBuf::from(named);
         if !named.is_file() {
-            bail!("{variable} names {}, which is no file", named.display());
+            bail!("{variable} names {}, which is not a file", named.display());
         }
         return Ok(named);
     }

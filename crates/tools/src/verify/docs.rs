@@ -32,7 +32,7 @@ fn findings(map: &str, crates: &BTreeSet<String>) -> Vec<String> {
     let gone = named
         .iter()
         .filter(|dir| dir.starts_with("crates/") && !crates.contains(*dir))
-        .map(|dir| format!("ARCHITECTURE.md names `{dir}`, which is no crate"));
+        .map(|dir| format!("ARCHITECTURE.md names `{dir}`, which is not a crate"));
     missing.chain(gone).collect()
 }
 

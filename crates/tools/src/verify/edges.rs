@@ -157,7 +157,7 @@ fn findings(crates: &[Crate]) -> Vec<String> {
     for this in crates {
         let name = this.name.as_str();
         let Some(allowed) = row(EDGES, name) else {
-            findings.push(format!("{name} is no crate that verify/edges.rs knows"));
+            findings.push(format!("{name} is not a crate that verify/edges.rs knows"));
             continue;
         };
         let in_tests = row(TEST_EDGES, name).unwrap_or_default();

@@ -47,7 +47,7 @@ fn allowed(expression: &str) -> Result<bool> {
     let mut at = 0;
     let result = either(&words, &mut at)?;
     if at != words.len() {
-        bail!("`{expression}` is no licence expression");
+        bail!("`{expression}` is not a licence expression");
     }
     Ok(result)
 }

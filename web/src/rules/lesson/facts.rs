@@ -94,7 +94,7 @@ impl Condition {
             Some(Self { fact: fact.trim().into(), is: *is, to: to.trim().into() })
         };
         SIGNS.iter().find_map(split).ok_or_else(|| {
-            format!("`{text}` is no condition; write one as `revision > before` or `leader = 2`")
+            format!("`{text}` is not a condition; write one as `revision > before` or `leader = 2`")
         })
     }
 

@@ -161,7 +161,7 @@ Press **Crash**.
     fn errors_name_their_line() {
         for (from, to, expected) in [
             ("stage: live", "stage: moon", "line 2: a lesson has `stage: live`"),
-            ("until: leader != none", "until: leader", "line 13: `leader` is no condition"),
+            ("until: leader != none", "until: leader", "line 13: `leader` is not a condition"),
             ("keep: old = term", "kept: old", "line 14: a step has no `kept`"),
             ("right: {leader}\n", "", "needs two answers or more"),
             ("# Kill the leader\nstage: live\n", "", "begins with `# Title`"),

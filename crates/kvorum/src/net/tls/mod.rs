@@ -194,7 +194,7 @@ impl Tls {
             Err(_) => list,
         };
         let (_, list) = CertificateRevocationList::from_der(&list)
-            .with_context(|| format!("{} is no list of revoked certificates", path.display()))?;
+            .with_context(|| format!("{} is not a list of revoked certificates", path.display()))?;
         for certificate in shown {
             let (_, certificate) = X509Certificate::from_der(certificate)?;
             let serial = &certificate.serial;
@@ -309,7 +309,7 @@ fn client(
 pub(crate) fn common_name(path: &Path) -> Result<String> {
     let bytes = pem::read(path)?;
     let own = CertificateDer::from_pem_slice(&text(&bytes))
-        .with_context(|| format!("{} is no certificate", path.display()))?;
+        .with_context(|| format!("{} is not a certificate", path.display()))?;
     let (_, certificate) = X509Certificate::from_der(&own)?;
     Ok(common_name_in(&certificate).to_owned())
 }

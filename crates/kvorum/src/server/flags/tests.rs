@@ -49,7 +49,7 @@ fn a_member_of_three() {
 }
 
 #[test]
-fn an_invitation_says_where_and_by_what() {
+fn an_invitation_link_gives_the_relay_cluster_and_key() {
     let key = "0123456789abcdef0123456789abcdef";
     let joined = settings(&["--name=a", &format!("--join=http://h:1/#join={key}")]);
     let joined = joined.expect("the link is whole");
@@ -92,7 +92,7 @@ fn members_behind_a_relay_have_no_url() {
 }
 
 #[test]
-fn the_quota_is_what_etcd_makes_of_it() {
+fn quota_zero_is_the_default_and_negative_is_unlimited() {
     let quota = |bytes: &str| {
         let flag = format!("--quota-backend-bytes={bytes}");
         settings(&[&flag]).expect("runs").limits.quota_bytes
@@ -112,12 +112,12 @@ fn intervals_are_written_as_for_etcd() {
     }
     for wrong in ["", "5", "m", "1.2.3s", "5 s", "1d", "-1s"] {
         let text = progress(wrong).expect_err(wrong);
-        assert!(text.contains("is no duration such as 10m"), "{text}");
+        assert!(text.contains("is not a duration such as 10m"), "{text}");
     }
 }
 
 #[test]
-fn contradictions_are_told_in_etcds_words() {
+fn conflicting_flags_give_etcds_errors() {
     let listen = refused(&["--listen-client-urls=http://127.0.0.1:1"]);
     let message = "--advertise-client-urls is required when --listen-client-urls is set explicitly";
     assert_eq!(listen, message);
@@ -128,7 +128,11 @@ fn contradictions_are_told_in_etcds_words() {
          --heartbeat-interval[300ms]"
     );
     let timing = settings(&["--heartbeat-interval=200"]).expect("five times are enough").timing;
-    assert_eq!((timing.heartbeat_ms, timing.election_ms), (100, 1000), "ten, then");
+    assert_eq!(
+        (timing.heartbeat_ms, timing.election_ms),
+        (100, 1000),
+        "a heartbeat is at most a tenth of the election timeout"
+    );
     let long = refused(&["--election-timeout=50001"]);
     assert!(long.contains("is too long, and should be set less than 50000ms"), "{long}");
     settings(&["--election-timeout=50000"]).expect("the longest");
@@ -154,7 +158,7 @@ fn contradictions_are_told_in_etcds_words() {
 }
 
 #[test]
-fn who_joins_is_told_whom() {
+fn joining_requires_a_peer_or_a_relay() {
     let existing = "--initial-cluster-state=existing";
     let alone = "--initial-cluster=default=http://localhost:2380";
     for flags in [&[existing][..], &[existing, alone]] {
@@ -173,14 +177,14 @@ fn a_member_with_data_needs_no_initial_cluster() {
     assert!(refused(&flags).contains("couldn't find local name"));
     std::fs::write(dir.path().join("log-00000001"), "").expect("it can be written");
     let owner = |has_formed| Some(DirectoryOwner { name: "old".into(), has_formed });
-    let mut member = settings(&flags).expect("its directory may tell more");
+    let mut member = settings(&flags).expect("the name is checked once the directory is read");
     member.adopt(owner(true)).expect("it has a cluster");
     assert_eq!(
         (&*member.name, join(&member.initial["old"])),
         ("old", "http://localhost:2380".into())
     );
     for unformed in [None, owner(false)] {
-        let mut member = settings(&flags).expect("its directory may tell more");
+        let mut member = settings(&flags).expect("the name is checked once the directory is read");
         let text = member.adopt(unformed).expect_err("there is no cluster").to_string();
         assert!(text.contains("couldn't find local name"), "{text}");
     }

@@ -167,7 +167,7 @@ fn read(serializable: bool) -> Request {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn while_the_disk_hangs_what_needs_no_disk_is_answered() {
+async fn requests_that_need_no_disk_are_answered_while_it_hangs() {
     let one = SingleMember::start(StorageLimits::NATIVE).await;
     one.directory.hang(Some(""));
     let since = Instant::now();
@@ -199,7 +199,7 @@ async fn while_the_disk_hangs_what_needs_no_disk_is_answered() {
 /// No put and no read waits for the store's syncs, whether these move changes out of memory, remove
 /// the rows that a compaction dropped, or rewrite the file.
 #[tokio::test(flavor = "multi_thread")]
-async fn while_the_stores_file_hangs_all_is_answered() {
+async fn all_requests_are_answered_while_the_stores_file_hangs() {
     let one = SingleMember::start(StorageLimits {
         run_rows: 10,
         rewrite_bytes: 1,
