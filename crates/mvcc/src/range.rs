@@ -108,7 +108,7 @@ impl RangeCursor {
 
     /// Continues as far as the budget allows. Returns true once there are no more keys.
     pub(crate) fn read_more(&mut self, store: &Store, budget: &mut Budget) -> Result<bool> {
-        self.fetch_on(store, budget)?;
+        self.fetch_more(store, budget)?;
         if self.kvs.len() >= self.fetch
             && let Some(range) = self.range.take()
         {
@@ -119,7 +119,7 @@ impl RangeCursor {
     }
 
     /// Fetches pairs up to the limit. Later keys are only counted.
-    fn fetch_on(&mut self, store: &Store, budget: &mut Budget) -> Result<()> {
+    fn fetch_more(&mut self, store: &Store, budget: &mut Budget) -> Result<()> {
         let Some(range) = self.range.take_if(|_| self.kvs.len() < self.fetch) else {
             return Ok(());
         };
