@@ -150,7 +150,7 @@ pub trait Base: Debug + Send + Sync {
     ///
     /// # Errors
     /// If the base cannot be read.
-    fn row_in_place(&self, at: Revision) -> Result<Option<Bytes>, Damage> {
+    fn row_zero_copy(&self, at: Revision) -> Result<Option<Bytes>, Damage> {
         self.row(at)
     }
 

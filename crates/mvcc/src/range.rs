@@ -153,7 +153,7 @@ impl RangeCursor {
         if self.request.keys_only && self.request.sort_target() != SortTarget::Value {
             return Ok(version.bare(key));
         }
-        store.row_in_place(version)
+        store.row_zero_copy(version)
     }
 
     pub(crate) fn finish(&mut self) -> RangeResponse {

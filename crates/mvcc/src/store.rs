@@ -203,10 +203,10 @@ impl Store {
     }
 
     /// A row for an answer that is sent at once. Its bytes may be those of the base, not a copy.
-    pub(crate) fn row_in_place(&self, version: KeyVersion) -> Result<KeyValue> {
+    pub(crate) fn row_zero_copy(&self, version: KeyVersion) -> Result<KeyValue> {
         let at = version.at;
         let below = self.base.as_ref().filter(|base| at.main <= base.summary().revision);
-        match below.map(|base| base.row_in_place(at)).transpose()?.flatten() {
+        match below.map(|base| base.row_zero_copy(at)).transpose()?.flatten() {
             Some(bytes) => Ok(encode::read_row(at, bytes)?),
             None => self.row(version),
         }

@@ -523,7 +523,7 @@ impl Base for View {
         Ok(Some(open_row(&key, sealed.value())?.1))
     }
 
-    fn row_in_place(&self, at: Revision) -> Result<Option<Bytes>, Damage> {
+    fn row_zero_copy(&self, at: Revision) -> Result<Option<Bytes>, Damage> {
         if at > self.last() {
             return Ok(None);
         }
