@@ -14,7 +14,7 @@ use api::session::Request;
 use api::{Bytes, Error, Message, Result, limits};
 
 use crate::overlap;
-use crate::range::has_bounds;
+use crate::range::has_revision_filters;
 
 /// The size of a request in protobuf, which is how etcd measures it. etcd's log entries have a few
 /// bytes more.
@@ -99,7 +99,7 @@ fn range_part(request: &RangeRequest) -> Result<()> {
     if request.sort_order() != SortOrder::None && !by_key {
         return refuse("custom sort orders");
     }
-    if has_bounds(request) { refuse("revision filters") } else { Ok(()) }
+    if has_revision_filters(request) { refuse("revision filters") } else { Ok(()) }
 }
 
 /// Checks a write.

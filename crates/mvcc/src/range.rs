@@ -176,13 +176,13 @@ impl RangeCursor {
 fn rows_to_fetch(request: &RangeRequest) -> usize {
     let by_key = request.sort_order() == SortOrder::None
         || (request.sort_order() == SortOrder::Ascend && request.sort_target() == SortTarget::Key);
-    if request.limit <= 0 || !by_key || has_bounds(request) {
+    if request.limit <= 0 || !by_key || has_revision_filters(request) {
         return usize::MAX;
     }
     usize::try_from(request.limit).unwrap_or(usize::MAX).saturating_add(1)
 }
 
-pub(crate) fn has_bounds(request: &RangeRequest) -> bool {
+pub(crate) fn has_revision_filters(request: &RangeRequest) -> bool {
     request.min_mod_revision != 0
         || request.max_mod_revision != 0
         || request.min_create_revision != 0
