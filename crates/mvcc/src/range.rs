@@ -159,7 +159,7 @@ impl RangeCursor {
     pub(crate) fn finish(&mut self) -> RangeResponse {
         let request = &self.request;
         let mut kvs = std::mem::take(&mut self.kvs);
-        kvs.retain(|kv| in_bounds(request, kv));
+        kvs.retain(|kv| matches_revision_filters(request, kv));
         sort(request, &mut kvs);
         let more = cut(request.limit, &mut kvs);
         if request.keys_only {
@@ -189,7 +189,7 @@ pub(crate) fn has_revision_filters(request: &RangeRequest) -> bool {
         || request.max_create_revision != 0
 }
 
-fn in_bounds(request: &RangeRequest, kv: &KeyValue) -> bool {
+fn matches_revision_filters(request: &RangeRequest, kv: &KeyValue) -> bool {
     let within =
         |revision, min, max| (min == 0 || revision >= min) && (max == 0 || revision <= max);
     within(kv.mod_revision, request.min_mod_revision, request.max_mod_revision)
