@@ -30,7 +30,7 @@ pub type Image = BTreeMap<String, Vec<u8>>;
 pub struct Disk {
     directory: DiskDirectory,
     /// The faults that remain when a disk is repaired.
-    sound: Faults,
+    permanent_faults: Faults,
 }
 
 impl Disk {
@@ -38,9 +38,10 @@ impl Disk {
     /// not done.
     #[must_use]
     pub fn new(image: Image, lies: bool) -> Self {
-        let sound = Faults { lies, ..Faults::default() };
-        let directory = FaultyDirectory::new(MemDirectory::with_files(image), sound.clone());
-        Self { directory, sound }
+        let permanent_faults = Faults { lies, ..Faults::default() };
+        let directory =
+            FaultyDirectory::new(MemDirectory::with_files(image), permanent_faults.clone());
+        Self { directory, permanent_faults }
     }
 
     /// The files of the directory, as a program would copy them.
@@ -63,7 +64,7 @@ impl Disk {
 
     /// Makes one of the next calls fail, after `after` successful ones.
     pub fn fail(&self, after: u64, fault: Fault) {
-        let mut faults = self.sound.clone();
+        let mut faults = self.permanent_faults.clone();
         faults.calls.insert(self.directory.calls() + after, fault);
         self.directory.set(faults);
     }
@@ -76,13 +77,13 @@ impl Disk {
 
     /// Sets whether the disk reports syncs that it has not done.
     pub(crate) fn lie(&mut self, lies: bool) {
-        self.sound.lies = lies;
+        self.permanent_faults.lies = lies;
         self.directory.set(Faults { lies, ..self.directory.faults() });
     }
 
     /// Removes the faults.
     pub fn mend(&self) {
-        self.directory.set(self.sound.clone());
+        self.directory.set(self.permanent_faults.clone());
     }
 
     /// Flips one bit of a file.
