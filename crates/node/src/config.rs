@@ -164,7 +164,7 @@ pub struct StorageLimits {
     /// … after this many bytes of changes, …
     pub run_bytes: usize,
     /// … or after this many log entries (`--snapshot-count`).
-    pub run_entries: u64,
+    pub flush_entries: u64,
     /// The log keeps at most this many entries for followers besides those that the base lacks, …
     pub keep_entries: u64,
     /// … and at most this many bytes of them.
@@ -197,7 +197,7 @@ impl StorageLimits {
     pub const NATIVE: Self = Self {
         run_rows: 20_000,
         run_bytes: 16 * 1024 * 1024,
-        run_entries: 10_000,
+        flush_entries: 10_000,
         keep_entries: 5000,
         keep_bytes: 64 * 1024 * 1024,
         rewrite_bytes: 64 * 1024 * 1024,
@@ -214,7 +214,7 @@ impl StorageLimits {
     pub const WORKER: Self = Self {
         run_rows: 1000,
         run_bytes: 1024 * 1024,
-        run_entries: 10_000,
+        flush_entries: 10_000,
         keep_entries: 5000,
         keep_bytes: 16 * 1024 * 1024,
         rewrite_bytes: 16 * 1024 * 1024,

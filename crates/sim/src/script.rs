@@ -357,7 +357,7 @@ impl Runner {
         let log = number(args, "log")?.map(usize::try_from).transpose()?;
         let piece = number(args, "piece")?.map(usize::try_from).transpose()?;
         let limits = StorageLimits {
-            run_entries: number(args, "run")?.unwrap_or(defaults.limits.run_entries),
+            flush_entries: number(args, "run")?.unwrap_or(defaults.limits.flush_entries),
             keep_entries: number(args, "keep")?.unwrap_or(defaults.limits.keep_entries),
             keep_bytes: kept.unwrap_or(defaults.limits.keep_bytes),
             quota_bytes: number(args, "quota")?.unwrap_or(defaults.limits.quota_bytes),

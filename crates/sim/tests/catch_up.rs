@@ -46,7 +46,7 @@ fn a_follower_far_behind_catches_up() {
     let limits = StorageLimits {
         run_rows: native.run_rows / SCALE,
         run_bytes: native.run_bytes / SCALE,
-        run_entries: native.run_entries / SCALE as u64,
+        flush_entries: native.flush_entries / SCALE as u64,
         keep_entries: native.keep_entries / SCALE as u64,
         keep_bytes: native.keep_bytes / SCALE,
         piece_bytes: native.piece_bytes / SCALE,

@@ -13,7 +13,7 @@ use super::{Effect, Event, Files};
 
 /// Small, so that logs are cut and stores are moved often.
 const LIMITS: StorageLimits =
-    StorageLimits { run_entries: 10, keep_entries: 5, ..StorageLimits::NATIVE };
+    StorageLimits { flush_entries: 10, keep_entries: 5, ..StorageLimits::NATIVE };
 const LOG: LogOptions =
     LogOptions { log_id: 1, preallocate: 4096, reserve: 2048, segment_bytes: 16 * 1024 };
 const STORE: StoreWorkerOptions =

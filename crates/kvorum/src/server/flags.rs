@@ -127,7 +127,7 @@ pub(crate) struct ServerArgs {
     watch_progress_notify_interval: Duration,
     /// Committed entries after which their changes move from memory to the store at the latest
     #[arg(long, value_name = "ENTRIES",
-        default_value_t = StorageLimits::NATIVE.run_entries)]
+        default_value_t = StorageLimits::NATIVE.flush_entries)]
     snapshot_count: u64,
     /// Bytes of all versions of all keys above which writes are refused; 0 means 2 GiB, a negative
     /// number no limit
@@ -348,8 +348,8 @@ impl ServerArgs {
             0 => StorageLimits::NATIVE.quota_bytes,
             bytes => u64::try_from(bytes).unwrap_or(u64::MAX),
         };
-        let (run_entries, requests) = (self.snapshot_count, self.requests.limits());
-        Ok(StorageLimits { run_entries, quota_bytes, requests, ..StorageLimits::NATIVE })
+        let (flush_entries, requests) = (self.snapshot_count, self.requests.limits());
+        Ok(StorageLimits { flush_entries, quota_bytes, requests, ..StorageLimits::NATIVE })
     }
 
     fn timing(&self) -> Result<Timing> {

@@ -91,7 +91,7 @@ impl Node {
         let entries = self.state.applied - self.state.flushed.index;
         weight.rows >= limits.run_rows
             || weight.bytes >= limits.run_bytes
-            || entries >= limits.run_entries
+            || entries >= limits.flush_entries
             || store.compact_revision() > compacted
             || self.raft.as_ref().is_some_and(RaftNode::lacks_admission)
     }

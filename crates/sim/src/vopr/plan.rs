@@ -129,7 +129,7 @@ fn limits(random: &mut Random) -> StorageLimits {
     StorageLimits {
         run_rows: size as usize * 8,
         run_bytes: size as usize * 4096,
-        run_entries: size * 12,
+        flush_entries: size * 12,
         keep_entries: random.between(1, 40),
         keep_bytes: size as usize * 8192,
         // Even a file with little content has this size.

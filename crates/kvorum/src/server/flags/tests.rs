@@ -28,7 +28,7 @@ fn defaults_are_etcds() {
     assert_eq!((settings.timing.heartbeat_ms, settings.timing.election_ms), (100, 1000));
     assert_eq!(settings.timing.progress_ms, 600_000);
     assert_eq!(settings.limits, StorageLimits::NATIVE);
-    assert_eq!((settings.limits.run_entries, settings.limits.quota_bytes), (10_000, 2 << 30));
+    assert_eq!((settings.limits.flush_entries, settings.limits.quota_bytes), (10_000, 2 << 30));
 }
 
 #[test]
