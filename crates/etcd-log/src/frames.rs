@@ -17,7 +17,7 @@ use crate::fields::Fields;
 
 /// The size of a sector. If a crash interrupts the write of a record, some of its sectors are zero.
 pub(crate) const SECTOR: usize = 512;
-const LENGTH: usize = 8;
+const HEADER_BYTES: usize = 8;
 
 pub(crate) const METADATA: u64 = 1;
 pub(crate) const ENTRY: u64 = 2;
@@ -63,11 +63,12 @@ impl Frames {
             }
             let padding = if length >> 63 == 1 { (length >> 56) as usize & 7 } else { 0 };
             let bytes = usize::try_from(length << 8 >> 8).unwrap_or(usize::MAX);
-            let end = bytes.saturating_add(LENGTH + padding);
+            let end = bytes.saturating_add(HEADER_BYTES + padding);
             if end > rest.len() {
                 return Err(End::Torn);
             }
-            let Some((kind, data)) = self.record(&rest.slice(LENGTH..LENGTH + bytes)) else {
+            let Some((kind, data)) = self.record(&rest.slice(HEADER_BYTES..HEADER_BYTES + bytes))
+            else {
                 let is_torn = self.has_empty_sector(end);
                 return Err(if is_torn { End::Torn } else { End::Damaged });
             };
@@ -96,7 +97,7 @@ impl Frames {
     /// Whether a sector of the next record was not written. The record ends at `end`, relative to
     /// its beginning.
     fn has_empty_sector(&self, end: usize) -> bool {
-        let (mut from, end) = (self.at + LENGTH, self.at + end);
+        let (mut from, end) = (self.at + HEADER_BYTES, self.at + end);
         while from < end {
             let to = (from / SECTOR * SECTOR + SECTOR).min(end);
             if self.file[from..to].iter().all(|byte| *byte == 0) {
