@@ -29,7 +29,7 @@ pub(crate) const SNAPSHOT: u64 = 5;
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum End {
     /// The file has only zeros after the last record.
-    Whole,
+    Clean,
     /// The last record is incomplete.
     Torn,
     /// The next record is damaged.
@@ -56,10 +56,10 @@ impl Frames {
         loop {
             let rest = self.file.slice(self.at..);
             let Some(length) = rest.first_chunk().map(|length| u64::from_le_bytes(*length)) else {
-                return Err(if rest.is_empty() { End::Whole } else { End::Torn });
+                return Err(if rest.is_empty() { End::Clean } else { End::Torn });
             };
             if length == 0 {
-                return Err(End::Whole);
+                return Err(End::Clean);
             }
             let padding = if length >> 63 == 1 { (length >> 56) as usize & 7 } else { 0 };
             let bytes = usize::try_from(length << 8 >> 8).unwrap_or(usize::MAX);

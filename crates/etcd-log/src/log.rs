@@ -65,7 +65,7 @@ impl Log {
             let damaged = || Invalid::Damaged { file: name.to_owned(), at };
             match frames.next() {
                 Ok((kind, data)) => self.take(kind, &data).ok_or_else(damaged)?,
-                Err(End::Whole) => break,
+                Err(End::Clean) => break,
                 Err(End::Torn) if is_last => break,
                 Err(End::Torn | End::Damaged) => return Err(damaged()),
             }
