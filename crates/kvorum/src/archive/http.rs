@@ -23,7 +23,7 @@ use crate::ctl::address::{Address, connect};
 const CONNECT: Duration = Duration::from_secs(5);
 /// The time limit for an answer to begin, and what it takes to send an object, at least.
 const ANSWER: Duration = Duration::from_secs(30);
-const BYTES_PER_MS: u64 = 100;
+const MIN_UPLOAD_BYTES_PER_MS: u64 = 100;
 
 /// Makes clients for `object_store`.
 #[derive(Debug)]
@@ -96,7 +96,8 @@ impl HttpService for Client {
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
         *request.uri_mut() = path.parse::<Uri>().expect("it is part of a URI");
         let mut connection = self.connection(&url).await?;
-        let sending = Duration::from_millis(request.body().content_length() as u64 / BYTES_PER_MS);
+        let sending =
+            Duration::from_millis(request.body().content_length() as u64 / MIN_UPLOAD_BYTES_PER_MS);
         let answer = timeout(ANSWER + sending, connection.send_request(request)).await;
         let answer = answer.map_err(|late| HttpError::new(HttpErrorKind::Timeout, late))?;
         let answer = answer.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error))?;
