@@ -110,8 +110,10 @@ impl HttpService for Client {
                 host.idle.push(connection);
             }
         });
-        let wrong = |error| HttpError::new(HttpErrorKind::Interrupted, error);
-        Ok(answer.map(|body| HttpResponseBody::new(http_body_util::BodyExt::map_err(body, wrong))))
+        let to_http_error = |error| HttpError::new(HttpErrorKind::Interrupted, error);
+        Ok(answer.map(|body| {
+            HttpResponseBody::new(http_body_util::BodyExt::map_err(body, to_http_error))
+        }))
     }
 }
 
