@@ -9,7 +9,7 @@ use std::process::{Child, Command, Output, Stdio};
 use crate::common::etcd::{Etcd, program, run};
 use crate::common::server::{free_port, one};
 
-const ETCDCTL: &str = env!("CARGO_BIN_EXE_kvorum");
+const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 
 /// Runs a command with this standard input.
 fn piped(command: &mut Command, input: &str) -> Output {
@@ -28,7 +28,7 @@ fn text(bytes: &[u8]) -> String {
 async fn a_password_can_come_from_a_pipe() {
     let server = one().await;
     let ctl = |args: &[&str], input: &str| {
-        let printed = run(ETCDCTL.as_ref(), &server.address(), args, input.as_bytes());
+        let printed = run(KVORUM.as_ref(), &server.address(), args, input.as_bytes());
         (printed.code, printed.out, printed.err)
     };
     let (code, out, err) = ctl(&["user", "add", "root"], "pw\npx\n");
@@ -47,7 +47,7 @@ async fn a_password_can_come_from_a_pipe() {
 async fn environment_variables_set_global_flags() {
     let server = one().await;
     let ctl = |args: &[&str]| {
-        let mut command = Command::new(ETCDCTL);
+        let mut command = Command::new(KVORUM);
         command.arg0("etcdctl").env_clear().args(args);
         command.env("ETCDCTL_ENDPOINTS", format!(" {} ,", server.address()));
         piped(command.env("ETCDCTL_PREFIX", "/x"), "")
@@ -62,7 +62,7 @@ async fn environment_variables_set_global_flags() {
 
 #[test]
 fn an_unknown_command_is_reported() {
-    let ctl = |args: &[&str]| run(ETCDCTL.as_ref(), "127.0.0.1:1", args, b"");
+    let ctl = |args: &[&str]| run(KVORUM.as_ref(), "127.0.0.1:1", args, b"");
     let unknown = ctl(&["foo"]);
     assert_eq!(unknown.code, Some(1), "{unknown:?}");
     assert!(unknown.err.contains("unknown command \"foo\" for \"etcdctl\""), "{unknown:?}");
@@ -71,7 +71,7 @@ fn an_unknown_command_is_reported() {
     assert_eq!(of_group.code, Some(0));
     assert!(of_group.out.contains("revoke-role"), "{of_group:?}");
     assert!(of_group.err.contains("unknown command \"remove\" for \"etcdctl user\""));
-    let nowhere = run(ETCDCTL.as_ref(), ",", &["get", "a"], b"");
+    let nowhere = run(KVORUM.as_ref(), ",", &["get", "a"], b"");
     let message = "Error: etcdclient: no available endpoints";
     assert_eq!((nowhere.code, nowhere.err.as_str()), (Some(2), message));
 }
@@ -80,7 +80,7 @@ fn an_unknown_command_is_reported() {
 async fn diff_shows_what_has_changed() {
     let (server, mut other) = (one().await, one().await);
     let ctl = |args: &[&str]| {
-        let printed = run(ETCDCTL.as_ref(), &server.address(), args, b"");
+        let printed = run(KVORUM.as_ref(), &server.address(), args, b"");
         (printed.code, printed.out)
     };
     for args in
@@ -97,7 +97,7 @@ async fn diff_shows_what_has_changed() {
     assert_eq!(ctl(&["diff"]).0, Some(128));
 
     let dir = other.data().display().to_string();
-    run(ETCDCTL.as_ref(), &other.address(), &["put", "c", "1"], b"");
+    run(KVORUM.as_ref(), &other.address(), &["put", "c", "1"], b"");
     assert_eq!(
         ctl(&["diff", "--to-data-dir", &dir]).0,
         Some(128),
@@ -137,11 +137,11 @@ impl Proxy {
 async fn a_lease_is_kept_alive_through_a_proxy() {
     let (etcd, etcdctl) = (program("ETCD", "etcd"), program("ETCDCTL", "etcdctl"));
     let (ours, theirs) = (one().await, Etcd::start(&etcd, &etcdctl));
-    let programs = [&*etcd, ETCDCTL.as_ref()];
+    let programs = [&*etcd, KVORUM.as_ref()];
     let members = [ours.address(), theirs.address.clone()];
     for (program, member) in programs.iter().flat_map(|it| members.iter().map(move |to| (it, to))) {
         let (_proxy, address) = Proxy::start(program, member);
-        let ctl = |args: &[&str]| run(ETCDCTL.as_ref(), &address, args, b"");
+        let ctl = |args: &[&str]| run(KVORUM.as_ref(), &address, args, b"");
         let granted = ctl(&["lease", "grant", "500"]);
         let id = granted.out.split(' ').nth(1).expect("lease ID granted").to_owned();
         let kept = ctl(&["lease", "keep-alive", "--once", &id]);
