@@ -101,7 +101,7 @@ pub(crate) struct Line {
 
 /// A message to print instead of running, and the exit code that etcd uses then.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct End {
+pub(crate) struct EarlyExit {
     pub(crate) message: String,
     pub(crate) code: u8,
 }
@@ -113,7 +113,7 @@ type FlagValues = BTreeMap<String, String>;
 pub(crate) fn read(
     words: Vec<String>,
     env: impl Iterator<Item = (String, String)>,
-) -> Result<Line, End> {
+) -> Result<Line, EarlyExit> {
     let mut command = Args::command();
     command.build();
     let program = words.first().map(Path::new).and_then(Path::file_name);
@@ -176,7 +176,10 @@ pub(crate) fn read(
             match value == *harmless {
                 true => {}
                 false if *is_refused => {
-                    return Err(End::new(1, format!("--{name}={value} is not possible: {why}")));
+                    return Err(EarlyExit::new(
+                        1,
+                        format!("--{name}={value} is not possible: {why}"),
+                    ));
                 }
                 false => notes.push(format!("--{name}={value} has no effect: {why}")),
             }
@@ -248,12 +251,12 @@ impl Flags<'_> {
         [today, stable].into_iter().find_map(|name| Some((name, self.is_switch(name)?)))
     }
 
-    fn of_words(&self, words: &[String]) -> Result<FlagValues, End> {
+    fn of_words(&self, words: &[String]) -> Result<FlagValues, EarlyExit> {
         let mut given = FlagValues::new();
         let mut words = words.iter();
         while let Some(word) = words.next() {
             let Some(flag) = word.strip_prefix('-').filter(|flag| !flag.is_empty()) else {
-                return Err(End::new(1, format!("{word:?} is not a valid flag")));
+                return Err(EarlyExit::new(1, format!("{word:?} is not a valid flag")));
             };
             let flag = flag.strip_prefix('-').unwrap_or(flag);
             let (name, value) = match flag.split_once('=') {
@@ -264,17 +267,17 @@ impl Flags<'_> {
                 return Ok(FlagValues::from([("help".into(), String::new())]));
             }
             if name == "version" {
-                return Err(End::new(0, version()));
+                return Err(EarlyExit::new(0, version()));
             }
             let Some((name, switch)) = self.find(name) else {
-                return Err(End::new(2, format!("flag provided but not defined: -{name}")));
+                return Err(EarlyExit::new(2, format!("flag provided but not defined: -{name}")));
             };
             let value = match value {
                 Some(value) => value,
                 None if switch => "true",
                 None => words
                     .next()
-                    .ok_or_else(|| End::new(2, format!("flag needs an argument: -{name}")))?,
+                    .ok_or_else(|| EarlyExit::new(2, format!("flag needs an argument: -{name}")))?,
             };
             given.insert(name.into(), of_go(switch, value));
         }
@@ -301,9 +304,9 @@ impl Flags<'_> {
     }
 
     /// The flags that a configuration file sets.
-    fn of_file(&self, path: &str, notes: &mut Vec<String>) -> Result<FlagValues, End> {
+    fn of_file(&self, path: &str, notes: &mut Vec<String>) -> Result<FlagValues, EarlyExit> {
         let settings = file::read(path)
-            .map_err(|error| End::new(1, format!("cannot use --{FILE} {path}: {error}")))?;
+            .map_err(|error| EarlyExit::new(1, format!("cannot use --{FILE} {path}: {error}")))?;
         let (mut given, mut unknown) = (FlagValues::new(), Vec::new());
         for (key, value) in settings {
             let Some((name, switch)) = self.find(&key) else {
@@ -394,7 +397,7 @@ fn version() -> String {
     format!("etcd Version: {ETCD_VERSION}\nKvorum Version: {ours}\nOS/Arch: {os}/{arch}")
 }
 
-impl End {
+impl EarlyExit {
     fn new(code: u8, message: String) -> Self {
         Self { message, code }
     }
@@ -404,7 +407,7 @@ impl End {
 mod tests {
     use super::*;
 
-    fn line(words: &[&str], env: &[(&str, &str)]) -> Result<Line, End> {
+    fn line(words: &[&str], env: &[(&str, &str)]) -> Result<Line, EarlyExit> {
         let env = env.iter().map(|(name, value)| ((*name).into(), (*value).into()));
         read(words.iter().map(ToString::to_string).collect(), env)
     }

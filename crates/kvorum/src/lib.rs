@@ -24,7 +24,7 @@ use clap::Parser;
 use storage::{Directory, FileError};
 
 use crate::args::{Args, Command};
-use crate::etcd_flags::{End, Line};
+use crate::etcd_flags::{EarlyExit, Line};
 use crate::grpc_proxy::ProxyCommand;
 use crate::tcp_gateway::GatewayCommand;
 
@@ -44,7 +44,7 @@ where
     });
     let line = match etcd_flags::read(words, env) {
         Ok(line) => line,
-        Err(End { message, code }) => {
+        Err(EarlyExit { message, code }) => {
             match code {
                 0 => println!("{message}"),
                 _ => eprintln!("{message}\n`kvorum server --help` lists the flags"),
