@@ -90,7 +90,7 @@ const UNUSED_SWITCHES: &[&str] = &[
 
 /// A command line for clap.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Line {
+pub(crate) struct CommandLine {
     /// The program's name, then its arguments.
     pub(crate) words: Vec<String>,
     /// Warnings about flags that do not have their usual effect.
@@ -113,7 +113,7 @@ type FlagValues = BTreeMap<String, String>;
 pub(crate) fn read(
     words: Vec<String>,
     env: impl Iterator<Item = (String, String)>,
-) -> Result<Line, EarlyExit> {
+) -> Result<CommandLine, EarlyExit> {
     let mut command = Args::command();
     command.build();
     let program = words.first().map(Path::new).and_then(Path::file_name);
@@ -129,7 +129,7 @@ pub(crate) fn read(
             if let Some(command) = words.iter().find_map(|word| command.find_subcommand(word)) {
                 tidy_lists(command, &mut words);
             }
-            return Ok(Line { words, notes: Vec::new(), is_etcd });
+            return Ok(CommandLine { words, notes: Vec::new(), is_etcd });
         }
     };
     let flags = Flags(command.find_subcommand("server").expect("there is a server"));
@@ -137,7 +137,7 @@ pub(crate) fn read(
     let mut given = flags.of_words(rest)?;
     if given.contains_key("help") {
         line.push("--help".into());
-        return Ok(Line { words: line, notes, is_etcd });
+        return Ok(CommandLine { words: line, notes, is_etcd });
     }
     let mut of_env = flags.of_env(env, &mut notes);
     let file = given.remove(FILE).or(of_env.remove(FILE));
@@ -190,7 +190,7 @@ pub(crate) fn read(
     if !unused.is_empty() {
         notes.push(format!("these flags change nothing in Kvorum: {}", unused.join(", ")));
     }
-    Ok(Line { words: line, notes, is_etcd })
+    Ok(CommandLine { words: line, notes, is_etcd })
 }
 
 /// Inserts the command `open` if there is no command.
@@ -407,7 +407,7 @@ impl EarlyExit {
 mod tests {
     use super::*;
 
-    fn line(words: &[&str], env: &[(&str, &str)]) -> Result<Line, EarlyExit> {
+    fn line(words: &[&str], env: &[(&str, &str)]) -> Result<CommandLine, EarlyExit> {
         let env = env.iter().map(|(name, value)| ((*name).into(), (*value).into()));
         read(words.iter().map(ToString::to_string).collect(), env)
     }
@@ -533,7 +533,7 @@ mod tests {
     }
 
     /// The command line that results from a configuration file with this text.
-    fn configured(text: &str) -> Line {
+    fn configured(text: &str) -> CommandLine {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("etcd.yml");
         std::fs::write(&path, text).expect("writes");

@@ -24,7 +24,7 @@ use clap::Parser;
 use storage::{Directory, FileError};
 
 use crate::args::{Args, Command};
-use crate::etcd_flags::{EarlyExit, Line};
+use crate::etcd_flags::{CommandLine, EarlyExit};
 use crate::grpc_proxy::ProxyCommand;
 use crate::tcp_gateway::GatewayCommand;
 
@@ -67,7 +67,7 @@ where
 
 fn start<D>(
     args: Args,
-    line: Line,
+    line: CommandLine,
     open: impl FnOnce(&Path) -> Result<D, FileError>,
 ) -> anyhow::Result<()>
 where
