@@ -35,7 +35,7 @@ where
     D: Directory + Clone + Send + 'static,
     D::File: Send + Sync + 'static,
 {
-    if let Some(code) = ctl::run_if_called_so() {
+    if let Some(code) = ctl::run_if_invoked_as_etcd_tool() {
         return code;
     }
     let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();

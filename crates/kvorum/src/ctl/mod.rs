@@ -24,7 +24,7 @@ const NAMES: [&str; 2] = ["etcdctl", "etcdutl"];
 const ARCHIVE: &str = "archive";
 
 /// Runs the command line if the program was started as `etcdctl` or `etcdutl`.
-pub(crate) fn run_if_called_so() -> Option<ExitCode> {
+pub(crate) fn run_if_invoked_as_etcd_tool() -> Option<ExitCode> {
     let mut args = std::env::args_os();
     let program = args.next()?;
     let called = Path::new(&program).file_name()?;
