@@ -22,7 +22,7 @@ use crate::txn::split;
 /// The pause before watches are resumed at another member.
 const PAUSE: Duration = Duration::from_millis(100);
 
-const FEW: &str = "bad number of arguments";
+const BAD_ARG_COUNT: &str = "bad number of arguments";
 
 pub(crate) async fn watch<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let [key, end] = ["ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"].map(|name| {
@@ -91,7 +91,7 @@ async fn interactive<H: Host>(client: Client<'_, H>, named: &[Bytes]) -> Result<
                     Ok(WatchSpec { create, command }) => {
                         commands.insert(watches.start(create), command);
                     }
-                    Err(why) if why.starts_with(FEW) => return Err(Failure::args(why)),
+                    Err(why) if why.starts_with(BAD_ARG_COUNT) => return Err(Failure::args(why)),
                     Err(why) => complain(format!("Invalid command {read} ({why})")),
                 }
             }
@@ -110,16 +110,16 @@ struct WatchSpec {
 fn wanted(input: &Input, named: &[Bytes]) -> Result<WatchSpec, String> {
     let (args, command) = input.args.split_at(input.before_dashes.unwrap_or(input.args.len()));
     if input.before_dashes.is_some() && command.is_empty() {
-        return Err(format!("{FEW} (found separator --, but no commands)"));
+        return Err(format!("{BAD_ARG_COUNT} (found separator --, but no commands)"));
     }
     let args = match (named, args) {
         ([], args) => args,
         (named, []) => named,
-        _ => return Err(format!("{FEW} (found conflicting environment key)")),
+        _ => return Err(format!("{BAD_ARG_COUNT} (found conflicting environment key)")),
     };
     let prefix = input.is_on("prefix");
     let (key, range_end) = match args {
-        [] => return Err(FEW.into()),
+        [] => return Err(BAD_ARG_COUNT.into()),
         [_, _] if prefix => return Err("`range_end` and `--prefix` are mutually exclusive".into()),
         [key, end] => (key.clone(), end.clone()),
         [key, ..] if prefix && key.is_empty() => (ZERO, ZERO),
