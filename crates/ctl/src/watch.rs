@@ -34,12 +34,12 @@ pub(crate) async fn watch<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         let words = format!("ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END={end}");
         return Err(Failure::args(words));
     }
-    let named = [key, end].into_iter().filter(|name| !name.is_empty()).map(Bytes::from);
-    let named: Vec<Bytes> = named.collect();
+    let env_args = [key, end].into_iter().filter(|name| !name.is_empty()).map(Bytes::from);
+    let env_args: Vec<Bytes> = env_args.collect();
     if shell.input.is_on("interactive") {
-        return interactive(shell.connect().await?, &named).await;
+        return interactive(shell.connect().await?, &env_args).await;
     }
-    let wanted = wanted(&shell.input, &named).map_err(Failure::args)?;
+    let wanted = wanted(&shell.input, &env_args).map_err(Failure::args)?;
     let client = shell.connect().await?;
     let mut watches = Watches::new(&client);
     watches.start(wanted.create);
@@ -53,7 +53,7 @@ pub(crate) async fn watch<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
 }
 
 /// Reads watches from standard input, and prints changes at the same time.
-async fn interactive<H: Host>(client: Client<'_, H>, named: &[Bytes]) -> Result<(), Failure> {
+async fn interactive<H: Host>(client: Client<'_, H>, env_args: &[Bytes]) -> Result<(), Failure> {
     let mut watches = Watches::new(&client);
     let mut commands = BTreeMap::<i64, Vec<Bytes>>::new();
     let mut line = Box::pin(client.host.line());
@@ -81,13 +81,13 @@ async fn interactive<H: Host>(client: Client<'_, H>, named: &[Bytes]) -> Result<
         match words.first().map(|word| &**word) {
             None => complain(format!("Invalid command: {read} (watch and progress supported)")),
             Some(b"progress") => watches.ask_progress(),
-            Some(b"watch") if words.len() < 2 && named.is_empty() => {
+            Some(b"watch") if words.len() < 2 && env_args.is_empty() => {
                 complain(format!("Invalid command {read} (command type or key is not provided)"));
             }
             Some(b"watch") => {
                 let input = Input::read(&ROOT, &words);
                 let input = input.map_err(|Misused { words, .. }| Failure::args(words))?;
-                match wanted(&input, named) {
+                match wanted(&input, env_args) {
                     Ok(WatchSpec { create, command }) => {
                         commands.insert(watches.start(create), command);
                     }
@@ -106,15 +106,15 @@ struct WatchSpec {
     command: Vec<Bytes>,
 }
 
-/// The watch in a command line. `named` are the key and the end of the range from the environment.
-fn wanted(input: &Input, named: &[Bytes]) -> Result<WatchSpec, String> {
+/// The watch in a command line. `env_args` are the key and the end of the range from the environment.
+fn wanted(input: &Input, env_args: &[Bytes]) -> Result<WatchSpec, String> {
     let (args, command) = input.args.split_at(input.before_dashes.unwrap_or(input.args.len()));
     if input.before_dashes.is_some() && command.is_empty() {
         return Err(format!("{BAD_ARG_COUNT} (found separator --, but no commands)"));
     }
-    let args = match (named, args) {
+    let args = match (env_args, args) {
         ([], args) => args,
-        (named, []) => named,
+        (env_args, []) => env_args,
         _ => return Err(format!("{BAD_ARG_COUNT} (found conflicting environment key)")),
     };
     let prefix = input.is_on("prefix");
