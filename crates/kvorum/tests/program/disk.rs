@@ -56,7 +56,7 @@ async fn alarm(server: &Server, action: AlarmAction) -> Vec<pb::AlarmMember> {
 }
 
 /// Clears the alarms until a put succeeds, as an operator would.
-async fn bring_back(server: &Server) {
+async fn disarm_until_writable(server: &Server) {
     let since = Instant::now();
     loop {
         alarm(server, AlarmAction::Deactivate).await;
@@ -102,13 +102,13 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     assert_eq!(deleted.deleted, acknowledged as i64);
     let revision = deleted.header.revision;
     kv.compact(pb::CompactionRequest { revision, physical: false }).await.expect("compacts");
-    bring_back(&server).await;
+    disarm_until_writable(&server).await;
     let value = "w".repeat(100_000);
     for n in 0..100 {
         let put = put(&format!("w{n:03}"), &value);
         if kv.put(put.clone()).await.is_err() {
             // The changes before the deletion have to be flushed first.
-            bring_back(&server).await;
+            disarm_until_writable(&server).await;
             kv.put(put).await.expect("there is room");
         }
     }
@@ -171,7 +171,7 @@ async fn fill_at_once(names: &[&str], mib: u32) {
     let revision = deleted.header.revision;
     kv.compact(pb::CompactionRequest { revision, physical: false }).await.expect("compacts");
     for server in &servers {
-        bring_back(server).await;
+        disarm_until_writable(server).await;
     }
 }
 
@@ -206,7 +206,7 @@ async fn fill_one_disk(bytes: usize) {
     mount.clear();
     // The member with the full disk has to notice that there is space again.
     for server in &servers {
-        bring_back(server).await;
+        disarm_until_writable(server).await;
     }
 }
 
