@@ -53,7 +53,7 @@ impl Mount {
     }
 
     /// Puts the data of a member on this file system.
-    pub(crate) fn holds(&self, server: Server) -> Server {
+    pub(crate) fn place_data_of(&self, server: Server) -> Server {
         self.holds_as("data", server)
     }
 

@@ -71,7 +71,7 @@ async fn disarm_until_writable(server: &Server) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     let Some(mount) = Mount::or_skip(256) else { return };
-    let mut server = mount.holds(members(&["default"]).remove(0));
+    let mut server = mount.place_data_of(members(&["default"]).remove(0));
     server.start();
     server.ready().await;
     server.kv().put(put("first", "1")).await.expect("puts");
@@ -186,7 +186,7 @@ async fn a_full_disk_of_one_member_does_not_affect_the_others() {
 async fn fill_one_disk(bytes: usize) {
     let Some(mount) = Mount::or_skip(48) else { return };
     let mut servers = members(&["a", "b", "c"]);
-    let full = mount.holds(servers.remove(0));
+    let full = mount.place_data_of(servers.remove(0));
     servers.insert(0, full);
     servers.iter_mut().for_each(Server::start);
     for server in &servers {
@@ -213,7 +213,7 @@ async fn fill_one_disk(bytes: usize) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_read_only_directory_is_reported() {
     let Some(mount) = Mount::or_skip(16) else { return };
-    let mut server = mount.holds(members(&["default"]).remove(0));
+    let mut server = mount.place_data_of(members(&["default"]).remove(0));
     server.start();
     server.ready().await;
     server.kv().put(put("a", "1")).await.expect("puts");
