@@ -54,11 +54,11 @@ impl Mount {
 
     /// Puts the data of a member on this file system.
     pub(crate) fn place_data_of(&self, server: Server) -> Server {
-        self.holds_as("data", server)
+        self.place_data_in("data", server)
     }
 
     /// Puts the data of one of several members on this file system, in a directory of its own.
-    pub(crate) fn holds_as(&self, name: &str, server: Server) -> Server {
+    pub(crate) fn place_data_in(&self, name: &str, server: Server) -> Server {
         let data = self.dir.path().join(name);
         let mut first = self.enter();
         first.push(env!("CARGO_BIN_EXE_kvorum").into());

@@ -134,7 +134,8 @@ async fn the_disks_of_three_members_filled_by_many_large_puts_can_be_freed() {
 async fn fill_at_once(names: &[&str], mib: u32) {
     let Some(mount) = Mount::or_skip(mib) else { return };
     let servers = members(names).into_iter().zip(names);
-    let mut servers: Vec<_> = servers.map(|(server, name)| mount.holds_as(name, server)).collect();
+    let mut servers: Vec<_> =
+        servers.map(|(server, name)| mount.place_data_in(name, server)).collect();
     servers.iter_mut().for_each(Server::start);
     for server in &servers {
         server.ready().await;
