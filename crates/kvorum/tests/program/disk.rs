@@ -262,7 +262,7 @@ fn flip(file: &Path, at: usize) {
 }
 
 /// Starts members, and flushes most of their data to the stores. The last member is stopped.
-async fn settled(names: &[&str]) -> (Vec<Server>, Vec<String>) {
+async fn flushed_cluster(names: &[&str]) -> (Vec<Server>, Vec<String>) {
     let mut servers = members(names);
     servers = servers.into_iter().map(|s| s.with(&["--snapshot-count", "50"])).collect();
     servers.iter_mut().for_each(Server::start);
@@ -285,7 +285,7 @@ async fn settled(names: &[&str]) -> (Vec<Server>, Vec<String>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_log_is_reported_and_the_others_continue() {
-    let (mut servers, keys) = settled(&["a", "b", "c"]).await;
+    let (mut servers, keys) = flushed_cluster(&["a", "b", "c"]).await;
     let log = servers[2].data().join("log-00000001");
     let good = fs::read(&log).expect("is there");
     let end = good.iter().rposition(|byte| *byte != 0).expect("it holds something");
@@ -316,7 +316,7 @@ async fn a_damaged_log_is_reported_and_the_others_continue() {
 /// A crash may write only the second of a batch's two pages.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_incomplete_end_of_the_log_is_reported_and_cut() {
-    let (mut servers, keys) = settled(&["a"]).await;
+    let (mut servers, keys) = flushed_cluster(&["a"]).await;
     let log = servers[0].data().join("log-00000001");
     let last = fs::read(&log).expect("reads").iter().rposition(|byte| *byte != 0);
     let file = fs::File::options().write(true).open(&log).expect("opens");
@@ -331,7 +331,7 @@ async fn an_incomplete_end_of_the_log_is_reported_and_cut() {
 /// The file has two copies of redb's header, each with a checksum.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_copy_of_the_stores_header_is_enough() {
-    let (mut servers, keys) = settled(&["a", "b", "c"]).await;
+    let (mut servers, keys) = flushed_cluster(&["a", "b", "c"]).await;
     let store = servers[2].data().join("store-00000001");
     let good = fs::read(&store).expect("is there");
     flip(&store, 100);
@@ -351,7 +351,7 @@ async fn one_copy_of_the_stores_header_is_enough() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_store_of_a_later_version_is_refused() {
-    let (mut servers, keys) = settled(&["a"]).await;
+    let (mut servers, keys) = flushed_cluster(&["a"]).await;
     let store = servers[0].data().join("store-00000001");
     let good = fs::read(&store).expect("is there");
     let mut newer = good.clone();
@@ -372,7 +372,7 @@ async fn a_store_of_a_later_version_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn damaged_rows_are_never_returned() {
-    let (mut servers, keys) = settled(&["a"]).await;
+    let (mut servers, keys) = flushed_cluster(&["a"]).await;
     let mut server = servers.remove(0);
     let store = server.data().join("store-00000001");
     let images: Vec<_> = fs::read_dir(server.data())
