@@ -392,7 +392,8 @@ async fn damaged_rows_are_never_returned() {
         assert!(!places.is_empty(), "the row is in the file");
         places.iter().for_each(|at| flip(&store, *at));
         server.start();
-        let printed = damage_shows(&mut server, &keys).await.expect("it is noticed");
+        let printed =
+            read_until_damage_is_reported(&mut server, &keys).await.expect("it is noticed");
         assert!(
             printed.contains("damaged") && printed.contains("replace this member"),
             "{printed}"
@@ -401,7 +402,7 @@ async fn damaged_rows_are_never_returned() {
 }
 
 /// Reads all keys. Returns the member's report of the damage, or `None` if all keys were correct.
-async fn damage_shows(server: &mut Server, keys: &[String]) -> Option<String> {
+async fn read_until_damage_is_reported(server: &mut Server, keys: &[String]) -> Option<String> {
     let before = server.printed().len();
     let since = Instant::now();
     let range = pb::RangeRequest { range_end: "load0".into(), serializable: true, ..get("load/") };
