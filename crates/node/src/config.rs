@@ -160,7 +160,7 @@ impl fmt::Debug for Logins {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StorageLimits {
     /// A flush is due after this many changes in memory, …
-    pub run_rows: usize,
+    pub flush_rows: usize,
     /// … after this many bytes of changes, …
     pub run_bytes: usize,
     /// … or after this many log entries (`--snapshot-count`).
@@ -195,7 +195,7 @@ const LOG_BYTES: usize = 3 * 512 * 1024;
 impl StorageLimits {
     /// The limits for a process with threads and a disk of its own.
     pub const NATIVE: Self = Self {
-        run_rows: 20_000,
+        flush_rows: 20_000,
         run_bytes: 16 * 1024 * 1024,
         flush_entries: 10_000,
         keep_entries: 5000,
@@ -212,7 +212,7 @@ impl StorageLimits {
 
     /// The limits for a Worker, which does all work in one thread.
     pub const WORKER: Self = Self {
-        run_rows: 1000,
+        flush_rows: 1000,
         run_bytes: 1024 * 1024,
         flush_entries: 10_000,
         keep_entries: 5000,

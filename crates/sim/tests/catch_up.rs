@@ -44,7 +44,7 @@ fn lag(cluster: &Cluster) -> u64 {
 fn a_follower_far_behind_catches_up() {
     let native = StorageLimits::NATIVE;
     let limits = StorageLimits {
-        run_rows: native.run_rows / SCALE,
+        flush_rows: native.flush_rows / SCALE,
         run_bytes: native.run_bytes / SCALE,
         flush_entries: native.flush_entries / SCALE as u64,
         keep_entries: native.keep_entries / SCALE as u64,

@@ -89,7 +89,7 @@ impl Node {
         let base = store.base().map(|base| base.summary());
         let compacted = base.map_or(-1, |summary| summary.compact_revision);
         let entries = self.state.applied - self.state.flushed.index;
-        weight.rows >= limits.run_rows
+        weight.rows >= limits.flush_rows
             || weight.bytes >= limits.run_bytes
             || entries >= limits.flush_entries
             || store.compact_revision() > compacted

@@ -127,7 +127,7 @@ fn limits(random: &mut Random) -> StorageLimits {
     // A single write often has to visit more keys than this.
     let most = if random.in_1000(500) { 5 } else { 60 };
     StorageLimits {
-        run_rows: size as usize * 8,
+        flush_rows: size as usize * 8,
         run_bytes: size as usize * 4096,
         flush_entries: size * 12,
         keep_entries: random.between(1, 40),

@@ -201,7 +201,7 @@ async fn requests_that_need_no_disk_are_answered_while_it_hangs() {
 #[tokio::test(flavor = "multi_thread")]
 async fn all_requests_are_answered_while_the_stores_file_hangs() {
     let one = SingleMember::start(StorageLimits {
-        run_rows: 10,
+        flush_rows: 10,
         rewrite_bytes: 1,
         ..StorageLimits::NATIVE
     })
