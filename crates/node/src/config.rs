@@ -162,7 +162,7 @@ pub struct StorageLimits {
     /// A flush is due after this many changes in memory, …
     pub flush_rows: usize,
     /// … after this many bytes of changes, …
-    pub run_bytes: usize,
+    pub flush_bytes: usize,
     /// … or after this many log entries (`--snapshot-count`).
     pub flush_entries: u64,
     /// The log keeps at most this many entries for followers besides those that the base lacks, …
@@ -196,7 +196,7 @@ impl StorageLimits {
     /// The limits for a process with threads and a disk of its own.
     pub const NATIVE: Self = Self {
         flush_rows: 20_000,
-        run_bytes: 16 * 1024 * 1024,
+        flush_bytes: 16 * 1024 * 1024,
         flush_entries: 10_000,
         keep_entries: 5000,
         keep_bytes: 64 * 1024 * 1024,
@@ -213,7 +213,7 @@ impl StorageLimits {
     /// The limits for a Worker, which does all work in one thread.
     pub const WORKER: Self = Self {
         flush_rows: 1000,
-        run_bytes: 1024 * 1024,
+        flush_bytes: 1024 * 1024,
         flush_entries: 10_000,
         keep_entries: 5000,
         keep_bytes: 16 * 1024 * 1024,
@@ -230,7 +230,7 @@ impl StorageLimits {
 
     /// Unflushed bytes above which proposals stop.
     pub(crate) const fn behind_bytes(&self) -> usize {
-        3 * self.run_bytes
+        3 * self.flush_bytes
     }
 
     /// The most bytes of forwarded writes that wait on a leader. Later ones would time out before

@@ -45,7 +45,7 @@ fn a_follower_far_behind_catches_up() {
     let native = StorageLimits::NATIVE;
     let limits = StorageLimits {
         flush_rows: native.flush_rows / SCALE,
-        run_bytes: native.run_bytes / SCALE,
+        flush_bytes: native.flush_bytes / SCALE,
         flush_entries: native.flush_entries / SCALE as u64,
         keep_entries: native.keep_entries / SCALE as u64,
         keep_bytes: native.keep_bytes / SCALE,

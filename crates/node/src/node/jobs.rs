@@ -90,7 +90,7 @@ impl Node {
         let compacted = base.map_or(-1, |summary| summary.compact_revision);
         let entries = self.state.applied - self.state.flushed.index;
         weight.rows >= limits.flush_rows
-            || weight.bytes >= limits.run_bytes
+            || weight.bytes >= limits.flush_bytes
             || entries >= limits.flush_entries
             || store.compact_revision() > compacted
             || self.raft.as_ref().is_some_and(RaftNode::lacks_admission)

@@ -128,7 +128,7 @@ fn limits(random: &mut Random) -> StorageLimits {
     let most = if random.in_1000(500) { 5 } else { 60 };
     StorageLimits {
         flush_rows: size as usize * 8,
-        run_bytes: size as usize * 4096,
+        flush_bytes: size as usize * 4096,
         flush_entries: size * 12,
         keep_entries: random.between(1, 40),
         keep_bytes: size as usize * 8192,
