@@ -81,19 +81,23 @@ where
     log::start(&args.log, server)?;
     line.notes.iter().for_each(|note| tracing::warn!("{note}"));
     match args.command {
-        Command::Open(args) => finish(hub::open(args)),
-        Command::Hub(args) => finish(hub::run(args, |page| eprintln!("kvorum hub: {page}"))),
+        Command::Open(args) => block_on(hub::open(args)),
+        Command::Hub(args) => block_on(hub::run(args, |page| eprintln!("kvorum hub: {page}"))),
         Command::Server(args) => {
-            let signal = finish(server::run(*args, open))?;
+            let signal = block_on(server::run(*args, open))?;
             if line.is_etcd {
                 // Like etcd, the process still dies of the signal after an orderly end.
                 signal_hook::low_level::emulate_default_handler(signal)?;
             }
             Ok(())
         }
-        Command::Bench(args) => finish(bench::run(args)),
-        Command::Gateway { command: GatewayCommand::Start(args) } => finish(tcp_gateway::run(args)),
-        Command::GrpcProxy { command: ProxyCommand::Start(args) } => finish(grpc_proxy::run(args)),
+        Command::Bench(args) => block_on(bench::run(args)),
+        Command::Gateway { command: GatewayCommand::Start(args) } => {
+            block_on(tcp_gateway::run(args))
+        }
+        Command::GrpcProxy { command: ProxyCommand::Start(args) } => {
+            block_on(grpc_proxy::run(args))
+        }
         Command::Completion { shell } => manual::completion(shell),
         Command::Man { dir } => manual::man(&dir),
         Command::Ctl { .. } => unreachable!("`run` has handled it"),
@@ -101,7 +105,7 @@ where
 }
 
 /// Runs `work` to its end on all processors.
-fn finish<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+fn block_on<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let result = runtime.block_on(work);
     runtime.shutdown_background();
