@@ -225,7 +225,7 @@ impl<'c, H: Host> Watches<'c, H> {
             let Some(stream) = &mut self.stream else { return pending().await };
             match stream.next().await {
                 Some(Ok(response)) => {
-                    if let Some(response) = self.take(response) {
+                    if let Some(response) = self.handle_response(response) {
                         return response;
                     }
                 }
@@ -246,7 +246,7 @@ impl<'c, H: Host> Watches<'c, H> {
     }
 
     /// Records the progress of a watch. Returns the response, unless it only confirms the creation.
-    fn take(&mut self, response: WatchResponse) -> Option<WatchResponse> {
+    fn handle_response(&mut self, response: WatchResponse) -> Option<WatchResponse> {
         let id = response.watch_id;
         if response.canceled {
             // A watch that could not be created has no id. It is the newest one.
