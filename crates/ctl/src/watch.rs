@@ -39,13 +39,13 @@ pub(crate) async fn watch<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     if shell.input.is_on("interactive") {
         return interactive(shell.connect().await?, &env_args).await;
     }
-    let wanted = wanted(&shell.input, &env_args).map_err(Failure::args)?;
+    let watch_spec = watch_spec(&shell.input, &env_args).map_err(Failure::args)?;
     let client = shell.connect().await?;
     let mut watches = Watches::new(&client);
-    watches.start(wanted.create);
+    watches.start(watch_spec.create);
     loop {
         let response = watches.next().await;
-        show(&client, &response, &wanted.command).await?;
+        show(&client, &response, &watch_spec.command).await?;
         if response.canceled {
             return Err(Failure::interrupted("watch is canceled by the server"));
         }
@@ -87,7 +87,7 @@ async fn interactive<H: Host>(client: Client<'_, H>, env_args: &[Bytes]) -> Resu
             Some(b"watch") => {
                 let input = Input::read(&ROOT, &words);
                 let input = input.map_err(|Misused { words, .. }| Failure::args(words))?;
-                match wanted(&input, env_args) {
+                match watch_spec(&input, env_args) {
                     Ok(WatchSpec { create, command }) => {
                         commands.insert(watches.start(create), command);
                     }
@@ -107,7 +107,7 @@ struct WatchSpec {
 }
 
 /// The watch in a command line. `env_args` are the key and the end of the range from the environment.
-fn wanted(input: &Input, env_args: &[Bytes]) -> Result<WatchSpec, String> {
+fn watch_spec(input: &Input, env_args: &[Bytes]) -> Result<WatchSpec, String> {
     let (args, command) = input.args.split_at(input.before_dashes.unwrap_or(input.args.len()));
     if input.before_dashes.is_some() && command.is_empty() {
         return Err(format!("{BAD_ARG_COUNT} (found separator --, but no commands)"));
