@@ -31,8 +31,8 @@ pub(crate) async fn watch<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     });
     if key.is_empty() && !end.is_empty() {
         let end = go::quoted(end.as_bytes());
-        let words = format!("ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END={end}");
-        return Err(Failure::args(words));
+        let message = format!("ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END={end}");
+        return Err(Failure::args(message));
     }
     let env_args = [key, end].into_iter().filter(|name| !name.is_empty()).map(Bytes::from);
     let env_args: Vec<Bytes> = env_args.collect();
@@ -186,7 +186,7 @@ async fn show<H: Host>(
 pub(crate) struct Watches<'c, H: Host> {
     client: &'c Client<'c, H>,
     stream: Option<<H::Cluster as Cluster>::Stream<methods::Watch>>,
-    /// The requests of open watches. Each starts at the next revision.
+    /// The requests of open watches. Each has the revision at which to resume.
     open: BTreeMap<i64, WatchCreateRequest>,
     last_id: i64,
 }
@@ -268,7 +268,7 @@ impl<'c, H: Host> Watches<'c, H> {
 fn resume_at(start: i64, response: &WatchResponse) -> i64 {
     match response.events.last() {
         Some(event) => start.max(event.kv.mod_revision + 1),
-        // The events of the past are sent after the watch was created.
+        // Historical events follow this response, so its revision is not reached yet.
         None if response.created && start > 0 => start,
         None => start.max(response.header.revision + 1),
     }

@@ -1,10 +1,10 @@
 //! The records in a file of the log.
 //!
 //! ```text
-//!  8 bytes              bytes of the record   0 to 7 zeros, …
+//!  8 bytes              bytes of the record   0 to 7 bytes
 //! ┌───────────────────┬─────────────────────┬────────────────┐
-//! │ 0x80 + padding    │ type, crc, data     │ … so that the  │
-//! │ 7 bytes of length │                     │ next is aligned│
+//! │ 0x80 + padding    │ type, crc, data     │ zeros, up to a │
+//! │ 7 bytes of length │                     │ multiple of 8  │
 //! └───────────────────┴─────────────────────┴────────────────┘
 //! ```
 //!
@@ -84,7 +84,7 @@ impl Frames {
         let record = Fields::read(record)?;
         let (kind, data) = (record.number(1), record.bytes(3));
         let stored = u32::try_from(record.number(2)).ok()?;
-        // The first file determines the checksum of the previous one.
+        // The first file has no predecessor, so its checksum is the initial value.
         let is_first = kind == CHECKSUM && self.checksum == 0;
         let checksum = crc32c::crc32c_append(self.checksum, &data);
         if checksum != stored && !is_first {

@@ -1,5 +1,5 @@
-//! `kvorum`, the native program: the hub, which serves a page and its cluster to etcd's clients,
-//! and the server, which runs a member.
+//! `kvorum`, the native program: the server, which runs a member, and the hub, which serves the web
+//! page, relays between members in browsers, and forwards the requests of etcd's clients to them.
 
 mod archive;
 mod args;

@@ -20,7 +20,7 @@ impl Store {
     }
 }
 
-/// A range request that is answered over several turns. It sees the state at one revision, whatever
+/// A range request that is executed in several steps. It sees the state at one revision, whatever
 /// is written meanwhile.
 #[derive(Clone, Debug)]
 pub struct RangeCursor {
@@ -37,7 +37,7 @@ pub struct RangeCursor {
     count: i64,
     /// The size of the pairs so far, estimated.
     bytes: usize,
-    /// The size of pairs at which a part of the answer ends.
+    /// A partial response ends once its pairs have this many bytes.
     part_bytes: usize,
     /// The key at which the next part begins.
     next: Bytes,
@@ -131,7 +131,7 @@ impl RangeCursor {
             }
             let mut bytes = 0;
             if let Some(version) = version {
-                // Keys beyond the limit are counted with the last part.
+                // A full part ends here. The last part goes on, to count the keys beyond the limit.
                 if self.bytes >= self.part_bytes && self.kvs.len() + 1 < self.fetch {
                     self.next = key;
                     return Ok(());

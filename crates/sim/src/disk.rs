@@ -50,7 +50,7 @@ impl Disk {
         self.directory.inner().image()
     }
 
-    /// Ends the process that uses the directory, which can then change nothing more.
+    /// Revokes the handles of the running process, so that it can no longer write.
     pub(crate) fn end(&mut self) {
         self.directory.end();
         let faults = self.directory.faults();

@@ -21,8 +21,9 @@ use crate::ctl::address::{Address, connect};
 
 /// The time limit for a new connection.
 const CONNECT: Duration = Duration::from_secs(5);
-/// The time limit for an answer to begin, and what it takes to send an object, at least.
+/// The time limit for the headers of a response. The time for the upload is added to it.
 const ANSWER: Duration = Duration::from_secs(30);
+/// The slowest upload that does not time out.
 const MIN_UPLOAD_BYTES_PER_MS: u64 = 100;
 
 /// Makes clients for `object_store`.

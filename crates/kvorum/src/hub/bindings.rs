@@ -169,7 +169,7 @@ mod tests {
             ("", "not a file of bindings"),
             ("{\"version\":1", "not a file of bindings"),
             ("{\"version\":2,\"more\":1}", "version 2"),
-            ("{\"version\":1,\"bindings\":{\"a\":\"0\"}}", "no cluster id"),
+            ("{\"version\":1,\"bindings\":{\"a\":\"0\"}}", "not a cluster id"),
             ("{\"version\":1,\"bindings\":{\"a\":7}}", "damaged"),
         ];
         for (text, expected) in wrong {

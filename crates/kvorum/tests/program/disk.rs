@@ -289,8 +289,7 @@ async fn a_damaged_log_is_reported_and_the_others_continue() {
     let log = servers[2].data().join("log-00000001");
     let good = fs::read(&log).expect("is there");
     let end = good.iter().rposition(|byte| *byte != 0).expect("it holds something");
-    // The damage is at the beginning and in the middle, because no later batch proves that the last
-    // ones were synced.
+    // The end stays intact, because damage there looks like a torn write, and is truncated.
     for at in [20, end / 2] {
         flip(&log, at);
         let printed = refused(&mut servers[2], &log);
@@ -411,7 +410,7 @@ async fn read_until_damage_is_reported(server: &mut Server, keys: &[String]) -> 
         match kv.range(range.clone()).await {
             Ok(answer) => {
                 let found = answer.into_inner().kvs;
-                // The member may still have the keys in its log.
+                // The read may succeed, if the member has replayed the keys from its log.
                 if found.len() >= keys.len() {
                     assert!(found.iter().all(|pair| pair.key == pair.value), "wrong data");
                     server.kill();

@@ -1,5 +1,5 @@
-//! Uses etcdctl as scripts do: with passwords from a pipe, environment variables, and generated
-//! lists.
+//! Uses etcdctl as scripts do: with passwords from a pipe, environment variables, and lists of
+//! endpoints with stray spaces and commas.
 
 use std::io::Write as _;
 use std::os::unix::process::CommandExt as _;

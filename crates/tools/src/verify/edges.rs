@@ -227,7 +227,7 @@ mod tests {
             (named("mvcc", &["node"], &[]), "mvcc may not use node"),
             (named("client", &[], &["tokio"]), "client is core"),
             (named("worker", &[], &["raft"]), "worker may not use raft"),
-            (named("utils", &[], &[]), "no crate"),
+            (named("utils", &[], &[]), "not a crate"),
         ] {
             let found = findings(&[bad]);
             assert!(found.len() == 1 && found[0].contains(message), "{found:?}");
