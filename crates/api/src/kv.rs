@@ -111,8 +111,8 @@ pub struct RangeRequest {
     /// Whether to return only the count.
     #[prost(bool, tag = "9")]
     pub count_only: bool,
-    /// Leave out pairs that were changed before this revision; 0 means no bound. They are still part
-    /// of the count.
+    /// Leave out pairs that were changed before this revision; 0 means no bound. They are still
+    /// part of the count.
     #[prost(int64, tag = "10")]
     pub min_mod_revision: i64,
     /// Leave out pairs that were changed after this revision; 0 means no bound.

@@ -106,7 +106,8 @@ struct WatchSpec {
     command: Vec<Bytes>,
 }
 
-/// The watch in a command line. `env_args` are the key and the end of the range from the environment.
+/// The watch in a command line. `env_args` are the key and the end of the range from the
+/// environment.
 fn watch_spec(input: &Input, env_args: &[Bytes]) -> Result<WatchSpec, String> {
     let (args, command) = input.args.split_at(input.before_dashes.unwrap_or(input.args.len()));
     if input.before_dashes.is_some() && command.is_empty() {

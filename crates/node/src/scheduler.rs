@@ -63,7 +63,8 @@ pub(crate) struct StoreScheduler {
     pub(crate) history_until: u64,
     /// The last revision that is in an archive. Without an archive, purges wait for nothing.
     pub(crate) archived: i64,
-    /// Jobs that need disk space are not tried before `space_retry_at`, and copies not before `copy_at`.
+    /// Jobs that need disk space are not tried before `space_retry_at`, and copies not before
+    /// `copy_at`.
     pub(crate) space_retry_at: u64,
     copy_at: u64,
     /// The size of the last copy when it was new, or 0.

@@ -70,8 +70,8 @@ pub enum Input {
         conn: u64,
     },
     /// The send queue of this connection is nearly full. If it belongs to a member, the relay
-    /// forwards no requests of consoles to it until [`Writable`](Self::Writable), because they could make
-    /// the queue overflow.
+    /// forwards no requests of consoles to it until [`Writable`](Self::Writable), because they
+    /// could make the queue overflow.
     Full {
         /// The connection's number.
         conn: u64,

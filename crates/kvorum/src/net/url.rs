@@ -84,8 +84,8 @@ impl FromStr for ListenUrl {
             "http" => false,
             "https" => true,
             _ => {
-                let message = "it must look like http://HOST:PORT, https://HOST:PORT, unix://FILE or \
-                             unixs://FILE";
+                let message = "it must look like http://HOST:PORT, https://HOST:PORT, unix://FILE \
+                               or unixs://FILE";
                 return Err(message.into());
             }
         };

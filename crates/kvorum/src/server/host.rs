@@ -54,8 +54,8 @@ const BURST: usize = 256;
 const CALLS: u64 = 0;
 
 /// What the log tells people to do about a full disk.
-const FULL_DISK_ADVICE: &str = "No write is taken until there is room: delete keys and compact, or make room \
-                    on the disk, then `etcdctl alarm disarm`";
+const FULL_DISK_ADVICE: &str = "No write is taken until there is room: delete keys and compact, \
+    or make room on the disk, then `etcdctl alarm disarm`";
 
 /// What the inbox of the node's task holds.
 pub(crate) enum Event {
@@ -266,7 +266,8 @@ impl Host {
             DiskEvent::FreeSpace(FreeSpace { bytes, low }) => {
                 if low {
                     tracing::warn!(
-                        "the disk is full, or nearly so: the log has {bytes} bytes left. {FULL_DISK_ADVICE}"
+                        "the disk is full, or nearly so: the log has {bytes} bytes left. \
+                         {FULL_DISK_ADVICE}"
                     );
                 }
                 self.handle(Input::FreeSpace { bytes, low });
