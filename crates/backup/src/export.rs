@@ -149,9 +149,8 @@ impl File {
         meta.add(pages, b"storageVersion", ETCD_CLUSTER_VERSION.as_bytes());
         meta.add(pages, b"term", &[0; 8]);
         let meta = meta.finish(pages);
-        let mut cluster = Tree::default();
-        cluster.add(pages, b"clusterVersion", ETCD_CLUSTER_VERSION.as_bytes());
-        let cluster = cluster.finish(pages);
+        // The restored cluster sets its own `clusterVersion`. etcd 3.6 panics on a later one.
+        let cluster = Tree::default().finish(pages);
         let mut auth = Tree::default();
         auth.add(pages, AUTH_ENABLED, &[u8::from(stored.enabled)]);
         auth.add(pages, AUTH_REVISION, &stored.revision.max(1).to_be_bytes());

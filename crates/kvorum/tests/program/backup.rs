@@ -127,6 +127,8 @@ async fn a_backup_moves_from_etcd_to_servers_and_back() {
         "default=http://127.0.0.1:1",
         &data,
     );
+    let backup = fs::read(data.with_extension("backup")).expect("it was saved");
+    assert!(!String::from_utf8_lossy(&backup).contains("clusterVersion"), "etcd 3.6 would panic");
     let last = Etcd::start_in(dir, &etcd, &etcdctl);
     assert_eq!(state(&etcdctl, &last.address), state(&etcdctl, &servers[2].address()));
 }
