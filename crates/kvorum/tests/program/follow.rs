@@ -55,13 +55,13 @@ async fn until_whole(server: &Server) {
 async fn a_replica_has_the_history_of_etcd_and_takes_its_place() {
     let etcdctl = program("ETCDCTL", "etcdctl");
     let mut etcd = etcd().await;
-    let sender = |line: &str| ask(&etcdctl, &etcd.address(), line);
+    let at_etcd = |line: &str| ask(&etcdctl, &etcd.address(), line);
     for line in ["put a 1", "put b 1", "put a 2", "del b", "put c 1", "compact 4", "put b 2"] {
-        sender(line);
+        at_etcd(line);
     }
-    let lease = sender("lease grant 9000");
+    let lease = at_etcd("lease grant 9000");
     let lease = lease.split(' ').nth(1).expect("its id").to_owned();
-    sender(&format!("put leased x --lease={lease}"));
+    at_etcd(&format!("put leased x --lease={lease}"));
 
     let mut ours = replica(&etcd, &[]);
     ours.start();
@@ -85,10 +85,10 @@ async fn a_replica_has_the_history_of_etcd_and_takes_its_place() {
     // The replica catches up although etcd has compacted while it was away.
     ours.kill();
     for line in ["del a", "put c 2", "put c 3", "del turn", "put d 1", "put d 2"] {
-        sender(line);
+        at_etcd(line);
     }
     let last = etcd.kv().put(put("e", "1")).await.expect("it writes").into_inner().header.revision;
-    sender(&format!("compact {}", last - 1));
+    at_etcd(&format!("compact {}", last - 1));
     ours.start();
     ours.ready().await;
     until_whole(&ours).await;

@@ -5,7 +5,6 @@
 //!  this cluster       … 118 … 120 ─┴─► 120, then writes of its own: 121 …
 //! ```
 
-use api::auth::{AuthStatusRequest, AuthStatusResponse};
 use api::follow::{FinishResponse, FollowRequest};
 use api::history::StoredAuth;
 use api::maintenance::{AlarmAction, AlarmRequest, AlarmResponse, AlarmType};
@@ -66,8 +65,8 @@ impl Replica {
 
     /// Users and roles with their passwords, which only a backup has; `None` if there are none.
     async fn users(&self) -> Result<Option<StoredAuth>, Error> {
-        let status = self.source.call::<AuthStatusResponse>(AuthStatusRequest {}).await?;
-        if !status.enabled && status.auth_revision <= 1 {
+        let status = self.source.auth_status().await?;
+        if status.is_some_and(|status| !status.enabled && status.auth_revision <= 1) {
             return Ok(None);
         }
         Ok(Some(self.source.load().await?.auth))

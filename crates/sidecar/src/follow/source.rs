@@ -8,7 +8,7 @@ use api::kv::{RangeRequest, RangeResponse};
 use api::maintenance::{SnapshotResponse, StatusRequest, StatusResponse};
 use api::session::{Request, Response};
 use api::watch::{WatchCreateRequest, WatchResponse};
-use api::{Bytes, Error, Result, prefix_end};
+use api::{Bytes, Code, Error, Result, prefix_end};
 use async_trait::async_trait;
 
 use crate::member::{lock, typed};
@@ -157,10 +157,25 @@ impl Source {
         *lock(&self.auth_enabled)
     }
 
+    /// The status of authentication; `None` for etcd 3.4, which lacks this call.
+    pub(super) async fn auth_status(&self) -> Result<Option<AuthStatusResponse>> {
+        match self.call(AuthStatusRequest {}).await {
+            Err(error) if matches!(error.code(), Code::Unimplemented | Code::NotFound) => Ok(None),
+            status => status.map(Some),
+        }
+    }
+
     /// Checks whether the followed cluster asks its clients to log in.
     pub(super) async fn ask_auth_enabled(&self) -> Result<bool> {
         let enabled = match self.settings.has_certificate {
-            true => self.call::<AuthStatusResponse>(AuthStatusRequest {}).await?.enabled,
+            true => match self.auth_status().await? {
+                Some(status) => status.enabled,
+                None => match self.call_in_time(AuthenticateRequest::default().into(), "").await {
+                    Err(Error::AuthNotEnabled) => false,
+                    Ok(_) | Err(Error::AuthFailed) => true,
+                    Err(error) => return Err(error),
+                },
+            },
             // This is cheaper for the cluster: an anonymous read, which it refuses then.
             false => {
                 let read = RangeRequest { serializable: true, ..smallest_key() };
