@@ -9,7 +9,7 @@
 
 const RECONNECT_MIN_MS = 50;
 const RECONNECT_MAX_MS = 2500;
-const ASK_MS = 5000;
+const ASK_MS = 2000;
 // A relay that was asked by `?keepalive` sends a text every 2 s. Safari may lose a socket without an
 // event, so one that is silent for this many checks counts as closed. web/src/browser/socket.rs has the
 // same rule.
@@ -137,12 +137,13 @@ class Relay {
   }
 
   // After each socket that has failed, Firefox delays the next ones more, by up to a minute. So it gets
-  // a new one only once the server answers. A page's policy may forbid asking other hosts.
+  // no new one while the server is down. A page's policy may forbid asking other hosts. A timeout proves
+  // nothing: the browser may have reused a connection that is dead.
   async #reopen() {
     const attempt = this.#reconnect;
     const asks = /Firefox/.test(globalThis.navigator?.userAgent) && new URL(this.#url).host === location.host;
     const isBack = !asks || await fetch('/version', { cache: 'no-store', signal: AbortSignal.timeout(ASK_MS) })
-      .then(({ status }) => status < 500, () => false);
+      .then(({ status }) => status < 500, ({ name }) => name === 'TimeoutError');
     if (attempt !== this.#reconnect) return;
     if (isBack) this.open();
     else this.#openLater();

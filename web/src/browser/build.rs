@@ -1,17 +1,17 @@
 //! `build.json`, the file beside the page that describes its build and who serves it.
 
-use js_sys::{Array, Promise};
+use js_sys::Promise;
 use leptos::prelude::window;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
-use web_sys::Response;
+use web_sys::{AbortSignal, RequestInit, Response};
 
-use super::{js, time};
+use super::js;
 use crate::rules::source::Source;
 
 const FILE: &str = "build.json";
 /// How long the server may take to answer.
-const ANSWER_MS: u32 = 5000;
+const ANSWER_MS: u32 = 2000;
 
 /// Finds out who serves this page. The file of a server says that the page hosts no members, and
 /// the file of a public hub says that the hub is public. Any other hub has a policy that lets the
@@ -27,11 +27,15 @@ pub(crate) async fn source() -> Source {
     }
 }
 
-/// Whether the server of this page answers. A proxy in front of it reports its absence as an error.
-pub(crate) async fn server_answers() -> bool {
-    let asked = Array::of2(&window().fetch_with_str("/version"), &time::after(ANSWER_MS));
-    let answer = JsFuture::from(Promise::race(&asked)).await.and_then(JsCast::dyn_into::<Response>);
-    answer.is_ok_and(|response| response.status() < 500)
+/// Whether the server of this page is known to be down. A proxy in front of it reports that by a
+/// status. A timeout proves nothing: the browser may have reused a connection that is dead.
+pub(crate) async fn is_server_down() -> bool {
+    let (options, timeout) = (RequestInit::new(), AbortSignal::timeout_with_u32(ANSWER_MS));
+    options.set_signal(Some(&timeout));
+    match JsFuture::from(window().fetch_with_str_and_init("/version", &options)).await {
+        Ok(response) => response.unchecked_into::<Response>().status() >= 500,
+        Err(_) => !timeout.aborted(),
+    }
 }
 
 /// Reads the file, and the `Content-Security-Policy` that came with it.

@@ -224,9 +224,9 @@ impl Page {
         spawn_local(async move {
             time::sleep(backoff::HUB.jittered_ms(failures, time::random())).await;
             // After each socket that has failed, Firefox delays the next ones more, by up to a
-            // minute. So it gets a new one only once the server answers.
+            // minute. So it gets no new one while the server is down.
             let asks = visit::browser().contains("Firefox") && self.address().hub.is_none();
-            let is_back = !asks || build::server_answers().await;
+            let is_back = !asks || !build::is_server_down().await;
             if self.hub.with_value(|hub| hub.run == run) {
                 if is_back { self.connect() } else { self.link_lost(0, "") }
             }
