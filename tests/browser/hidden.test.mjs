@@ -30,7 +30,7 @@ scene('two hidden tabs of three hold no election', async (stage) => {
   const hub = await stage.hub();
   const browser = await stage.browser(hub);
   const tabs = {};
-  for (const name of MEMBERS) tabs[name] = await browser.open(`/?member=${name}`);
+  for (const name of MEMBERS) tabs[name] = await browser.openInWindow(`/?member=${name}`);
   for (const name of MEMBERS) await startWorker(tabs[name], name);
   const gaps = [];
   let count = 0;

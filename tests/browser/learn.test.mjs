@@ -206,7 +206,7 @@ scene('the Lab plays a cluster, and a link to a moment shows it again', async (s
 
   await press('Share');
   const moment = () => page.evaluate(() => document.querySelector('[data-field=clock]').textContent);
-  await page.getByLabel('Title of the link').fill('One leader less: 2 + 1');
+  await page.getByLabel('Title of the link').pressSequentially('One leader less: 2 + 1');
   await page.keyboard.press('Enter');
   const address = await until('a link', () => page.evaluate(() => location.href.includes('title') && location.href));
   const again = await browser.open(address);

@@ -94,6 +94,7 @@ scene('a browser loads the files of a page once, and anew when the site has chan
     getComputedStyle(document.documentElement).getPropertyValue('--of').trim());
   // From the network, and then from what the browser keeps of it.
   await tab.page.reload();
+  await tab.leader();
   assert.equal(await next(), 'the-next-build');
   await until('the next build to be kept', async () => {
     server.asked.length = 0;

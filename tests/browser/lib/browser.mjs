@@ -97,6 +97,11 @@ export class Browser {
     return tab;
   }
 
+  /** Opens a tab in the same window as the others, so that it hides them. */
+  openInWindow(path) {
+    return this.open(path);
+  }
+
   /** From now on, what a tab downloads is saved in `dir` under the name that it asks for. */
   async saves(dir) {
     const session = await this.context.newCDPSession(this.tabs[0].page);

@@ -64,10 +64,24 @@ export class Firefox extends Browser {
   async saves() {}
 
   async open(path) {
-    const tab = await super.open(path);
+    return this.#withWorkers(await super.open(path));
+  }
+
+  async opens(act) {
+    return this.#withWorkers(await super.opens(act));
+  }
+
+  #withWorkers(tab) {
     const site = join(dirname(this.profile), SITE);
     tab.worker = async (name) => ({ evaluate: (work, arg) => evaluate(tab, site, name, work, arg) });
     return tab;
+  }
+
+  /** Playwright gives each page of Firefox its own window, unless another page opens it. */
+  openInWindow(path) {
+    const [first] = this.tabs;
+    if (!first) return this.open(path);
+    return this.opens(() => first.page.evaluate((url) => { window.open(url, '_blank', 'noopener'); }, path));
   }
 
   async kill() {
