@@ -6,7 +6,7 @@ import { freePorts } from './lib/server.mjs';
 import { until } from './lib/until.mjs';
 
 scene('a page and its members notice silent sockets, and connect again', async (stage) => {
-  stage.expects(...HUB_GONE, /connection to ws.* was interrupted/);
+  stage.expects(...HUB_GONE);
   const [port] = await freePorts(1);
   const link = await startLink(stage, `http://127.0.0.1:${port}`);
   const hub = await stage.hub({ port, flags: ['--advertise-client-urls', link.url] });

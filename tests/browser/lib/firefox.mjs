@@ -55,6 +55,12 @@ export class Firefox extends Browser {
       args: ['--width=1280', '--height=1000'],
       downloadsPath: dirname(this.profile),
       viewport: null,
+      // Playwright turns off the throttling of hidden tabs. These are Firefox's defaults.
+      firefoxUserPrefs: {
+        'dom.min_background_timeout_value': 1000,
+        'dom.min_background_timeout_value_without_budget_throttling': 1000,
+        'dom.timeout.enable_budget_timer_throttling': true,
+      },
       ignoreHTTPSErrors: this.switches.includes('--ignore-certificate-errors'),
     });
     return this;

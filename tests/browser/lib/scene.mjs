@@ -24,7 +24,7 @@ export const IN_FIREFOX = process.env.KVORUM_BROWSER === 'firefox';
 
 /** What a browser says of a socket or a page whose hub is gone. */
 export const HUB_GONE = [/WebSocket connection to .* failed/, /ERR_CONNECTION_REFUSED/,
-  /can’t establish a connection to the server at ws/];
+  /can’t establish a connection to the server at ws/, /connection to ws.* was interrupted/];
 
 class Scene {
   constructor(dir) {
