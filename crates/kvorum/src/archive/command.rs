@@ -13,11 +13,11 @@ use api::{Code, Error};
 use archive::{Catalog, Moment, Name, Rebuilt, RestorePoint};
 use backup::Contents;
 use clap::{Parser, Subcommand};
-use ctl::{File as _, Host as _};
+use ctl::File as _;
 use sidecar::archive::{Archive, format_time, parse_moment};
 
 use super::KeyArgs;
-use crate::ctl::terminal::Terminal;
+use crate::ctl::files;
 
 /// A directory that becomes `member`, in which a server looks for the data that it begins with.
 const UNFINISHED: &str = "member.new";
@@ -169,8 +169,8 @@ fn write_directory(
     rebuilt: Rebuilt,
     compacted: Option<i64>,
 ) -> Result<()> {
-    let host = Terminal::new();
-    let make = |dir: &Path| host.create_dir(&dir.to_string_lossy()).map_err(|why| anyhow!("{why}"));
+    let make =
+        |dir: &Path| files::create_dir(&dir.to_string_lossy()).map_err(|why| anyhow!("{why}"));
     // Until all of it is there, no member begins with it.
     let unfinished = dir.join(UNFINISHED);
     match fs::remove_dir_all(&unfinished) {
@@ -195,9 +195,9 @@ fn write(path: &Path, rebuilt: Rebuilt, compacted: Option<i64>, has_hash: bool) 
         auth: unversioned.auth,
     };
     let failed = |why: String| Error::Other(Code::Internal, why);
-    let (host, path) = (Terminal::new(), path.to_string_lossy());
+    let path = path.to_string_lossy();
     let write = || {
-        let mut file = host.create(&path).map_err(failed)?;
+        let mut file = files::create(&path).map_err(failed)?;
         let rows = || rows.iter().cloned().map(Ok);
         backup::write(&contents, rows, has_hash, |bytes| file.append(bytes).map_err(failed))?;
         file.finish().map_err(failed)

@@ -1,11 +1,12 @@
 //! `kvorum ctl`: the commands of the crate `ctl` in a terminal, over gRPC or JSON.
 
 pub(crate) mod address;
+pub(crate) mod files;
 pub(crate) mod grpc;
 mod http1;
 mod json;
 mod metrics;
-pub(crate) mod terminal;
+mod terminal;
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStringExt;

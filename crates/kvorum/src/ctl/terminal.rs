@@ -2,18 +2,16 @@
 
 use std::fs;
 use std::io::{BufRead, ErrorKind, IsTerminal, Read, Write};
-use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use api::Bytes;
 use ctl::{File, Host, ReadRange, Target};
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
-use std::os::unix::fs::OpenOptionsExt;
 use tokio::process::Command;
 
 use super::grpc::Members;
-use super::metrics;
+use super::{files, metrics};
 use crate::net::stop;
 use crate::server::offline;
 
@@ -121,21 +119,11 @@ impl Host for Terminal {
     }
 
     fn create_dir(&self, path: &str) -> Result<(), String> {
-        let made = fs::create_dir_all(path).and_then(|()| fs::read_dir(path)?.next().transpose());
-        match made {
-            Ok(None) => Ok(()),
-            Ok(Some(_)) => Err(format!("data-dir {path:?} not empty or could not be read")),
-            Err(error) => Err(format!("cannot make the directory {path}: {error}")),
-        }
+        files::create_dir(path)
     }
 
     fn create(&self, path: &str) -> Result<impl File, String> {
-        let (path, part) = (PathBuf::from(path), PathBuf::from(format!("{path}.part")));
-        // A backup holds all data, so only its owner may read it.
-        let mut owned = fs::OpenOptions::new();
-        let file = owned.write(true).create(true).truncate(true).mode(0o600).open(&part);
-        let file = file.map_err(|error| format!("cannot create {}: {error}", part.display()))?;
-        Ok(PartialFile { file, part, path })
+        files::create(path)
     }
 }
 
@@ -149,30 +137,4 @@ async fn read(
         bytes
     });
     reading.await.unwrap_or_default()
-}
-
-/// A file that has a temporary name until it is complete.
-struct PartialFile {
-    file: fs::File,
-    part: PathBuf,
-    path: PathBuf,
-}
-
-impl File for PartialFile {
-    fn append(&mut self, bytes: &[u8]) -> Result<(), String> {
-        let written = self.file.write_all(bytes);
-        written.map_err(|error| format!("cannot write {}: {error}", self.part.display()))
-    }
-
-    fn finish(self) -> Result<(), String> {
-        let done = self.file.sync_all().and_then(|()| fs::rename(&self.part, &self.path));
-        done.map_err(|error| format!("cannot write {}: {error}", self.path.display()))
-    }
-}
-
-impl Drop for PartialFile {
-    fn drop(&mut self) {
-        // A finished file no longer has this name, so this removes only an unfinished one.
-        let _ = fs::remove_file(&self.part);
-    }
 }
