@@ -80,6 +80,7 @@ mod layer;
 mod lease;
 mod lease_list;
 mod merge;
+pub mod model;
 mod overlap;
 pub mod piece;
 mod range;

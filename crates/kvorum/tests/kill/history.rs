@@ -140,7 +140,7 @@ impl HistoryChecker {
         }
         let entry = self.truth.at(self.truth.last()).expect("it was just appended");
         self.history.committed(self.truth.last(), entry).map_err(text)?;
-        let right = self.truth.model().events(&Bytes::new(), &vec![0].into(), revision, revision);
+        let right = self.truth.model().store.events(&[], &[0], revision, revision);
         let right: Vec<Event> =
             right.into_iter().map(|event| Event { prev_kv: None, ..event.clone() }).collect();
         match right == *events {

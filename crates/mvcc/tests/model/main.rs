@@ -1,6 +1,5 @@
 //! Compares the store and its watches with a model that is too simple to be wrong.
 
-mod model;
 mod requests;
 mod store;
 mod watch;

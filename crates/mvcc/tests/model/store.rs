@@ -5,11 +5,11 @@ use api::kv::{DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, Reque
 use api::lease::LeaseGrantRequest;
 use api::limits::TXN_OPS;
 use api::session::Response;
+use mvcc::model::Model;
 use mvcc::testing::{MemWorker, read_txn, write_in_slices};
 use mvcc::{Attached, Budget, Hashing, RangeCursor, Store, TxnReading, WriteTxn, check};
 use proptest::prelude::*;
 
-use crate::model::Model;
 use crate::requests;
 
 #[derive(Clone, Debug)]
@@ -113,7 +113,7 @@ proptest! {
     fn the_store_answers_as_the_model(actions in prop::collection::vec(action(), 1..40)) {
         let mut store = Store::new();
         store.split_counts_above(2);
-        let mut model = Model::new();
+        let mut model = Model::default();
         let mut twin = Store::new();
         let mut worker = MemWorker::default();
         for action in &actions {

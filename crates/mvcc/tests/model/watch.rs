@@ -9,11 +9,11 @@ use api::watch::{
     Event, EventType, FilterType, WatchCancelRequest, WatchCreateRequest, WatchProgressRequest,
     WatchRequest, WatchResponse,
 };
+use mvcc::model::Model;
 use mvcc::testing::MemWorker;
 use mvcc::{Store, Watchers, check};
 use proptest::prelude::*;
 
-use crate::model::{Model, within};
 use crate::requests;
 use crate::store::{BaseOp, below};
 
@@ -102,20 +102,13 @@ impl ClientWatch {
         let WatchCreateRequest { key, range_end, .. } = &self.request;
         let key = if key.is_empty() { &Bytes::from_static(b"\0") } else { key };
         let wanted = |event: &&Event| {
-            within(&event.kv.key, key, range_end)
-                && !self.request.leaves_out(match event.kind() {
-                    EventType::Put => FilterType::NoPut,
-                    EventType::Delete => FilterType::NoDelete,
-                })
+            !self.request.leaves_out(match event.kind() {
+                EventType::Put => FilterType::NoPut,
+                EventType::Delete => FilterType::NoDelete,
+            })
         };
-        model
-            .events
-            .iter()
-            .flatten()
-            .filter(wanted)
-            .filter(|e| e.kv.mod_revision >= self.start)
-            .cloned()
-            .collect()
+        let events = model.events(key, range_end, self.start, model.revision());
+        events.into_iter().filter(wanted).cloned().collect()
     }
 
     fn receive(&mut self, model: &Model, events: Vec<Event>) -> Checked {
@@ -139,11 +132,11 @@ impl ClientWatch {
     fn check_prev(&self, model: &Model, event: &Event) -> Checked {
         let before = event.kv.mod_revision - 1;
         let created = event.kv.create_revision == event.kv.mod_revision;
-        let known = model.states[before as usize].get(&event.kv.key).filter(|_| !created);
+        let known = model.state(&event.kv.key, &[], before).pop().filter(|_| !created);
         match &event.prev_kv {
             Some(prev) => {
                 prop_assert!(self.request.prev_kv);
-                prop_assert_eq!(Some(prev), known);
+                prop_assert_eq!(Some(prev), known.as_ref());
             }
             None => prop_assert!(
                 !self.request.prev_kv || known.is_none() || before < model.compacted,
@@ -210,7 +203,7 @@ impl World {
     fn new(events: usize, rows: usize) -> Self {
         let store = Store::new();
         let watchers = Watchers::with_pace(&store, events, rows);
-        let (worker, model, clients) = (MemWorker::default(), Model::new(), Clients::default());
+        let (worker, model, clients) = (MemWorker::default(), Model::default(), Clients::default());
         Self { store, worker, watchers, model, clients }
     }
 
@@ -250,15 +243,14 @@ impl World {
     }
 
     fn txn(&mut self, txn: &TxnRequest) {
-        let before = self.model.revision();
+        let before = self.model.clone();
         let _ = self.model.txn(txn);
         // Excludes cases in which etcd's checks have gaps: a key that nested siblings put and
         // delete, and an ignored value of a key that was deleted.
-        let wrote = self.model.revision() > before;
-        let keys = || self.model.events.last().into_iter().flatten().map(|event| &event.kv.key);
-        let twice = wrote && keys().collect::<BTreeSet<_>>().len() < keys().count();
-        if (twice || self.store.txn(txn).is_err()) && wrote {
-            self.model.undo();
+        let events = self.model.events(&[], &[0], before.revision() + 1, i64::MAX);
+        let keys: BTreeSet<_> = events.iter().map(|event| &event.kv.key).collect();
+        if keys.len() < events.len() || self.store.txn(txn).is_err() {
+            self.model = before;
         }
     }
 

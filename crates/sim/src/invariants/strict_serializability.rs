@@ -97,7 +97,7 @@ impl History {
         if sort == Sort::Write {
             self.writes.insert(request.encode_to_vec(), floor);
         }
-        let compacted = truth.model().compacted();
+        let compacted = truth.model().store.compacted;
         let client = client.into();
         self.open.insert(self.last, Invocation { client, request, sort, floor, compacted });
         self.last
@@ -210,7 +210,7 @@ fn is_promise(error: &Error) -> bool {
 fn wrote(client: &str, asked: &Invocation, response: &Response, truth: &CommittedLog) -> Check {
     let request = &asked.request;
     if let Request::Compact(compact) = request {
-        let compacted = truth.model().compacted();
+        let compacted = truth.model().store.compacted;
         return ensure(compact.revision <= compacted, NAME, || {
             format!("{client} was told that {} is compacted, and {compacted} is", compact.revision)
         });
@@ -255,7 +255,7 @@ fn refused(asked: &Invocation, error: &Error, truth: &CommittedLog) -> Check {
     let Request::Range(range) = &asked.request else { return Ok(()) };
     let revision = range.revision;
     let early = *error == Error::FutureRev && asked.sort == Sort::Read && revision <= asked.floor;
-    let late = *error == Error::Compacted && revision >= truth.model().compacted();
+    let late = *error == Error::Compacted && revision >= truth.model().store.compacted;
     ensure(!early && !late, NAME, || {
         let (client, floor) = (&asked.client, asked.floor);
         format!("{client} was refused revision {revision} of {floor}: {error}")

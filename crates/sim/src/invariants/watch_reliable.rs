@@ -94,7 +94,7 @@ impl Watches {
         let mut right: Vec<Event> = watch.expected(next, last, truth);
         self.events += response.events.len() as u64;
         // The previous pair of a key may be compacted when the event is sent.
-        let compacted = truth.model().compacted();
+        let compacted = truth.model().store.compacted;
         for (event, sent) in right.iter_mut().zip(&response.events) {
             if sent.prev_kv.is_none() && event.kv.mod_revision <= compacted {
                 event.prev_kv = None;
@@ -116,7 +116,7 @@ impl Watches {
     fn ended(&mut self, client: &str, response: &WatchResponse, truth: &CommittedLog) -> Check {
         let (id, at) = (response.watch_id, response.compact_revision);
         let Some(watch) = self.watches.remove(&(client.to_string(), id)) else { return Ok(()) };
-        let compacted = at > 0 && at <= truth.model().compacted();
+        let compacted = at > 0 && at <= truth.model().store.compacted;
         ensure(compacted && watch.next.is_none_or(|next| next < at), NAME, || {
             format!("watch {id} of {client} was ended: {response:?}, it was at {:?}", watch.next)
         })?;
@@ -152,7 +152,7 @@ impl Watch {
     }
 
     fn expected(&self, from: i64, to: i64, truth: &CommittedLog) -> Vec<Event> {
-        let events = truth.model().events(&self.key, &self.range_end, from, to);
+        let events = truth.model().store.events(&self.key, &self.range_end, from, to);
         let show = |event: &Event| Event {
             prev_kv: event.prev_kv.clone().filter(|_| self.prev_kv),
             ..event.clone()
