@@ -29,7 +29,7 @@ func RunEtcd(t testing.TB, config *embed.Config) *kubernetes.Client {
 	if config == nil {
 		config = NewTestConfig(t)
 	}
-	url, peerURL := freeURL(t), freeURL(t)
+	url, peerURL := freeURLs(t)
 	server := exec.Command(os.Getenv("KVORUM"), "server", "--data-dir", t.TempDir(),
 		"--listen-client-urls", url, "--advertise-client-urls", url,
 		"--listen-peer-urls", peerURL, "--initial-advertise-peer-urls", peerURL,
@@ -63,11 +63,16 @@ func RunEtcd(t testing.TB, config *embed.Config) *kubernetes.Client {
 	return client
 }
 
-func freeURL(t testing.TB) string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+// freeURLs keeps both ports open until it returns, so that they differ.
+func freeURLs(t testing.TB) (string, string) {
+	var urls [2]string
+	for i := range urls {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer listener.Close()
+		urls[i] = "http://" + listener.Addr().String()
 	}
-	defer listener.Close()
-	return "http://" + listener.Addr().String()
+	return urls[0], urls[1]
 }

@@ -52,7 +52,7 @@ impl Etcd {
 
     /// Starts an etcd with the data in `dir`.
     pub(crate) fn start_in(dir: TempDir, program: &Path, etcdctl: &Path) -> Self {
-        let [client, peer] = [free_port(), free_port()].map(|p| format!("http://127.0.0.1:{p}"));
+        let [client, peer] = free_ports().map(|p| format!("http://127.0.0.1:{p}"));
         let log = File::create(dir.path().join("log")).expect("a file");
         let child = Command::new(program)
             // The lowest cost makes passwords fast.
@@ -110,9 +110,10 @@ impl Drop for Etcd {
     }
 }
 
-fn free_port() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    listener.local_addr().expect("an address").port()
+/// Two different free ports.
+fn free_ports() -> [u16; 2] {
+    let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").expect("a port"));
+    listeners.map(|listener| listener.local_addr().expect("an address").port())
 }
 
 fn command(etcdctl: &Path, address: &str, args: &[&str]) -> Command {
