@@ -194,7 +194,7 @@ impl Simulation {
     /// Waits until all leases have expired and their keys are deleted, without any renewals.
     pub(super) fn leases_end(&mut self) -> Result<(), Failure> {
         let until = self.cluster.now() + self.patient(ENDED_MS);
-        while self.invariants.truth.model().store.leases.len() > 0 {
+        while !self.invariants.truth.model().store.leases.is_empty() {
             if self.cluster.now() >= until {
                 let count = self.invariants.truth.model().store.leases.len();
                 return Err(Failure::Liveness(format!("{count} leases do not end")));
