@@ -7,7 +7,7 @@ use crate::auth::AuthInfo;
 use crate::membership::{Claim, Standing};
 use crate::request_id::RequestId;
 
-/// The payload of a log entry. Field 4 belongs to [`LevelChange`](crate::level::Raised).
+/// The payload of a log entry. Field 4 belongs to [`LevelChange`](crate::level::LevelChange).
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Command {
     #[prost(message, required, tag = "1")]
