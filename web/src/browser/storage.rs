@@ -115,13 +115,13 @@ pub(crate) fn kept_in_tab(name: &str) -> Option<String> {
 
 /// Asks the browser not to remove this site's data by itself.
 pub(crate) async fn ask_to_keep() {
-    // `stays` tells whether the browser does so.
+    // `persisted` tells whether the browser does so.
     let _ = ask("persist").await;
 }
 
 /// Whether the browser keeps this site's data until somebody removes it. Nothing if it does not
 /// say.
-pub(crate) async fn stays() -> Option<bool> {
+pub(crate) async fn persisted() -> Option<bool> {
     ask("persisted").await.ok()?.as_bool()
 }
 

@@ -31,12 +31,17 @@ impl Page {
         });
     }
 
+    /// Whether this page's members store data that the browser deletes after a week without use.
+    pub(crate) fn data_expires(self) -> bool {
+        self.quota.get().is_some_and(|quota| quota.expires)
+    }
+
     async fn estimate_storage(self) {
-        let forgets = quota::forgets(&visit::browser());
+        let expires = quota::expires(&visit::browser());
         let quota = StorageEstimate {
             bytes: storage::bytes().await,
-            stays: storage::stays().await,
-            forgets,
+            persisted: storage::persisted().await,
+            expires,
         };
         if self.quota.get_untracked() != Some(quota) {
             self.quota.set(Some(quota));

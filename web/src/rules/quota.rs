@@ -2,20 +2,24 @@
 
 use super::text;
 
+/// The warning for browsers in which stored data [`expires`].
+pub const EXPIRY_WARNING: &str = "This browser removes the data of pages that you have not used \
+    for seven days: save a backup before a longer break.";
+
 /// What the browser reports about the data of this site.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StorageEstimate {
     /// The bytes in use, and the limit.
     pub bytes: Option<(u64, u64)>,
     /// Whether the browser deletes the data only at the user's request.
-    pub stays: Option<bool>,
+    pub persisted: Option<bool>,
     /// Whether the browser deletes the data of sites that were not used for a week.
-    pub forgets: bool,
+    pub expires: bool,
 }
 
 /// Whether a browser with this name deletes the data of a site after seven days of use without an
 /// interaction with the site. WebKit does, in Safari and in all browsers on iPhones and iPads.
-pub fn forgets(user_agent: &str) -> bool {
+pub fn expires(user_agent: &str) -> bool {
     user_agent.contains("AppleWebKit")
         && !["Chrome/", "Chromium/"].iter().any(|other| user_agent.contains(other))
 }
@@ -27,18 +31,15 @@ impl StorageEstimate {
             let (used, left) = (text::size(used), text::size(most.saturating_sub(used)));
             format!("Data in this browser: {used} used, {left} left by its own estimate.")
         });
-        let stays = self.stays.map(|stays| match stays {
+        let persisted = self.persisted.map(|persisted| match persisted {
             true => "The browser has agreed to keep it until you remove it.",
             false => {
                 "The browser was asked to keep it and has not agreed: it may remove it when \
                 the disk gets full."
             }
         });
-        let forgets = self.forgets.then_some(
-            "This browser removes the data of pages that you have not used for seven days: save a \
-             backup before a longer break.",
-        );
-        [bytes.as_deref(), stays, forgets].into_iter().flatten().collect::<Vec<_>>().join(" ")
+        let expires = self.expires.then_some(EXPIRY_WARNING);
+        [bytes.as_deref(), persisted, expires].into_iter().flatten().collect::<Vec<_>>().join(" ")
     }
 }
 
@@ -49,14 +50,14 @@ mod tests {
     #[test]
     fn known_sizes_are_shown() {
         let bytes = Some((3 << 20, 10 << 30));
-        let both = StorageEstimate { bytes, stays: Some(true), forgets: false }.text();
+        let both = StorageEstimate { bytes, persisted: Some(true), expires: false }.text();
         assert_eq!(
             both,
             "Data in this browser: 3.0 MiB used, 10.0 GiB left by its own estimate. The browser \
              has agreed to keep it until you remove it."
         );
         assert!(
-            StorageEstimate { stays: Some(false), ..StorageEstimate::default() }
+            StorageEstimate { persisted: Some(false), ..StorageEstimate::default() }
                 .text()
                 .starts_with("The browser was")
         );
@@ -71,11 +72,11 @@ mod tests {
     #[test]
     fn browsers_that_may_delete_data_are_marked() {
         let like = "Mozilla/5.0 (Macintosh; Intel Mac OS X 10_15_7) AppleWebKit/605.1.15 ";
-        assert!(forgets(&format!("{like}(KHTML, like Gecko) Version/26.1 Safari/605.1.15")));
-        assert!(!forgets(&format!("{like}(KHTML, like Gecko) Chrome/156.0 Safari/537.36")));
-        assert!(!forgets("Mozilla/5.0 (X11; Linux x86_64; rv:153.0) Gecko/20100101 Firefox/153.0"));
+        assert!(expires(&format!("{like}(KHTML, like Gecko) Version/26.1 Safari/605.1.15")));
+        assert!(!expires(&format!("{like}(KHTML, like Gecko) Chrome/156.0 Safari/537.36")));
+        assert!(!expires("Mozilla/5.0 (X11; Linux x86_64; rv:153.0) Gecko/20100101 Firefox/153.0"));
         assert!(
-            StorageEstimate { forgets: true, ..StorageEstimate::default() }
+            StorageEstimate { expires: true, ..StorageEstimate::default() }
                 .text()
                 .contains("save a backup")
         );

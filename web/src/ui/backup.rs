@@ -6,36 +6,47 @@ use leptos::prelude::*;
 use super::terminal::TerminalInput;
 use crate::browser::storage;
 use crate::page::Page;
-use crate::rules::archive;
+use crate::rules::{archive, quota};
 
 /// The backups of this page. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(super) struct Backups {
     page: Page,
     typed: TerminalInput,
-    /// The last offer; empty if the user wants none.
-    offered: RwSignal<String>,
+    /// The last offer; empty if the user wants none, and `None` until the user has chosen.
+    offered: RwSignal<Option<String>>,
 }
 
 impl Backups {
     pub(super) fn new(page: Page) -> Self {
-        let offered = RwSignal::new(storage::kept(&entry(page)).unwrap_or_default());
+        let offered = RwSignal::new(storage::kept(&entry(page)));
         Self { page, typed: expect_context(), offered }
+    }
+
+    /// The last offer; empty if offers are off. They are on by default where stored data expires.
+    fn last_offer(self) -> String {
+        let default = || self.page.data_expires().then(never_offered);
+        self.offered.get().or_else(default).unwrap_or_default()
     }
 
     fn remember(self, offered: String) {
         storage::keep(&entry(self.page), &offered);
-        self.offered.set(offered);
+        self.offered.set(Some(offered));
     }
 
     /// Saves a backup with etcdctl, in the page's terminal.
     fn save(self) {
         let (cluster, now) = (self.page.address().cluster, Date::new_0().to_iso_string());
         self.typed.run(format!("etcdctl snapshot save {cluster}-{:.10}.db", String::from(now)));
-        if !self.offered.with_untracked(String::is_empty) {
+        if !untrack(|| self.last_offer()).is_empty() {
             self.remember(archive::offered(Date::now(), self.page.revision().unwrap_or(0)));
         }
     }
+}
+
+/// The state before the first offer, which comes as soon as the cluster has any data.
+fn never_offered() -> String {
+    archive::offered(0.0, 1)
 }
 
 /// The entry of the local storage with the last offer.
@@ -46,10 +57,8 @@ fn entry(page: Page) -> String {
 #[component]
 pub(super) fn BackupRow() -> impl IntoView {
     let backups = expect_context::<Backups>();
-    let wants = move || !backups.offered.with(String::is_empty);
-    // The first offer comes as soon as the cluster has any data.
-    let toggle =
-        move |_| backups.remember(if wants() { String::new() } else { archive::offered(0.0, 1) });
+    let wants = move || !backups.last_offer().is_empty();
+    let toggle = move |_| backups.remember(if wants() { String::new() } else { never_offered() });
     view! {
         <div class="deed" data-deed="backup">
             <p>
@@ -76,13 +85,16 @@ pub(super) fn BackupOffer() -> impl IntoView {
         let is_archived =
             backups.page.status_line("archived until").is_some_and(|it| !it.contains(';'));
         let revision = backups.page.revision().filter(|_| backups.page.led.get() && !is_archived);
-        revision.is_some_and(|it| archive::is_offer_due(&backups.offered.get(), Date::now(), it))
+        revision.is_some_and(|it| archive::is_offer_due(&backups.last_offer(), Date::now(), it))
     };
     let later = move |_| backups.remember(archive::offered(Date::now(), 0));
     view! {
         <Show when=is_due>
             <div class="notice" data-notice="backup" role="status">
-                <p><strong>"There are changes that no backup has."</strong></p>
+                <p>
+                    <strong>"Some changes are not backed up. "</strong>
+                    {move || backups.page.data_expires().then_some(quota::EXPIRY_WARNING)}
+                </p>
                 <div class="actions">
                     <button type="button" on:click=move |_| backups.save()>"Save a backup"</button>
                     <button type="button" on:click=later>"Later"</button>
