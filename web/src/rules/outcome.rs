@@ -10,7 +10,7 @@ use crate::rules::text;
 const AT_ONCE_MS: f64 = 100.0;
 
 /// The milliseconds after which the page shows what a request waits for, and how long.
-const A_WHILE_MS: f64 = 1000.0;
+const SHOW_REASON_AFTER_MS: f64 = 1000.0;
 
 /// A request without an answer.
 #[derive(Clone, Debug, PartialEq)]
@@ -98,7 +98,7 @@ impl PendingRequest {
         let millis = now - self.since;
         if millis < AT_ONCE_MS {
             None
-        } else if millis < A_WHILE_MS {
+        } else if millis < SHOW_REASON_AFTER_MS {
             Some((format!("{}: waiting…", self.what), String::new()))
         } else {
             let seconds = format!(" {} s so far.", (millis / 1000.0) as u64);
