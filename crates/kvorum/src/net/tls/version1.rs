@@ -23,7 +23,7 @@ use x509_parser::extensions::{ExtendedKeyUsage, ParsedExtension};
 use x509_parser::x509::X509Version;
 
 /// The most intermediate authorities between a certificate and a trusted one, as in webpki.
-const BETWEEN_MAX: usize = 6;
+const INTERMEDIATES_MAX: usize = 6;
 /// The most signatures that are verified for one certificate, as in webpki and Go.
 const SIGNATURES_MAX: usize = 100;
 
@@ -169,7 +169,7 @@ impl Chain<'_> {
                 Err(why) => refused = why,
             }
         }
-        if below == BETWEEN_MAX {
+        if below == INTERMEDIATES_MAX {
             return Err(refused);
         }
         let between = self.between;
