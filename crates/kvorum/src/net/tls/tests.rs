@@ -241,8 +241,8 @@ async fn intermediate_certificates_may_be_in_any_order() {
     let (a, b) = (root.below("a", authority), Authority::new("b"));
     let b = Authority { certificate: a.sign(&b.about, &b.key), ..b };
     for (own, key) in [b.version1("ann", |_| ()), b.version3("ann", |_| ())] {
-        for between in [[&a, &b], [&b, &a]] {
-            let shown = [&*own, &between[0].certificate, &between[1].certificate];
+        for intermediates in [[&a, &b], [&b, &a]] {
+            let shown = [&*own, &intermediates[0].certificate, &intermediates[1].certificate];
             assert_eq!(ask(&root, &shown, &key, "").await.expect("a chain"), "ann");
         }
         let refused = ask(&root, &[&own, &a.certificate], &key, "").await.expect_err("a gap");
@@ -314,12 +314,12 @@ async fn clients_that_etcd_refuses_are_refused() {
             ["UnhandledCriticalExtension", "NameConstraintViolation"],
         ),
     ];
-    for (case, by, edit, between, whys) in cases {
+    for (case, by, edit, intermediates, whys) in cases {
         for ((own, key), why) in
             [by.version1("ann", edit), by.version3("ann", edit)].iter().zip(whys)
         {
-            let between = between.iter().map(|authority| &*authority.certificate);
-            let shown: Vec<&[u8]> = [&**own].into_iter().chain(between).collect();
+            let intermediates = intermediates.iter().map(|authority| &*authority.certificate);
+            let shown: Vec<&[u8]> = [&**own].into_iter().chain(intermediates).collect();
             let refused = ask(&root, &shown, key, "").await.expect_err(case).to_string();
             assert!(refused.contains(why), "{case}: {refused}");
         }

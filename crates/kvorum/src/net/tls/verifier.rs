@@ -114,7 +114,7 @@ impl ServerCertVerifier for Servers {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
         _: &[u8],
         now: UnixTime,
@@ -128,9 +128,11 @@ impl ServerCertVerifier for Servers {
                 let algorithms = self.handshakes.0.signature_verification_algorithms.all;
                 let roots = &authorities.roots;
                 let with = (&**roots, now, algorithms);
-                match verify_authority(certificate, between, with, version1::SERVER) {
+                match verify_authority(certificate, intermediates, with, version1::SERVER) {
                     Some(checked) => checked?,
-                    None => verify_signature_of_server(&parsed, roots, between, now, algorithms)?,
+                    None => {
+                        verify_signature_of_server(&parsed, roots, intermediates, now, algorithms)?
+                    }
                 }
             }
             verify_server_name(&parsed, name)?;
@@ -186,7 +188,7 @@ impl ClientCertVerifier for Clients {
     fn verify_client_cert(
         &self,
         certificate: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         if self.authorities.have(certificate, now)? {
@@ -195,12 +197,12 @@ impl ClientCertVerifier for Clients {
         let algorithms = self.handshakes.0.signature_verification_algorithms.all;
         let Some(old) = Version1::read(certificate) else {
             let with = (&*self.authorities.roots, now, algorithms);
-            return match verify_authority(certificate, between, with, version1::CLIENT) {
+            return match verify_authority(certificate, intermediates, with, version1::CLIENT) {
                 Some(checked) => Ok(checked.map(|()| ClientCertVerified::assertion())?),
-                None => self.signed.verify_client_cert(certificate, between, now),
+                None => self.signed.verify_client_cert(certificate, intermediates, now),
             };
         };
-        old.verify_client(between, &self.authorities.roots, now, algorithms)?;
+        old.verify_client(intermediates, &self.authorities.roots, now, algorithms)?;
         Ok(ClientCertVerified::assertion())
     }
 

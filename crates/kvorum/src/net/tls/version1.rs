@@ -54,11 +54,11 @@ impl<'a> Version1<'a> {
         CertificateError::NotValidForNameContext { expected, presented }.into()
     }
 
-    /// Verifies the certificate of a client. `between` has the other certificates that the client
+    /// Verifies the certificate of a client. `intermediates` has the other certificates that the client
     /// has sent.
     pub(super) fn verify_client(
         &self,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         roots: &RootCertStore,
         now: UnixTime,
         algorithms: &Algorithms,
@@ -68,9 +68,10 @@ impl<'a> Version1<'a> {
             return Err(CertificateError::BadEncoding);
         }
         check_time(&self.certificate, now)?;
-        let between = read(between);
+        let intermediates = read(intermediates);
         let purpose = CLIENT;
-        let mut chain = Chain { between: &between, roots, now, algorithms, purpose, signatures: 0 };
+        let mut chain =
+            Chain { intermediates: &intermediates, roots, now, algorithms, purpose, signatures: 0 };
         chain.check(self.der, &self.certificate, 0)
     }
 
@@ -115,7 +116,7 @@ pub(super) const SERVER: Purpose = |usage| usage.any || usage.server_auth;
 /// the certificate is not for an authority.
 pub(super) fn verify_authority(
     der: &CertificateDer<'_>,
-    between: &[CertificateDer<'_>],
+    intermediates: &[CertificateDer<'_>],
     (roots, now, algorithms): (&RootCertStore, UnixTime, &Algorithms),
     purpose: Purpose,
 ) -> Option<Result<(), CertificateError>> {
@@ -123,8 +124,9 @@ pub(super) fn verify_authority(
     if !certificate.basic_constraints().ok()??.value.ca {
         return None;
     }
-    let between = read(between);
-    let mut chain = Chain { between: &between, roots, now, algorithms, purpose, signatures: 0 };
+    let intermediates = read(intermediates);
+    let mut chain =
+        Chain { intermediates: &intermediates, roots, now, algorithms, purpose, signatures: 0 };
     let may = check_authority(&certificate, 0, now, purpose);
     Some(may.and_then(|()| chain.check(der, &certificate, 0)))
 }
@@ -137,7 +139,7 @@ fn read<'a>(sent: &'a [CertificateDer<'_>]) -> Vec<(&'a [u8], X509Certificate<'a
 
 /// The verification of a chain of certificates.
 struct Chain<'a> {
-    between: &'a [(&'a [u8], X509Certificate<'a>)],
+    intermediates: &'a [(&'a [u8], X509Certificate<'a>)],
     roots: &'a RootCertStore,
     now: UnixTime,
     algorithms: &'a Algorithms,
@@ -172,8 +174,8 @@ impl Chain<'_> {
         if below == INTERMEDIATES_MAX {
             return Err(refused);
         }
-        let between = self.between;
-        for (der_above, above) in between.iter().filter(|(_, c)| is_called(c, issuer)) {
+        let intermediates = self.intermediates;
+        for (der_above, above) in intermediates.iter().filter(|(_, c)| is_called(c, issuer)) {
             let checked = check_authority(above, below, self.now, self.purpose)
                 .and_then(|()| {
                     self.check_signature(der, certificate, value(above.public_key().raw)?)
