@@ -22,13 +22,13 @@ const ALLOWED: &[&str] = &[
 ];
 
 /// Packages without a licence in their metadata, and the licence from their files.
-const BY_HAND: &[(&str, &str)] = &[];
+const LICENCE_OVERRIDES: &[(&str, &str)] = &[];
 
 /// Checks every package in the lock file, for all platforms.
 pub(super) fn check(metadata: &Metadata) -> Result<()> {
     let mut findings = Vec::new();
     for package in &metadata.packages {
-        let by_hand = BY_HAND.iter().find(|(name, _)| *name == package.name.as_str());
+        let by_hand = LICENCE_OVERRIDES.iter().find(|(name, _)| *name == package.name.as_str());
         let licence = package.license.as_deref().or(by_hand.map(|(_, licence)| *licence));
         match licence.map(allowed) {
             Some(Ok(true)) => {}
