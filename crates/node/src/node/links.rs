@@ -18,7 +18,7 @@ use crate::sessions::lost;
 
 /// The number of times that the pause before another candidacy doubles. It is then longer than an
 /// election timeout.
-const CAMPAIGN_DOUBLES: u32 = 3;
+const CAMPAIGN_BACKOFF_STEPS: u32 = 3;
 
 impl Node {
     pub(super) fn link_up(&mut self, link: LinkId, kind: LinkKind) {
@@ -465,7 +465,7 @@ impl Node {
         }
         // With slow disks, candidates that retry after the same short pause would collide each
         // time.
-        let longer = self.clock.campaigns.min(CAMPAIGN_DOUBLES);
+        let longer = self.clock.campaigns.min(CAMPAIGN_BACKOFF_STEPS);
         let timing = self.config.timing;
         let mut pause = |low, high| timing.pause(&mut self.seed, low, high);
         let (low, high) = (100 << longer, 300 << longer);
