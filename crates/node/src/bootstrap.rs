@@ -13,7 +13,7 @@ pub(crate) const LEVEL: u32 = 4;
 const RETRY_MS: u64 = 500;
 
 /// … up to this number of times, because disks may be slow.
-const RETRY_DOUBLES: u32 = 4;
+const RETRY_BACKOFF_STEPS: u32 = 4;
 
 /// The attendance of the initial members, as a proposer sees it.
 #[derive(Clone, Copy, Debug)]
@@ -79,7 +79,7 @@ impl Bootstrap {
         }
         let since = *self.majority_since.get_or_insert(now);
         let all_here = attendance.here == attendance.initial;
-        let pause = RETRY_MS << self.tries.min(RETRY_DOUBLES);
+        let pause = RETRY_MS << self.tries.min(RETRY_BACKOFF_STEPS);
         let is_open = self.attempt.as_ref().is_some_and(|attempt| now < attempt.started_at + pause);
         if !attendance.is_first || is_open || !(all_here || now >= since + patience) {
             return None;

@@ -33,7 +33,7 @@ const RETRY_MS: u64 = 300;
 
 /// … up to this number of times. A peer that has refused this member never answers. With a longer
 /// pause the handshake would be late when a link works again.
-const RETRY_DOUBLES: u32 = 3;
+const RETRY_BACKOFF_STEPS: u32 = 3;
 
 /// The most addresses of one member that are kept. A longer list is ignored.
 const URLS: usize = 16;
@@ -168,7 +168,7 @@ impl Greeting<'_> {
 
     /// Repeats the hellos that were not answered for a while.
     pub(crate) fn retry(&mut self) -> Vec<Action> {
-        let pause = |handshake: &Handshake| RETRY_MS << handshake.tries.min(RETRY_DOUBLES);
+        let pause = |handshake: &Handshake| RETRY_MS << handshake.tries.min(RETRY_BACKOFF_STEPS);
         let late = |handshake: &Handshake| handshake.greeted_at + pause(handshake) <= self.now;
         let mut due = Vec::new();
         for (name, peer) in &self.peers.by_name {
