@@ -19,7 +19,7 @@ const LANE: f64 = 8.0;
 const BELOW: f64 = 27.0;
 /// The number of members above which their texts are omitted, and only links with the leader are
 /// drawn, because others would overlap.
-const CROWD: usize = 7;
+const DETAILED_MEMBERS_MAX: usize = 7;
 /// The longest name that is drawn within a member.
 const NAME_CHARS: usize = 5;
 
@@ -53,7 +53,7 @@ pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl Int
     let pairs = move || {
         names.with(|names| {
             let shown = |(a, b): &(usize, usize)| {
-                names.len() <= CROWD
+                names.len() <= DETAILED_MEMBERS_MAX
                     || leader.get().is_some_and(|leader| [*a, *b].contains(&leader))
             };
             let pair = |(a, b): (usize, usize)| (names[a].clone(), names[b].clone());
@@ -127,7 +127,7 @@ fn Node(name: String, still: Memo<Scene>, picked: RwSignal<Option<Part>>) -> imp
     // The width of a letter is about three quarters of its height.
     let font = move || format!("font-size: {:.1}px", (2.4 * radius() / chars).min(0.63 * radius()));
     let about = move || match count.get() {
-        ..=CROWD => member.with(|m| if is_long { long_text(m) } else { text(m) }),
+        ..=DETAILED_MEMBERS_MAX => member.with(|m| if is_long { long_text(m) } else { text(m) }),
         _ => String::new(),
     };
     view! {
