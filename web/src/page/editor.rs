@@ -16,7 +16,7 @@ use crate::rules::outcome::{Outcome, PendingRequest};
 use crate::rules::{bytes, command, outcome, text};
 
 /// How long to wait before the page looks what became of a put without an answer.
-const FATE_MS: u32 = 1000;
+const OUTCOME_POLL_MS: u32 = 1000;
 
 /// The editor's state. Copies share it.
 #[derive(Clone, Copy)]
@@ -303,7 +303,7 @@ impl Editor {
     fn learn_fate(self, turn: u64, what: String, seen: KeyValue, value: Bytes) {
         spawn_local(async move {
             loop {
-                time::sleep(FATE_MS).await;
+                time::sleep(OUTCOME_POLL_MS).await;
                 if self.is_over(turn) {
                     return;
                 }
