@@ -269,7 +269,7 @@ impl Editor {
                 Err(error) => {
                     self.outcome.set(Some(Outcome::of_write(&what, &error)));
                     if outcome::is_unknown(&error) {
-                        self.learn_fate(turn, what, seen, value);
+                        self.resolve_unknown_outcome(turn, what, seen, value);
                     }
                 }
             }
@@ -300,7 +300,7 @@ impl Editor {
     }
 
     /// Finds out what became of a put without an answer, as soon as its key can be read.
-    fn learn_fate(self, turn: u64, what: String, seen: KeyValue, value: Bytes) {
+    fn resolve_unknown_outcome(self, turn: u64, what: String, seen: KeyValue, value: Bytes) {
         spawn_local(async move {
             loop {
                 time::sleep(OUTCOME_POLL_MS).await;
