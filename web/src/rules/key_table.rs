@@ -307,7 +307,7 @@ mod tests {
     use api::kv::{KeyValue, ResponseHeader};
     use api::watch::EventType;
 
-    const IN_TOUCH: Connectivity = Connectivity { reached: true, led: true };
+    const CONNECTED: Connectivity = Connectivity { reached: true, led: true };
 
     fn scope(prefix: &str, revision: &str) -> Scope {
         Scope::parse(prefix, revision, false).expect("it is good")
@@ -340,7 +340,7 @@ mod tests {
     }
 
     fn caption_of(table: &KeyTable) -> Option<String> {
-        table.caption(IN_TOUCH).map(|caption| caption.text)
+        table.caption(CONNECTED).map(|caption| caption.text)
     }
 
     #[test]
@@ -406,7 +406,7 @@ mod tests {
     #[test]
     fn a_serializable_read_is_labelled() {
         let table = table(Scope::parse("", "", true).expect("it is good"));
-        let caption = table.caption(IN_TOUCH).expect("there are rows");
+        let caption = table.caption(CONNECTED).expect("there are rows");
         assert_eq!(caption.text, "All keys in member 2’s own copy, live since revision 9.");
         assert_eq!(caption.answered, "Answered by member 2 in 3.0 ms.");
     }
