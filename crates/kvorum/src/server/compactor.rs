@@ -24,7 +24,7 @@ use crate::net::task::{CallOptions, TaskHandle};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 /// How often the revision is noted in a period, or in an hour if that is shorter.
-const LOOKS: u32 = 10;
+const SAMPLES_PER_PERIOD: u32 = 10;
 /// The pause between two checks, if a number of revisions is kept.
 const REVISIONS_PAUSE: Duration = Duration::from_secs(5 * 60);
 
@@ -89,7 +89,7 @@ impl Compactor {
     /// The pause between two checks.
     fn pause(&self) -> Duration {
         match self.retention {
-            Retention::Period(period) => period.min(HOUR) / LOOKS,
+            Retention::Period(period) => period.min(HOUR) / SAMPLES_PER_PERIOD,
             Retention::Revisions(_) => REVISIONS_PAUSE,
         }
     }
