@@ -80,13 +80,13 @@ pub(crate) async fn held(prefix: &str) -> BTreeSet<String> {
 }
 
 /// How many times the page looks for a waiting request, and the pause between.
-const LOOKS: u32 = 10;
+const POLLS: u32 = 10;
 const LOOK_MS: u32 = 50;
 
 /// Whether any page of this browser waits for a lock. The message of such a page may arrive before
 /// the browser lists its request, so this looks several times.
 pub(crate) async fn is_awaited(name: &str) -> bool {
-    for _ in 0..LOOKS {
+    for _ in 0..POLLS {
         if names("pending").await.is_ok_and(|names| names.iter().any(|awaited| awaited == name)) {
             return true;
         }
