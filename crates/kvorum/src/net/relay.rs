@@ -40,7 +40,7 @@ const FULL_BYTES: usize = LINK_QUEUE_BYTES / 4 * 3;
 /// The interval at which the relay looks for members that no longer answer. Members answer their
 /// peers within a heartbeat, and a silent leader is replaced within an election timeout. The
 /// interval is long enough for members on a busy machine.
-const LOOK_EVERY: Duration = Duration::from_millis(1500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(1500);
 
 /// The most sockets of one address. A school class behind one router needs fewer.
 const SOCKETS_PER_ADDRESS: usize = 256;
@@ -235,7 +235,7 @@ struct RelayTask {
 
 impl RelayTask {
     async fn run(mut self, mut events: mpsc::Receiver<Event>) {
-        let mut look = interval(LOOK_EVERY);
+        let mut look = interval(CHECK_INTERVAL);
         // After the computer has slept, members still get a full interval to answer.
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {

@@ -31,7 +31,7 @@ const CONSOLES: usize = 64;
 /// The pause before a console registers again after the relay has closed its link.
 const ATTACH_PAUSE: Duration = Duration::from_millis(100);
 /// The interval at which a console checks whether there has been no leader for too long.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// All consoles, by cluster.
 #[derive(Clone)]
@@ -72,7 +72,7 @@ async fn run(
     mut asks: mpsc::UnboundedReceiver<TaskRequest>,
 ) {
     let mut console_client = ConsoleClient::new();
-    let mut look = interval(LOOK_EVERY);
+    let mut look = interval(CHECK_INTERVAL);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     while let Ok(mut link) = attach(&cluster, &relay).await {
         loop {
