@@ -81,7 +81,7 @@ pub(crate) async fn held(prefix: &str) -> BTreeSet<String> {
 
 /// How many times the page looks for a waiting request, and the pause between.
 const POLLS: u32 = 10;
-const LOOK_MS: u32 = 50;
+const POLL_MS: u32 = 50;
 
 /// Whether any page of this browser waits for a lock. The message of such a page may arrive before
 /// the browser lists its request, so this looks several times.
@@ -90,7 +90,7 @@ pub(crate) async fn is_awaited(name: &str) -> bool {
         if names("pending").await.is_ok_and(|names| names.iter().any(|awaited| awaited == name)) {
             return true;
         }
-        time::sleep(LOOK_MS).await;
+        time::sleep(POLL_MS).await;
     }
     false
 }

@@ -13,7 +13,7 @@ use crate::rules::progress::Progress;
 use crate::rules::{alarm, outcome};
 
 /// How often the alarms are read. Others raise and disarm them, too.
-const LOOK_MS: u32 = 5000;
+const POLL_MS: u32 = 5000;
 
 /// How long to wait after a refused write before the alarms are read: the alarm is raised a moment
 /// after the refusal.
@@ -29,7 +29,7 @@ impl Page {
         });
         spawn_local(async move {
             loop {
-                time::sleep(LOOK_MS).await;
+                time::sleep(POLL_MS).await;
                 self.look_at_alarms().await;
             }
         });

@@ -12,7 +12,7 @@ use super::Page;
 use crate::browser::time;
 
 /// The pause between two reads of the leases.
-const LOOK_MS: u32 = 1000;
+const POLL_MS: u32 = 1000;
 
 /// The most leases that are shown.
 const SHOWN: usize = 50;
@@ -73,7 +73,7 @@ impl Leases {
                 return None;
             }
         }
-        time::sleep(LOOK_MS).await;
+        time::sleep(POLL_MS).await;
         self.all.try_with_untracked(|_| ())
     }
 

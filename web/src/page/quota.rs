@@ -8,7 +8,7 @@ use crate::browser::{storage, time, visit};
 use crate::rules::quota::{self, StorageEstimate};
 
 /// How often the page asks for the space. The browser does not report changes.
-const LOOK_MS: u32 = 5000;
+const POLL_MS: u32 = 5000;
 
 impl Page {
     /// A member of this page stores data in the browser. The page asks the browser, once, to keep
@@ -26,7 +26,7 @@ impl Page {
         spawn_local(async move {
             loop {
                 self.estimate_storage().await;
-                time::sleep(LOOK_MS).await;
+                time::sleep(POLL_MS).await;
             }
         });
     }

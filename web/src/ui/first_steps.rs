@@ -16,7 +16,7 @@ use crate::rules::first_steps::Step;
 const ELECTION_MS: f64 = 15_000.0;
 
 /// The interval between two checks.
-const LOOK_MS: u32 = 20;
+const POLL_MS: u32 = 20;
 
 /// Shows one task at a time: put a key, crash the leader, restart it.
 #[component]
@@ -123,7 +123,7 @@ async fn until(holds: impl Fn() -> bool) -> bool {
         if time::now_ms() > end {
             return false;
         }
-        time::sleep(LOOK_MS).await;
+        time::sleep(POLL_MS).await;
     }
     true
 }
