@@ -30,7 +30,7 @@ const FLUSH_FACTOR: usize = 4;
 
 /// The number of a snapshot's pieces after which a commit is made durable. Otherwise all pieces
 /// would have to be synced at the end.
-const LOOSE_PIECES: usize = 64;
+const UNSYNCED_PIECES_MAX: usize = 64;
 
 /// The estimated growth of the file for each byte of rows: redb's pages have powers of two as
 /// sizes, and overwritten pages are free only after the next change.
@@ -408,7 +408,7 @@ where
         }
         // Most pieces need not be durable at once, because the leader keeps its log until it has
         // sent the last one.
-        let safe = self.next()?.store.generation.non_durable_commits() >= LOOSE_PIECES;
+        let safe = self.next()?.store.generation.non_durable_commits() >= UNSYNCED_PIECES_MAX;
         change.commit(None, safe)?;
         Ok(Progress::Done(Done::Ready))
     }
