@@ -18,7 +18,7 @@ use tracing_subscriber::fmt::writer::{BoxMakeWriter, MakeWriterExt as _};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-pub(crate) use sidecar::NEWS;
+pub(crate) use sidecar::USER_LOG;
 
 /// A server's flags for logging, as in etcd.
 #[derive(Clone, Debug, clap::Args)]

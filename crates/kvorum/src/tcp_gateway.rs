@@ -13,7 +13,7 @@ use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 
-use crate::log::NEWS;
+use crate::log::USER_LOG;
 
 /// The time after which a member that does not accept a connection counts as down.
 const CONNECT: Duration = Duration::from_secs(5);
@@ -68,7 +68,7 @@ pub(crate) async fn run(args: GatewayArgs) -> Result<()> {
     let listener = TcpListener::bind(&args.listen_addr);
     let listener =
         listener.await.with_context(|| format!("cannot listen at {}", args.listen_addr))?;
-    tracing::info!(target: NEWS, "ready to proxy client requests at {}", listener.local_addr()?);
+    tracing::info!(target: USER_LOG, "ready to proxy client requests at {}", listener.local_addr()?);
     loop {
         match listener.accept().await {
             Ok((client, _)) => drop(tokio::spawn(members.serve(client))),

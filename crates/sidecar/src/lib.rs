@@ -27,7 +27,7 @@ use crate::follow::Replica;
 use crate::member::Member;
 
 /// The target of log messages that are meant for users. They are shown by default.
-pub const NEWS: &str = "news";
+pub const USER_LOG: &str = "news";
 
 /// The process in which a sidecar runs.
 pub trait Host: Send + Sync {

@@ -26,7 +26,7 @@ use tonic_health::server::health_reporter;
 use self::reads::Reads;
 use self::watches::{WatchAnswer, Watches};
 use crate::ctl::grpc::Members;
-use crate::log::NEWS;
+use crate::log::USER_LOG;
 use crate::net::callers::{Callers, ToMember};
 use crate::net::listen::{self, Port, STREAMS_MAX};
 use crate::net::origin::{self, Addresses};
@@ -117,7 +117,7 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
         tokio::spawn(listen::accept(listener, port.clone(), stop.clone()));
     }
     drop((port, stop));
-    tracing::info!(target: NEWS, "ready to proxy client requests at {}", addresses.page());
+    tracing::info!(target: USER_LOG, "ready to proxy client requests at {}", addresses.page());
     tokio::spawn(Proxy::new(members).run(asks));
     stop::wait_for_signal().await?;
     stopper.stop().await;

@@ -58,7 +58,7 @@ use self::disk::Disk;
 use self::flags::{ServerArgs, Settings};
 use self::host::{End, NodeHandle, Peers};
 use self::peers::Dialed;
-use crate::log::NEWS;
+use crate::log::USER_LOG;
 use crate::metrics::Metrics;
 use crate::net::listen::{Listener, Port, STREAMS_MAX};
 use crate::net::origin;
@@ -195,7 +195,7 @@ where
     connect_peers(&settings, (peer_listeners, of_peers), peer_tls, &node, &stop);
     // `stopper` waits until all clones of this are dropped.
     drop(stop);
-    tracing::info!(target: NEWS, "clients are served at {page}");
+    tracing::info!(target: USER_LOG, "clients are served at {page}");
     tokio::spawn(report_ready(node.clone(), health));
 
     let result = tokio::select! {
@@ -238,7 +238,7 @@ async fn report_ready(node: NodeHandle, health: HealthReporter) {
         }
     }
     health.set_service_status("", ServingStatus::Serving).await;
-    tracing::info!(target: NEWS, "ready to serve client requests");
+    tracing::info!(target: USER_LOG, "ready to serve client requests");
     if let Err(error) = notify_systemd() {
         tracing::warn!("systemd does not hear that this member is ready: {error}");
     }

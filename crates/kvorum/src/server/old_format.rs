@@ -6,7 +6,7 @@ use anyhow::Result;
 use node::StorageLimits;
 use storage::{Directory, LogOptions, Opened};
 
-use crate::log::NEWS;
+use crate::log::USER_LOG;
 use crate::net::url::ListenUrl;
 
 /// The peer URLs of the initial members, by name.
@@ -35,7 +35,7 @@ where
     match migrate::migrate(directory, log, cache_bytes, urls)? {
         true => {
             tracing::info!(
-                target: NEWS,
+                target: USER_LOG,
                 "the data directory was written by an early version, and is converted; that \
                  version cannot read it any more"
             );

@@ -12,7 +12,7 @@ use api::{Code, Error};
 
 use super::replica::Replica;
 use super::unversioned::NEW_LEASES;
-use crate::NEWS;
+use crate::USER_LOG;
 
 impl Replica {
     /// Stops the writes of the followed cluster, waits for its last one, and lets this cluster take
@@ -40,7 +40,7 @@ impl Replica {
             ))
         })?;
         tracing::warn!(
-            target: NEWS,
+            target: USER_LOG,
             "this cluster takes writes from now on, and cluster {cluster:x} takes none: it has the \
              alarm CORRUPT"
         );

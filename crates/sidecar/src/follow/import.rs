@@ -22,7 +22,7 @@ use super::load::Loaded;
 use super::local::Local;
 use super::parts::{ChangeBatch, Parts};
 use super::replica::Replica;
-use crate::NEWS;
+use crate::USER_LOG;
 
 /// The position, in its revision, of the first deletion that this server adds: behind all real
 /// ones.
@@ -38,7 +38,7 @@ impl Replica {
             true => self.gone(&rows, compacted).await?,
             false => Vec::new(),
         };
-        tracing::info!(target: NEWS, "taking over the data of cluster {cluster:x}");
+        tracing::info!(target: USER_LOG, "taking over the data of cluster {cluster:x}");
         let part = |ChangeBatch { rows, more, before }| FollowRequest {
             cluster,
             rows,
@@ -81,7 +81,7 @@ impl Replica {
             ..<_>::default()
         })
         .await?;
-        tracing::info!(target: NEWS, "following cluster {cluster:x} from revision {revision} on");
+        tracing::info!(target: USER_LOG, "following cluster {cluster:x} from revision {revision} on");
         Ok(())
     }
 

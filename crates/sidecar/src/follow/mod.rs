@@ -37,7 +37,7 @@ pub(crate) fn start(source: Source, member: &Arc<Member>) -> Arc<Replica> {
         tokio::select! {
             biased;
             () = member.until(|state| state.follows == Some(false)) => tracing::info!(
-                target: crate::NEWS,
+                target: crate::USER_LOG,
                 "this cluster has stopped following another one: --follow has no effect any more"
             ),
             never = running.measure_lag() => match never {},
