@@ -28,7 +28,7 @@ const KEYS_MAX: u64 = 256;
 
 /// The size above which counts are not saved: the summary of the base contains them, and has to fit
 /// in one frame. Only very long keys with long common prefixes need so much.
-const NOTED_BYTES: usize = 4 * 1024 * 1024;
+const SAVED_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// The lowest key. The first stretch begins here, and so do requests for all keys.
 const FIRST: Bytes = Bytes::from_static(&[0]);
@@ -106,7 +106,7 @@ impl Counts {
         let noted: Option<Vec<NotedStretch>> = noted.collect();
         let note =
             noted.map_or_else(Vec::new, |stretches| SavedCounts { stretches }.encode_to_vec());
-        if note.len() > NOTED_BYTES { Bytes::new() } else { note.into() }
+        if note.len() > SAVED_BYTES_MAX { Bytes::new() } else { note.into() }
     }
 
     /// Records that a key was created or deleted at revision `at`.
