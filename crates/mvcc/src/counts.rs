@@ -58,12 +58,12 @@ pub(crate) struct Counts {
 #[derive(Clone, PartialEq, Message)]
 struct SavedCounts {
     #[prost(message, repeated, tag = "1")]
-    stretches: Vec<NotedStretch>,
+    stretches: Vec<SavedStretch>,
 }
 
 /// A stretch in the form in which a base saves it.
 #[derive(Clone, PartialEq, Message)]
-struct NotedStretch {
+struct SavedStretch {
     #[prost(bytes = "bytes", tag = "1")]
     first: Bytes,
     #[prost(uint64, tag = "2")]
@@ -101,9 +101,9 @@ impl Counts {
     pub(crate) fn note(&self) -> Bytes {
         let noted = self.stretches.iter().map(|(first, stretch)| {
             let (first, changed) = (first.clone(), stretch.changed);
-            stretch.keys.map(|keys| NotedStretch { first, keys, changed })
+            stretch.keys.map(|keys| SavedStretch { first, keys, changed })
         });
-        let noted: Option<Vec<NotedStretch>> = noted.collect();
+        let noted: Option<Vec<SavedStretch>> = noted.collect();
         let note =
             noted.map_or_else(Vec::new, |stretches| SavedCounts { stretches }.encode_to_vec());
         if note.len() > SAVED_BYTES_MAX { Bytes::new() } else { note.into() }
