@@ -26,13 +26,13 @@ pub struct FreeSpace {
 }
 
 /// The free space while the whole reserve is available.
-const PLENTY: FreeSpace = FreeSpace { bytes: u64::MAX, low: false };
+const UNLIMITED: FreeSpace = FreeSpace { bytes: u64::MAX, low: false };
 
 impl<D: Directory> Journal<D> {
     /// A journal for an open log.
     #[must_use]
     pub fn new(log: Log<D>) -> Self {
-        Self { log, waiting: VecDeque::new(), reported: PLENTY }
+        Self { log, waiting: VecDeque::new(), reported: UNLIMITED }
     }
 
     /// Adds a batch. It is written now, or once the disk has space.
@@ -85,7 +85,7 @@ impl<D: Directory> Journal<D> {
         let free_space = match (self.waiting.is_empty(), self.log.is_low()) {
             (false, _) => FreeSpace { bytes: 0, low: true },
             (true, true) => FreeSpace { bytes: self.log.free_space(), low: true },
-            (true, false) => PLENTY,
+            (true, false) => UNLIMITED,
         };
         let changed = free_space != self.reported;
         self.reported = free_space;
