@@ -38,7 +38,7 @@ const ROUNDS: u64 = 4;
 const QUIET_MS: u64 = 1500;
 
 /// The number of such periods for which delayed requests may still arrive.
-const QUIETS: u64 = 10;
+const QUIET_PERIODS: u64 = 10;
 
 /// The most frames from one member to another in a virtual second without requests. More would be
 /// an endless exchange.
@@ -240,7 +240,7 @@ impl Simulation {
     pub(super) fn settle(&mut self) -> Result<(), Failure> {
         let mut frames = 0;
         // A throttled link may still delay an old request.
-        for _ in 0..QUIETS {
+        for _ in 0..QUIET_PERIODS {
             let last = self.invariants.truth.last();
             frames = self.run_idle()?;
             if self.invariants.truth.last() == last {
