@@ -124,7 +124,7 @@ pub enum Rule {
 const RULES: [(Rule, &str); 4] =
     [(Rule::Sync, "sync"), (Rule::Vote, "vote"), (Rule::Entry, "entry"), (Rule::Disk, "disk")];
 
-const WAYS: [(LinkCondition, &str); 4] = [
+const LINK_CONDITIONS: [(LinkCondition, &str); 4] = [
     (LinkCondition::Good, "mend"),
     (LinkCondition::Slow, "slow"),
     (LinkCondition::Lossy, "lossy"),
@@ -274,7 +274,7 @@ impl Act {
                 }
             },
             verb => {
-                let way = WAYS.iter().find(|(_, name)| *name == verb);
+                let way = LINK_CONDITIONS.iter().find(|(_, name)| *name == verb);
                 let (way, _) = way.ok_or_else(|| format!("Nobody here knows how to “{verb}”."))?;
                 Self::Link(member(words.next())?, member(words.next())?, *way)
             }
@@ -293,7 +293,7 @@ impl fmt::Display for Act {
             Self::Start(all) => write_all(f, "start", all),
             Self::Freeze(m) => write!(f, "freeze+{m}"),
             Self::Thaw(m) => write!(f, "thaw+{m}"),
-            Self::Link(a, b, way) => write!(f, "{}+{a}+{b}", name_of(&WAYS, *way)),
+            Self::Link(a, b, way) => write!(f, "{}+{a}+{b}", name_of(&LINK_CONDITIONS, *way)),
             Self::Part(side) => write_all(f, "part", side),
             Self::Heal => f.write_str("heal"),
             Self::Clock(m, percent) => write!(f, "clock+{m}+{percent}"),
