@@ -14,7 +14,7 @@
 use crate::rules::backoff;
 
 /// The milliseconds after which a run counts as successful, so that earlier crashes are forgotten.
-pub const WELL_MS: u64 = 30_000;
+pub const STABLE_AFTER_MS: u64 = 30_000;
 
 /// Where a member keeps its data.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -206,7 +206,8 @@ impl Lifecycle {
         if self.phase == Phase::Leaving {
             return self.end(Phase::Stopped);
         }
-        if self.runs_since.take().is_some_and(|since| now.saturating_sub(since) >= WELL_MS) {
+        if self.runs_since.take().is_some_and(|since| now.saturating_sub(since) >= STABLE_AFTER_MS)
+        {
             self.crashes = 0;
         }
         self.crashes = self.crashes.saturating_add(1);
@@ -250,9 +251,13 @@ mod tests {
         assert_eq!(life.after(801, crash()), Reaction::StartAfter(1000), "soon after a report");
         life.after(1801, MemberEvent::Started);
         life.after(2000, MemberEvent::Reported);
-        assert_eq!(life.after(1999 + WELL_MS, crash()), Reaction::StartAfter(2000));
-        life.after(4000 + WELL_MS, MemberEvent::Started);
-        assert_eq!(life.after(9 * WELL_MS, crash()), Reaction::StartAfter(4000), "it never ran");
+        assert_eq!(life.after(1999 + STABLE_AFTER_MS, crash()), Reaction::StartAfter(2000));
+        life.after(4000 + STABLE_AFTER_MS, MemberEvent::Started);
+        assert_eq!(
+            life.after(9 * STABLE_AFTER_MS, crash()),
+            Reaction::StartAfter(4000),
+            "it never ran"
+        );
     }
 
     #[test]
@@ -265,7 +270,7 @@ mod tests {
         life.after(100, MemberEvent::Reported);
         life.after(20_000, MemberEvent::Reported);
         let crash = MemberEvent::Crashed("trap".into());
-        assert_eq!(life.after(100 + WELL_MS, crash), Reaction::StartAfter(250));
+        assert_eq!(life.after(100 + STABLE_AFTER_MS, crash), Reaction::StartAfter(250));
     }
 
     #[test]
