@@ -12,10 +12,10 @@ use crate::table::{Field, Kind, Message};
 /// may need two levels each. The deepest transaction that is allowed fits.
 const DEPTH: u32 = 150;
 
-const UNPADDED_TOO: GeneralPurposeConfig =
+const OPTIONAL_PADDING: GeneralPurposeConfig =
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
-const BASE64: GeneralPurpose = GeneralPurpose::new(&STANDARD, UNPADDED_TOO);
-const BASE64_URL: GeneralPurpose = GeneralPurpose::new(&URL_SAFE, UNPADDED_TOO);
+const BASE64: GeneralPurpose = GeneralPurpose::new(&STANDARD, OPTIONAL_PADDING);
+const BASE64_URL: GeneralPurpose = GeneralPurpose::new(&URL_SAFE, OPTIONAL_PADDING);
 
 /// The reason why JSON is not a valid message.
 #[derive(Clone, Debug, PartialEq, Eq)]
