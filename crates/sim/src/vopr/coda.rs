@@ -5,7 +5,7 @@ use storage::Crash;
 
 use super::Failure;
 use super::life::{Impostor, LED_MS, Simulation};
-use super::plan::Coda;
+use super::plan::AfterRecovery;
 use crate::cluster::Cluster;
 use crate::invariants::identity;
 
@@ -16,11 +16,11 @@ impl Simulation {
     /// Runs the end that the plan has chosen.
     pub(super) fn coda(&mut self) -> Result<(), Failure> {
         let what = match self.plan.coda {
-            Coda::None => return Ok(()),
-            Coda::Replaced => return self.replace(),
-            Coda::Guests => return self.guests(),
-            Coda::Wiped => "wiped",
-            Coda::RolledBack => "rolled back",
+            AfterRecovery::None => return Ok(()),
+            AfterRecovery::Replaced => return self.replace(),
+            AfterRecovery::Guests => return self.guests(),
+            AfterRecovery::Wiped => "wiped",
+            AfterRecovery::RolledBack => "rolled back",
         };
         let count = self.members.len() as u64;
         let machine = self.members[self.random.between(0, count) as usize].clone();
@@ -31,7 +31,7 @@ impl Simulation {
         let image = self.cluster.image(&machine);
         self.impostor = Some(Impostor { machine: machine.clone(), image });
         match self.plan.coda {
-            Coda::RolledBack => self.cluster.set_disk(&machine, old),
+            AfterRecovery::RolledBack => self.cluster.set_disk(&machine, old),
             _ => self.cluster.wipe(&machine),
         }
         self.tally.count(if what == "wiped" { "wiped directory" } else { "rolled back" }, 1);

@@ -39,7 +39,7 @@ pub struct Plan {
     /// The milliseconds that a step of a job takes.
     pub step_ms: u64,
     /// What happens after the cluster has recovered.
-    pub coda: Coda,
+    pub coda: AfterRecovery,
     /// Whether members start one after the other, with faults before the cluster has formed.
     pub early: bool,
     /// Whether clients have leases. Then all clocks are correct, because they decide whether a
@@ -53,7 +53,7 @@ pub struct Plan {
 
 /// What happens after the cluster has recovered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Coda {
+pub enum AfterRecovery {
     /// Nothing.
     None,
     /// A member returns with an empty directory.
@@ -77,12 +77,12 @@ impl Plan {
         let slow = random.in_1000(250);
         let coda = match random.between(0, 4) {
             // Without the only voter, the other members could not continue.
-            _ if members - learners == 1 => Coda::None,
-            0 => Coda::Wiped,
-            1 => Coda::RolledBack,
-            2 if members - learners > 2 => Coda::Replaced,
-            3 => Coda::Guests,
-            _ => Coda::None,
+            _ if members - learners == 1 => AfterRecovery::None,
+            0 => AfterRecovery::Wiped,
+            1 => AfterRecovery::RolledBack,
+            2 if members - learners > 2 => AfterRecovery::Replaced,
+            3 => AfterRecovery::Guests,
+            _ => AfterRecovery::None,
         };
         let mut plan = Self {
             members,
