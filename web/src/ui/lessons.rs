@@ -7,7 +7,7 @@ use super::command::Command;
 use super::word::Word;
 use super::{focus, highlight};
 use crate::browser::{self, storage, visit};
-use crate::rules::lesson::{Course, Facts, Guess, Lesson, Run, Stage, Step, runs};
+use crate::rules::lesson::{Facts, Guess, Lesson, LessonProgress, Run, Stage, Step, runs};
 
 /// The file with the names of all lesson files in order, one per line.
 const LIST: &str = "lessons/list.txt";
@@ -200,7 +200,7 @@ fn List(lessons: Lessons) -> impl IntoView {
 /// One lesson, from its first step to its last.
 #[component]
 fn Open(lessons: Lessons, lesson: Lesson) -> impl IntoView {
-    let course = RwSignal::new(Course::default());
+    let course = RwSignal::new(LessonProgress::default());
     let title = lesson.title.clone();
     let intro = lesson.intro.iter().map(|text| view! { <p>{prose(text)}</p> }).collect_view();
     let steps = lesson.steps.clone();
@@ -262,7 +262,7 @@ enum Progress {
 fn StepItem(
     at: usize,
     step: Step,
-    course: RwSignal<Course>,
+    course: RwSignal<LessonProgress>,
     taught: StoredValue<Lesson>,
     lessons: Lessons,
 ) -> impl IntoView {
@@ -321,7 +321,12 @@ fn StepItem(
 }
 
 #[component]
-fn Ask(at: usize, guess: Guess, course: RwSignal<Course>, lessons: Lessons) -> impl IntoView {
+fn Ask(
+    at: usize,
+    guess: Guess,
+    course: RwSignal<LessonProgress>,
+    lessons: Lessons,
+) -> impl IntoView {
     // The question uses the facts at the time when it appears.
     let fill = |text: &str| {
         untrack(|| course.with(|c| lessons.facts.with(|facts| c.fill(at, text, facts))))
@@ -340,7 +345,11 @@ fn Ask(at: usize, guess: Guess, course: RwSignal<Course>, lessons: Lessons) -> i
     }
 }
 
-fn guessed(at: usize, guess: &Guess, course: RwSignal<Course>) -> Option<impl IntoView + use<>> {
+fn guessed(
+    at: usize,
+    guess: &Guess,
+    course: RwSignal<LessonProgress>,
+) -> Option<impl IntoView + use<>> {
     let guessed = course.with_untracked(|course| course.guessed(at, guess))?;
     let right = guessed.chosen == guessed.right;
     let text = match right {

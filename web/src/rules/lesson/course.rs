@@ -4,7 +4,7 @@ use super::{Facts, Guess, Lesson};
 
 /// The progress of a learner in a lesson. A completed step stays completed.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Course {
+pub struct LessonProgress {
     /// The index of the current step. At the end it is the number of steps.
     pub at: usize,
     /// The chosen answer to the question of each step.
@@ -25,7 +25,7 @@ pub struct Guessed {
     pub right: String,
 }
 
-impl Course {
+impl LessonProgress {
     /// Handles new facts, and completes steps whose conditions hold.
     pub fn take(&mut self, lesson: &Lesson, facts: &Facts) {
         let mut now = facts.clone();
@@ -113,7 +113,7 @@ until: leader != none
     #[test]
     fn steps_complete_themselves_after_the_guess() {
         let lesson = Lesson::parse(LESSON).unwrap();
-        let mut course = Course::default();
+        let mut course = LessonProgress::default();
         course.take(&lesson, &facts(5, "1"));
         course.take(&lesson, &facts(5, "1"));
         assert_eq!(course.at, 0);

@@ -1,7 +1,7 @@
 //! Lessons: texts with steps that are completed automatically.
 //!
 //! A lesson is a text file, so that teachers can write one without a compiler;
-//! `web/lessons/README.md` describes the format. [`Lesson::parse`] reads it, and a [`Course`] uses
+//! `web/lessons/README.md` describes the format. [`Lesson::parse`] reads it, and a [`LessonProgress`] uses
 //! the [`Facts`] about a cluster to complete its steps. The cluster consists of the members of this
 //! page, or of simulated ones.
 
@@ -10,7 +10,7 @@ mod facts;
 mod parse;
 mod text;
 
-pub use course::{Course, Guessed};
+pub use course::{Guessed, LessonProgress};
 pub use facts::{Condition, Facts};
 pub use text::{Run, runs};
 
