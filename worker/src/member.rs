@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use api::Message;
 use api::report::MemberReport;
 use api::session::ClientMessage;
-use api::sidecar::{Duties, FromSidecar};
+use api::sidecar::{FromSidecar, SidecarTasks};
 use kvorum_disk::Disk;
 use node::{Hashing, Input, LinkId, LinkKind, Node, Output, StorageLimits};
 use serde::Serialize;
@@ -76,7 +76,7 @@ impl Member {
         let opened = Opened::open(disk.clone(), log, store_worker, node::generation)?;
         let Opened { journal, store_worker, recovered, base } = opened;
         let mut node = Node::new(config, millis(now), &recovered, base)?;
-        let duties = Duties { follows: false, archives: options.archives() == Some(true) };
+        let duties = SidecarTasks { follows: false, archives: options.archives() == Some(true) };
         node.handle(millis(now), Input::Sidecar(duties.into()));
         if options.is_branch() == Some(true) {
             node.freeze_leases();

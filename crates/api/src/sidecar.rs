@@ -32,7 +32,7 @@ one_of! {
     /// A message from a sidecar to its node.
     FromSidecar {
         /// The first message, which says what the sidecar does. Without any duty it is the last.
-        Duties(Duties) = 1,
+        SidecarTasks(SidecarTasks) = 1,
         /// A call of the sidecar itself.
         Call(Call) = 2,
         /// A routed message that the node is to answer.
@@ -48,7 +48,7 @@ one_of! {
 
 /// The tasks of a sidecar.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub struct Duties {
+pub struct SidecarTasks {
     /// Whether it follows another cluster, and routes the requests of clients.
     #[prost(bool, tag = "1")]
     pub follows: bool,

@@ -53,7 +53,7 @@ pub struct Sidecar {
 
 impl Sidecar {
     /// Starts the work. Before this, and before any request of a client, the host has to tell the
-    /// node the [`Duties`](api::sidecar::Duties).
+    /// node the [`SidecarTasks`](api::sidecar::SidecarTasks).
     pub fn start(
         host: impl Host + 'static,
         follow: Option<follow::Source>,

@@ -14,7 +14,7 @@ mod upstream;
 use std::rc::Rc;
 
 use api::history::HistoryPartResponse;
-use api::sidecar::{Duties, FromSidecar, RESTORED_FROM, ToSidecar};
+use api::sidecar::{FromSidecar, RESTORED_FROM, SidecarTasks, ToSidecar};
 use api::{Bytes, Message as _};
 use js_sys::{Array, Promise, Uint8Array};
 use send_wrapper::SendWrapper;
@@ -98,7 +98,7 @@ impl Sidecar {
     /// Starts the work. Call this before the member gets any request of a client.
     pub fn start(&mut self, host: Host) {
         let (follow, archive) = (self.follow.take(), self.archive.take());
-        let duties = Duties { follows: follow.is_some(), archives: archive.is_some() };
+        let duties = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
         host.send(FromSidecar::from(duties).encode_to_vec());
         let host = JsHost(SendWrapper::new(host));
         self.running = Some(Rc::new(sidecar::Sidecar::start(host, follow, archive)));

@@ -43,7 +43,7 @@ use api::identity::Incarnation;
 use api::kv::RangeRequest;
 use api::report::MemberReport;
 use api::session::Request;
-use api::sidecar::Duties;
+use api::sidecar::SidecarTasks;
 use axum::routing::{any, get};
 use axum::{Router, middleware};
 use node::{Config, Input, Node};
@@ -109,7 +109,7 @@ where
     let heartbeat = Duration::from_millis(settings.timing.heartbeat_ms);
     let metrics = Metrics::new(settings.measures_calls).with_heartbeat(heartbeat);
     let follow = args.follow.source()?;
-    let duties = Duties { follows: follow.is_some(), archives: archive.is_some() };
+    let duties = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
     let (node, mut end) = start_member(&mut settings, open, duties, metrics.clone())?;
     let (sidecar, mut halted) = sidecar_host::start(&node, follow, archive);
 
@@ -262,7 +262,7 @@ fn notify_systemd() -> std::io::Result<()> {
 fn start_member<D>(
     settings: &mut Settings,
     open: impl FnOnce(&Path) -> Result<D, FileError>,
-    duties: Duties,
+    duties: SidecarTasks,
     metrics: Metrics,
 ) -> Result<(NodeHandle, End)>
 where

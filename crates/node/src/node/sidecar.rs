@@ -7,8 +7,8 @@
 
 use api::session::{Call, ClientMessage, Request, ServerMessage};
 use api::sidecar::{
-    Duties, FromSidecar, MemberState, RESTORED_FROM, SessionAnswer, SessionCall, SessionMessage,
-    StatusLines,
+    FromSidecar, MemberState, RESTORED_FROM, SessionAnswer, SessionCall, SessionMessage,
+    SidecarTasks, StatusLines,
 };
 use api::{Code, Error, Result};
 
@@ -24,7 +24,7 @@ const SESSION: u64 = u64::MAX;
 /// What a node knows of its sidecar.
 #[derive(Default)]
 pub(super) struct Sidecar {
-    duties: Duties,
+    duties: SidecarTasks,
     /// The member's state, as it was last sent.
     sent: MemberState,
     restored_from: u64,
@@ -53,7 +53,7 @@ impl Node {
     /// Handles a message of the sidecar.
     pub(super) fn handle_sidecar(&mut self, message: FromSidecar) {
         match message {
-            FromSidecar::Duties(duties) => {
+            FromSidecar::SidecarTasks(duties) => {
                 // Answers for an earlier sidecar must not reach this one.
                 self.end_session(Origin::Host, SESSION);
                 let restored_from = restored_from(&self.config.token).unwrap_or(0);
@@ -98,7 +98,7 @@ impl Node {
 
     /// Hands a request to the sidecar that only the sidecar can answer.
     pub(super) fn ask_sidecar(&mut self, caller: Caller, request: Request) -> Result<()> {
-        let Duties { follows, archives } = self.sidecar.duties;
+        let SidecarTasks { follows, archives } = self.sidecar.duties;
         let refusal = match request {
             Request::Finish(_) if !follows || !self.state.followed.is_on() => {
                 "kvorum: this server does not follow another cluster"
@@ -115,7 +115,7 @@ impl Node {
 
     /// The member's state, if there is a sidecar that does not know it yet.
     pub(super) fn state_for_sidecar(&mut self) -> Option<Output> {
-        if self.sidecar.duties == Duties::default() {
+        if self.sidecar.duties == SidecarTasks::default() {
             return None;
         }
         let (followed, store) = (self.state.followed, &self.state.store);
