@@ -76,14 +76,14 @@ pub(super) fn Feed() -> impl IntoView {
                 key=|event| (event.kv.mod_revision, event.kv.key.clone())
                 let(event)
             >
-                <Happened event/>
+                <EventItem event/>
             </For>
         </ol>
     }
 }
 
 #[component]
-fn Happened(event: Event) -> impl IntoView {
+fn EventItem(event: Event) -> impl IntoView {
     let editor = expect_context::<Editor>();
     let (what, value) = match event.kind() {
         EventType::Put => ("put", Some(bytes::head(&event.kv.value).text)),
