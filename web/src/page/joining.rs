@@ -17,7 +17,7 @@ const REPLACED_SECONDS: i64 = 600;
 
 /// The terms of an invitation.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct InvitationTerms {
+pub(crate) struct InvitationOptions {
     /// How many members may join by it.
     pub(crate) uses: u32,
     /// Seconds until it expires.
@@ -37,7 +37,11 @@ pub(crate) struct OpenInvitation {
 impl Page {
     /// Creates an invitation from a person, who need not have a name. Returns the address by which
     /// others join.
-    pub(crate) async fn invite(self, terms: InvitationTerms, from: &str) -> Result<String, String> {
+    pub(crate) async fn invite(
+        self,
+        terms: InvitationOptions,
+        from: &str,
+    ) -> Result<String, String> {
         let key = self.invitation(terms).await?;
         Ok(visit::base_url() + &self.address().of_invitation(&key, from))
     }
@@ -50,7 +54,7 @@ impl Page {
     /// Creates an invitation, and returns its key.
     async fn invitation(
         self,
-        InvitationTerms { uses, seconds, votes }: InvitationTerms,
+        InvitationOptions { uses, seconds, votes }: InvitationOptions,
     ) -> Result<String, String> {
         let grant = LeaseGrantRequest { ttl: seconds, id: 0 };
         let Response::LeaseGrant(lease) = self.response(grant).await? else {
@@ -115,7 +119,7 @@ impl Page {
     /// Replaces a member of this page whose data is gone with an empty one.
     pub(crate) async fn replace(self, name: String) -> Result<(), String> {
         self.remove_member(&name).await?;
-        let terms = InvitationTerms { uses: 1, seconds: REPLACED_SECONDS, votes: false };
+        let terms = InvitationOptions { uses: 1, seconds: REPLACED_SECONDS, votes: false };
         let key = self.invitation(terms).await?;
         self.let_go(&name);
         storage::remove_member(&self.address().cluster, &name).await?;

@@ -77,7 +77,7 @@ pub(crate) use editor::Editor;
 pub(crate) use export::Export;
 pub(crate) use history::History;
 pub(crate) use import::Import;
-pub(crate) use joining::{InvitationTerms, OpenInvitation};
+pub(crate) use joining::{InvitationOptions, OpenInvitation};
 pub(crate) use keys::Keys;
 pub(crate) use leases::{Lease, Leases};
 pub(crate) use requests::PATIENCE;

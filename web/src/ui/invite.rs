@@ -5,7 +5,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use super::context::page;
 use crate::browser::{clipboard, visit};
-use crate::page::{InvitationTerms, OpenInvitation};
+use crate::page::{InvitationOptions, OpenInvitation};
 use crate::rules::qr;
 
 const HOUR: i64 = 3600;
@@ -31,7 +31,7 @@ pub(super) fn Invite() -> impl IntoView {
     list();
     let make = move |event: web_sys::SubmitEvent| {
         event.prevent_default();
-        let terms = InvitationTerms {
+        let terms = InvitationOptions {
             uses: uses.get_untracked().parse().unwrap_or(1),
             seconds: seconds.get_untracked().parse().unwrap_or(DAY),
             votes: votes.get_untracked(),
