@@ -17,7 +17,7 @@ pub(super) fn FirstMinute() -> impl IntoView {
             <h2>"By command"</h2>
             <ol class="commands">{commands.collect_view()}</ol>
             <Show when=move || !is_reached>
-                <NotFromHere source/>
+                <ShellUnreachable source/>
             </Show>
         </section>
     }
@@ -25,7 +25,7 @@ pub(super) fn FirstMinute() -> impl IntoView {
 
 /// Explains why etcdctl in a shell cannot reach this cluster.
 #[component]
-fn NotFromHere(source: Source) -> impl IntoView {
+fn ShellUnreachable(source: Source) -> impl IntoView {
     if source == Source::Static {
         return view! {
             <p>
