@@ -74,7 +74,7 @@ pub(super) fn KeysPanel() -> impl IntoView {
                 </div>
                 <KeyEditor/>
             </div>
-            <SameByCommand/>
+            <EquivalentCommand/>
             <Undo/>
             <Tabs name="More about the keys" parts=PARTS/>
         </section>
@@ -83,7 +83,7 @@ pub(super) fn KeysPanel() -> impl IntoView {
 
 /// The command that does the same as the last action, so that the user learns etcdctl.
 #[component]
-fn SameByCommand() -> impl IntoView {
+fn EquivalentCommand() -> impl IntoView {
     let page = page();
     let line = move || {
         let command = page.command.get();
