@@ -244,7 +244,7 @@ impl Peers {
     }
 
     /// Adds an unknown peer, so that it can be greeted, unless there are too many.
-    pub(crate) fn admit_stranger(&mut self, name: &str) -> bool {
+    pub(crate) fn add_unknown_peer(&mut self, name: &str) -> bool {
         let known = self.by_name.contains_key(name);
         let admitted = !known && self.by_name.len() < PEERS;
         if admitted {

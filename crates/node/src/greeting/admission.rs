@@ -25,7 +25,7 @@ impl Greeting<'_> {
             (None, formed) => self.joins && formed.is_some(),
         };
         match may_be_member {
-            true => self.peers.admit_stranger(&identity.name),
+            true => self.peers.add_unknown_peer(&identity.name),
             false => self.peers.by_name.contains_key(&identity.name),
         }
     }
@@ -38,7 +38,7 @@ impl Greeting<'_> {
         shows
             && self.identity.formed().is_some()
             && name != self.identity.name()
-            && self.peers.admit_stranger(name)
+            && self.peers.add_unknown_peer(name)
     }
 
     /// The reason why a peer is refused that may not be greeted.
