@@ -240,7 +240,7 @@ impl Peers {
                 self.names.insert(id, name);
             }
         }
-        self.forget_strangers();
+        self.remove_unknown_peers();
     }
 
     /// Adds an unknown peer, so that it can be greeted, unless there are too many.
@@ -254,7 +254,7 @@ impl Peers {
     }
 
     /// Forgets the peers that are neither members nor connected.
-    pub(crate) fn forget_strangers(&mut self) {
+    pub(crate) fn remove_unknown_peers(&mut self) {
         self.by_name.retain(|_, peer| {
             peer.is_member || peer.active.is_some() || !peer.handshakes.is_empty()
         });

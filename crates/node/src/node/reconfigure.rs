@@ -242,7 +242,7 @@ impl Node {
                 self.act([action]);
             }
         }
-        self.peers.forget_strangers();
+        self.peers.remove_unknown_peers();
     }
 }
 
