@@ -11,7 +11,7 @@ const ACCEPTED: HeaderName = HeaderName::from_static("grpc-accept-encoding");
 const GZIP: HeaderValue = HeaderValue::from_static("gzip");
 
 /// Makes the answer use the compression of its request.
-pub(super) fn answer_alike(headers: &mut HeaderMap) {
+pub(super) fn mirror_compression(headers: &mut HeaderMap) {
     if headers.get(ENCODING).is_some_and(|encoding| encoding == GZIP) {
         headers.insert(ACCEPTED, GZIP);
     } else {
@@ -28,7 +28,7 @@ mod tests {
         let accepted = |encoding: Option<&'static str>| {
             let mut headers = HeaderMap::from_iter([(ACCEPTED, GZIP)]);
             headers.extend(encoding.map(|encoding| (ENCODING, HeaderValue::from_static(encoding))));
-            answer_alike(&mut headers);
+            mirror_compression(&mut headers);
             headers.contains_key(ACCEPTED)
         };
         assert!(accepted(Some("gzip")));

@@ -51,7 +51,7 @@ impl Kv {
         if let Some(response) = self.addresses.reject(&request) {
             return Either::Left(ready(Ok(response.map(Body::new))));
         }
-        compression::answer_alike(request.headers_mut());
+        compression::mirror_compression(request.headers_mut());
         let path = request.uri().path_and_query().cloned();
         let answer = self.service.clone().call(request);
         Either::Right(async move { Ok(normalized(path.as_ref(), answer.await?)) })

@@ -171,7 +171,7 @@ async fn explain(
     mut request: axum::extract::Request,
     next: Next,
 ) -> http::Response<axum::body::Body> {
-    compression::answer_alike(request.headers_mut());
+    compression::mirror_compression(request.headers_mut());
     let path = request.uri().path_and_query().cloned();
     normalized(path.as_ref(), next.run(request).await)
 }
