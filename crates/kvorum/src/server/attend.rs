@@ -15,7 +15,7 @@ use crate::net::relay::{RelayHandle, RelayLink};
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Passes frames between the relay and the node until one of them ends.
-pub(crate) async fn attend(node: NodeHandle, relay: RelayHandle) {
+pub(crate) async fn bridge_to_relay(node: NodeHandle, relay: RelayHandle) {
     while let (Ok(at_relay), Ok(at_node)) =
         (relay.open(AccessPolicy::All).await, node.open(LinkKind::OwnRelay).await)
     {

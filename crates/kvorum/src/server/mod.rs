@@ -11,7 +11,7 @@
 //! ```
 
 mod access;
-mod attend;
+mod bridge_to_relay;
 mod compactor;
 mod discovery;
 mod disk;
@@ -182,7 +182,7 @@ where
         }
     }
     drop(client_stop);
-    tokio::spawn(attend::attend(node.clone(), relay.clone()));
+    tokio::spawn(bridge_to_relay::bridge_to_relay(node.clone(), relay.clone()));
     tokio::spawn(majority::watch(node.clone()));
     if let Some(retention) = settings.retention {
         let (sidecar, node) = (sidecar.clone(), node.clone());
