@@ -25,7 +25,7 @@ impl Node {
         self.clock.proposals_wait = false;
         self.update_intake();
         let Some(raft) = &mut self.raft else { return };
-        raft.begin_intake();
+        raft.begin_admission_turn();
         if !raft.is_leader() {
             return;
         }
@@ -249,7 +249,7 @@ impl Node {
         if !raft.is_leader() || raft.term() != term {
             return;
         }
-        raft.begin_intake();
+        raft.begin_admission_turn();
         for command in commands {
             let Ok(Command { request, .. }) = Command::decode(*command) else { continue };
             // The request may use the highest limits that flags allow, because the peer's may be

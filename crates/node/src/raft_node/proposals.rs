@@ -12,7 +12,7 @@ impl RaftNode {
     }
 
     /// Updates the admission control at the beginning of a turn in which commands are proposed.
-    pub(crate) fn begin_intake(&mut self) {
+    pub(crate) fn begin_admission_turn(&mut self) {
         if !self.is_leader() {
             return self.admission.follow();
         }

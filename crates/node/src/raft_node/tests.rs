@@ -70,7 +70,7 @@ impl Raft {
     /// Member 2 forwards a command of this size.
     fn forward(&mut self, bytes: usize, needs_space: bool) {
         let command = vec![0; bytes];
-        self.node.begin_intake();
+        self.node.begin_admission_turn();
         self.node.admission().queue(Forwarded {
             from: RaftId(2),
             command,
@@ -81,7 +81,7 @@ impl Raft {
 
     /// Proposes all forwarded commands that are admitted.
     fn propose_forwarded(&mut self) {
-        self.node.begin_intake();
+        self.node.begin_admission_turn();
         for needs_space in [false, true] {
             while let Some((Forwarded { command, .. }, admits)) =
                 self.node.next_forwarded(needs_space)
@@ -94,7 +94,7 @@ impl Raft {
 
     /// Proposes commands that need space until no more are admitted. Returns their total size.
     fn fill(&mut self, bytes: usize) -> usize {
-        self.node.begin_intake();
+        self.node.begin_admission_turn();
         let mut taken = 0;
         while self.node.admits(bytes, true) == Admit::Now {
             assert!(self.node.propose(vec![0; bytes], true));
@@ -213,7 +213,7 @@ fn a_write_that_does_not_fit_delays_no_other() {
     raft.propose_forwarded();
     assert_eq!(raft.node.last_index() - before, 1, "the large one is lost");
     raft.sync();
-    raft.node.begin_intake();
+    raft.node.begin_admission_turn();
     assert_eq!(raft.node.admits(MIB, true), Admit::Never);
     assert_eq!(raft.node.admits(MIB, false), Admit::Never);
     // Space is kept for commands that free space, and for raft.
