@@ -113,7 +113,7 @@ impl Node {
     /// Handles what raft has ready, until there is no more, or until the budget of this turn is
     /// spent.
     pub(super) fn run_raft(&mut self) {
-        self.update_intake();
+        self.update_admission();
         let mut budget = Budget::new(self.config.limits.apply_entries);
         if let Err(reason) = self.run_budget(&mut budget) {
             return self.halt(reason);

@@ -23,7 +23,7 @@ impl Node {
     /// peers have forwarded take turns. Those that need no space, such as deletions, come first.
     pub(super) fn propose_waiting(&mut self) {
         self.clock.proposals_wait = false;
-        self.update_intake();
+        self.update_admission();
         let Some(raft) = &mut self.raft else { return };
         raft.begin_admission_turn();
         if !raft.is_leader() {

@@ -146,7 +146,7 @@ impl Node {
 
     /// Updates the leader's admission control: whether the store worker is behind, and how much
     /// space the fullest peer has.
-    pub(super) fn update_intake(&mut self) {
+    pub(super) fn update_admission(&mut self) {
         let behind = self.is_behind();
         let since = self.clock.now.saturating_sub(self.config.timing.election_ms);
         let min_peer_free_bytes = self.space.min_peer_free_bytes(since);
