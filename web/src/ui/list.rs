@@ -162,11 +162,11 @@ impl List {
         event.prevent_default();
         if let Some(line) = line(to.min(rows.saturating_sub(1))) {
             self.cursor.set(Some(line.id));
-            self.bring_in_sight(to.min(rows.saturating_sub(1)));
+            self.scroll_to_row(to.min(rows.saturating_sub(1)));
         }
     }
 
-    fn bring_in_sight(self, at: usize) {
+    fn scroll_to_row(self, at: usize) {
         let Some(node) = self.node.get_untracked() else { return };
         let px = |rows: usize| i32::try_from(rows * self.row_px).unwrap_or(i32::MAX);
         let (top, end) = (px(at), px(at + 1));
