@@ -93,7 +93,7 @@ impl Page {
     }
 
     /// Whether a link can get a fault: one of its ends has to be in this page.
-    pub(crate) fn can_trouble(self, a: &str, b: &str) -> bool {
+    pub(crate) fn can_inject_fault(self, a: &str, b: &str) -> bool {
         self.lives.with(|lives| lives.contains_key(a) || lives.contains_key(b))
     }
 

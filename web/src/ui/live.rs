@@ -237,7 +237,7 @@ fn LinkControls(a: String, b: String) -> impl IntoView {
     let page = page();
     let can = {
         let (a, b) = (a.clone(), b.clone());
-        move || page.can_trouble(&a, &b)
+        move || page.can_inject_fault(&a, &b)
     };
     let ends = StoredValue::new((a.clone(), b.clone()));
     let fault = Memo::new(move |_| {
