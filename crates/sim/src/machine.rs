@@ -431,11 +431,11 @@ impl Cluster {
             let running = machine.and_then(|machine| machine.running.as_mut());
             let Some(output) = running.and_then(|running| running.node.poll()) else { return };
             self.trace.output(self.agenda.now, name, &output);
-            self.carry_out(name, output);
+            self.handle_output(name, output);
         }
     }
 
-    pub(crate) fn carry_out(&mut self, name: &str, output: Output) {
+    pub(crate) fn handle_output(&mut self, name: &str, output: Output) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         let Some(running) = &mut machine.running else { return };
         match output {

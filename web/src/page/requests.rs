@@ -253,7 +253,7 @@ impl Page {
     /// Carries out what the client wants done, then sets its timer.
     fn drive(self) {
         while let Some(output) = self.requests.try_update_value(|r| r.client.poll()).flatten() {
-            self.carry_out(output);
+            self.handle_output(output);
         }
         let reached = self.requests.with_value(|r| r.client.trouble().is_none());
         if self.reached.get_untracked() != reached {
@@ -262,7 +262,7 @@ impl Page {
         self.set_timer();
     }
 
-    fn carry_out(self, output: Output) {
+    fn handle_output(self, output: Output) {
         match output {
             Output::Send { session, body } => self.send_to_member(session, body),
             Output::Answer { call, result } => {

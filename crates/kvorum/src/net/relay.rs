@@ -277,14 +277,14 @@ impl RelayTask {
         while let Some(input) = inputs.pop() {
             self.relay.handle(input);
             while let Some(output) = self.relay.poll() {
-                inputs.extend(self.carry_out(output));
+                inputs.extend(self.handle_output(output));
             }
         }
     }
 
     /// Handles an output of the relay. Returns another input if a link turns out to be full or
     /// slow, or if the output is already done.
-    fn carry_out(&mut self, output: Output) -> Option<Input> {
+    fn handle_output(&mut self, output: Output) -> Option<Input> {
         match output {
             Output::Send { conn, frame } => match self.queues.get(&conn)?.send(frame) {
                 Fill::Unchanged => None,

@@ -97,7 +97,7 @@ async fn run(
                 _ = look.tick() => console_client.look_for_leader(),
                 () = stop.ordered() => return,
             }
-            if console_client.carry_out(&link).await.is_err() {
+            if console_client.handle_output(&link).await.is_err() {
                 return;
             }
         }

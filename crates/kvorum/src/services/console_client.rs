@@ -142,7 +142,7 @@ impl ConsoleClient {
     }
 
     /// Handles the outputs of the client. Fails if the hub is stopping.
-    pub(super) async fn carry_out(&mut self, link: &RelayLink) -> Result<(), Ended> {
+    pub(super) async fn handle_output(&mut self, link: &RelayLink) -> Result<(), Ended> {
         while let Some(output) = self.client.poll() {
             if let Output::Send { session, body } = output {
                 let frame = Frame::Client { session, body: &body }.encode();
@@ -175,7 +175,7 @@ impl ConsoleClient {
                     self.end(id);
                 }
             }
-            // This console has no watches that the client resumes, and `carry_out` sends messages.
+            // This console has no watches that the client resumes, and `handle_output` sends messages.
             Output::Watch { .. } | Output::Send { .. } => {}
         }
     }
