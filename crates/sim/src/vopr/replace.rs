@@ -42,7 +42,7 @@ impl Simulation {
         self.resume_watches();
         self.removed = Some(old);
         let remove = Request::MemberRemove(MemberRemoveRequest { id });
-        self.come_and_go()?;
+        self.maybe_restart_member()?;
         self.insist(&self.members[0].clone(), &remove, &Error::MemberNotFound)?;
         // The new member is added by name, or invited.
         let key = (id % 2 == 1).then_some(KEY);
@@ -55,7 +55,7 @@ impl Simulation {
             }),
             max_learners: 0,
         };
-        self.come_and_go()?;
+        self.maybe_restart_member()?;
         self.insist(&self.members[0].clone(), &Request::MemberAdd(add), &Error::PeerUrlExist)?;
         self.members.push(NEW.into());
         let members = self.members.clone();
@@ -64,7 +64,7 @@ impl Simulation {
         self.cluster
             .set_changes(NEW, Changes { joins: true, invitation: key, ..Changes::default() });
         self.start(NEW)?;
-        self.come_and_go()?;
+        self.maybe_restart_member()?;
         // An invited member waits until the others have been connected for a while.
         self.wait_for(
             LED_MS + HEALTHY_MS,
@@ -101,7 +101,7 @@ impl Simulation {
     }
 
     /// Sometimes crashes and restarts a random member.
-    fn come_and_go(&mut self) -> Result<(), Failure> {
+    fn maybe_restart_member(&mut self) -> Result<(), Failure> {
         if self.random.in_1000(300) {
             let at = self.random.between(0, self.members.len() as u64) as usize;
             let machine = self.members[at].clone();
