@@ -63,7 +63,7 @@ async fn answer(State(grpc): State<Router>, request: Request) -> Response {
         let token = token.and_then(|token| token.parse().ok());
         let has_token = token.is_some();
         metadata.extend(token.map(|token| (AUTHORIZATION, token)));
-        let serve = move |socket| converse(grpc, call, metadata, socket);
+        let serve = move |socket| serve_websocket_call(grpc, call, metadata, socket);
         let mut response = upgrade(request, serve);
         if has_token {
             let bearer = HeaderValue::from_static("Bearer");
@@ -111,7 +111,12 @@ impl Refusal {
 
 /// Answers a call over a WebSocket. Unlike over HTTP, each line is a message, and requests may
 /// follow while answers arrive.
-async fn converse(grpc: Router, call: &'static Call, metadata: HeaderMap, socket: Accepted) {
+async fn serve_websocket_call(
+    grpc: Router,
+    call: &'static Call,
+    metadata: HeaderMap,
+    socket: Accepted,
+) {
     let (mut sink, stream) = socket.split();
     let pieces = stream.filter_map(async |message| match message {
         // The line needs an end, because invalid JSON is skipped up to the end of its line.
