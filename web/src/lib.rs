@@ -15,7 +15,7 @@ mod ui;
 pub mod parts {
     pub use crate::browser::clipboard::copy;
     pub use crate::browser::time::{now_ms, sleep};
-    pub use crate::browser::visit::dislikes_motion;
+    pub use crate::browser::visit::prefers_reduced_motion;
     pub use crate::ui::{Clusters, Diagram, LessonPanel, Lessons, Logo, Part, prose};
 }
 

@@ -52,7 +52,7 @@ pub(crate) fn by_touch() -> bool {
 }
 
 /// Whether the user has asked for less motion.
-pub fn dislikes_motion() -> bool {
+pub fn prefers_reduced_motion() -> bool {
     matches("(prefers-reduced-motion: reduce)")
 }
 

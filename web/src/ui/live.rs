@@ -40,7 +40,7 @@ impl Live {
             page,
             still: RwSignal::default(),
             flying: RwSignal::default(),
-            flights: StoredValue::new(Flights::new(visit::dislikes_motion())),
+            flights: StoredValue::new(Flights::new(visit::prefers_reduced_motion())),
             recorder: StoredValue::default(),
             election: RwSignal::default(),
             replay: RwSignal::default(),

@@ -6,7 +6,7 @@
 //!                    at      end         playing beyond the end continues the simulation
 //! ```
 
-use kvorum_web::parts::{dislikes_motion, now_ms};
+use kvorum_web::parts::{now_ms, prefers_reduced_motion};
 use leptos::prelude::*;
 use wasm_bindgen::JsValue;
 
@@ -71,7 +71,7 @@ impl Player {
         };
         player.open_link(script);
         // Without a script the simulation plays at once, so that visitors see a cluster start.
-        player.plays.set(script.is_empty() && !dislikes_motion());
+        player.plays.set(script.is_empty() && !prefers_reduced_motion());
         player
     }
 
