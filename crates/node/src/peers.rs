@@ -507,7 +507,7 @@ impl Peers {
 
     /// Resets the handshake with a peer that has sent an invalid frame. Its frames are ignored
     /// until the handshake is complete again.
-    pub(crate) fn distrust(&mut self, from: RaftId) {
+    pub(crate) fn reset_handshake(&mut self, from: RaftId) {
         let Some(name) = self.names.get(&from) else { return };
         let challenge = self.seed.next();
         let Some(peer) = self.by_name.get_mut(name) else { return };

@@ -203,7 +203,7 @@ impl Node {
             Ok(body) => body,
             Err(error) => {
                 self.close(link, error.close_code(), error.to_string());
-                return self.distrust(link, route);
+                return self.reset_handshake(link, route);
             }
         };
         match (route, body) {
@@ -299,16 +299,16 @@ impl Node {
         if result.is_err() {
             let reason = "a message that no member sends".to_owned();
             self.close(link, CloseCode::Malformed, reason);
-            self.peers.distrust(from);
+            self.peers.reset_handshake(from);
         }
     }
 
     /// Resets the handshake with the sender of an invalid frame. Other members are not affected.
-    fn distrust(&mut self, link: LinkId, route: &Route) {
+    fn reset_handshake(&mut self, link: LinkId, route: &Route) {
         if let Route::Members { from, from_boot, counter, .. } = route
             && self.peers.receive(link, (*from, *from_boot), *counter)
         {
-            self.peers.distrust(*from);
+            self.peers.reset_handshake(*from);
         }
     }
 
