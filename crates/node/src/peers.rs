@@ -261,7 +261,7 @@ impl Peers {
     }
 
     /// Ends the exchange with a removed member. Returns the links to it.
-    pub(crate) fn expel(&mut self, id: RaftId) -> Vec<(LinkId, MemberIdentity)> {
+    pub(crate) fn disconnect_removed(&mut self, id: RaftId) -> Vec<(LinkId, MemberIdentity)> {
         let Some(peer) = self.names.get(&id).and_then(|name| self.by_name.get_mut(name)) else {
             return Vec::new();
         };

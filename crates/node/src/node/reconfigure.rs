@@ -237,7 +237,7 @@ impl Node {
         let peers = self.peers.by_name.values().filter_map(|peer| peer.raft);
         let ids: Vec<RaftId> = peers.filter(|id| self.state.members.is_removed(*id)).collect();
         for id in ids {
-            for (link, identity) in self.peers.expel(id) {
+            for (link, identity) in self.peers.disconnect_removed(id) {
                 let action = self.greeting().part_with(link, &identity);
                 self.act([action]);
             }
