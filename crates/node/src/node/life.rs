@@ -85,7 +85,7 @@ impl Node {
     pub(super) fn leave(&mut self) {
         let now = self.clock.now;
         if matches!(self.phase, Phase::Running) {
-            self.give_up_place();
+            self.request_own_removal();
         }
         match (&self.phase, &mut self.raft) {
             (Phase::Running, Some(raft)) => {

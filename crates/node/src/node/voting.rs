@@ -87,7 +87,7 @@ impl Node {
     }
 
     /// Requests the removal of this member, if it is a guest whose data ends with its process.
-    pub(super) fn give_up_place(&mut self) {
+    pub(super) fn request_own_removal(&mut self) {
         let gives_up = self.config.changes.gives_up_place;
         let Some((_, me)) = self.me().filter(|_| gives_up) else { return };
         let rules = self.rules();
