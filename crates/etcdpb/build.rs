@@ -130,7 +130,8 @@ fn method(rpc: &str, package: &str) -> Option<Method> {
         };
         (path, stream.is_some())
     };
-    let ((request, takes_many), (response, gives_many)) = (message(request), message(response));
+    let ((request, takes_many), (response, is_server_streaming)) =
+        (message(request), message(response));
     let mut method = Method::builder()
         .name(snake_case(name))
         .route_name(name)
@@ -140,7 +141,7 @@ fn method(rpc: &str, package: &str) -> Option<Method> {
     if takes_many {
         method = method.client_streaming();
     }
-    if gives_many {
+    if is_server_streaming {
         method = method.server_streaming();
     }
     Some(method.build())

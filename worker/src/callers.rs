@@ -66,7 +66,7 @@ impl Callers {
     ) -> Result<Dispatch, Error> {
         let session = self.0.entry(session).or_default();
         if Recipes::have(method) {
-            match Recipes::gives_many(method) {
+            match Recipes::is_server_streaming(method) {
                 true => session.watches = form,
                 false => drop(session.calls.insert(id, form)),
             }

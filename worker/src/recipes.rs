@@ -57,7 +57,7 @@ impl Recipes {
     }
 
     /// Whether such a call is a stream of answers.
-    pub(crate) fn gives_many(method: &str) -> bool {
+    pub(crate) fn is_server_streaming(method: &str) -> bool {
         method == OBSERVE
     }
 

@@ -16,7 +16,7 @@ pub struct Call {
     /// Whether the call is a stream of requests.
     pub takes_many: bool,
     /// Whether the call is a stream of answers.
-    pub gives_many: bool,
+    pub is_server_streaming: bool,
 }
 
 /// The fields of a message.

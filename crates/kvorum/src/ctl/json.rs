@@ -83,7 +83,7 @@ impl Gateway {
         let (call, answer) = self.send::<M>(request).await?;
         let body = to_bytes(answer.into_body(), usize::MAX).await;
         let body = body.map_err(|error| Status::unavailable(error.to_string()))?;
-        match call.gives_many {
+        match call.is_server_streaming {
             true => line::<M>(call, &body),
             false => message::<M>(call, &body),
         }

@@ -97,7 +97,7 @@ impl Calls {
             DEFRAG_BUCKETS,
         );
         let of_gateway = gateway::calls().map(|call| {
-            let kind = match (call.takes_many, call.gives_many) {
+            let kind = match (call.takes_many, call.is_server_streaming) {
                 (true, _) => BIDI_STREAM,
                 (false, true) => SERVER_STREAM,
                 (false, false) => UNARY,

@@ -164,12 +164,12 @@ async fn ask(
     // All calls refuse an invalid request in the same form.
     let reason = move |status| match refused.get() {
         Some(refused) => Refusal::from(refused.clone()),
-        None => Refusal { status, in_stream: call.gives_many },
+        None => Refusal { status, in_stream: call.is_server_streaming },
     };
     let answers = services.streaming(request, path, codec).await.map_err(&reason)?;
     let mut answers = answers.into_inner();
     let first = answers.message().await.map_err(&reason)?;
-    if !call.gives_many {
+    if !call.is_server_streaming {
         let answer = first.ok_or_else(|| Status::internal("there is no answer"))?;
         return Ok(once(async { answer }).left_stream());
     }
