@@ -117,7 +117,7 @@ fn build(prepared: &Prepared, kvorum: &PathBuf) -> Result<PathBuf> {
     let last = dir.join(format!("{0}/{0}.test", PACKAGES[1]));
     tools::when_changed("etcd-suite", &sums, &last, || {
         run::step("Building", "etcd's own tests with Go");
-        let go = |args: &[&str]| tools::go_in(&source, args);
+        let go = |args: &[&str]| tools::go_command(&source, args);
         let module = "go.etcd.io/etcd/tests/v3";
         for package in PACKAGES {
             let (home, path) = (dir.join(package), format!("{module}/{package}"));

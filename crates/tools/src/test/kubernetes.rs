@@ -80,7 +80,7 @@ fn build() -> Result<(PathBuf, PathBuf)> {
 }
 
 fn go(args: &[&str]) -> Result<Command> {
-    tools::go_in(&root::path("tests/kubernetes"), args)
+    tools::go_command(&root::path("tests/kubernetes"), args)
 }
 
 #[cfg(test)]

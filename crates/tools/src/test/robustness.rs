@@ -126,7 +126,7 @@ fn build(prepared: &Prepared) -> Result<PathBuf> {
         let names = format!("{names}\nreplace {MODULE} => {}\n", source.display());
         fs::write(dir.join("go.mod"), names)?;
         fs::copy(ours.join("go.sum"), dir.join("go.sum"))?;
-        let mut build = tools::go_in(&ours, &["test", "-c", "-vet=off", "-modfile"])?;
+        let mut build = tools::go_command(&ours, &["test", "-c", "-vet=off", "-modfile"])?;
         build.arg(dir.join("go.mod")).arg("-o").arg(&tests);
         run::run(build.arg(format!("{MODULE}/robustness")))
     })?;
@@ -136,7 +136,7 @@ fn build(prepared: &Prepared) -> Result<PathBuf> {
 
 /// Copies etcd's tests, and adapts them to Kvorum.
 fn copy(ours: &Path, source: &Path) -> Result<()> {
-    let mut list = tools::go_in(ours, &["list", "-m", "-f", "{{.Dir}}", MODULE])?;
+    let mut list = tools::go_command(ours, &["list", "-m", "-f", "{{.Dir}}", MODULE])?;
     let module = run::output(&mut list)?;
     empty(source)?;
     run::run(run::command("cp").arg("-R").arg(format!("{}/.", module.trim())).arg(source))?;

@@ -105,7 +105,7 @@ pub(super) fn go() -> Result<PathBuf> {
 }
 
 /// A command that runs the installed Go in the directory of a module, without a C compiler.
-pub(super) fn go_in(module: &Path, args: &[&str]) -> Result<Command> {
+pub(super) fn go_command(module: &Path, args: &[&str]) -> Result<Command> {
     let mut go = run::command(go()?);
     go.args(args).current_dir(module);
     go.env("GOTOOLCHAIN", "local").env("CGO_ENABLED", "0").env("GOFLAGS", "-mod=readonly");
@@ -124,7 +124,7 @@ pub(crate) fn etcd() -> Result<Env> {
     when_changed("etcd", &input, &out.join("etcd"), || {
         run::step("Building", "etcd, etcdctl and etcdutl with Go");
         fs::create_dir_all(&out)?;
-        run::run(go_in(&tests, &["build", "-trimpath", "-o"])?.arg(&out).arg("tool"))?;
+        run::run(go_command(&tests, &["build", "-trimpath", "-o"])?.arg(&out).arg("tool"))?;
         fs::rename(out.join("server"), out.join("etcd")).context("Go built no etcd")
     })?;
     let names = [("ETCD", "etcd"), ("ETCDCTL", "etcdctl"), ("ETCDUTL", "etcdutl")];
