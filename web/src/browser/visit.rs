@@ -7,7 +7,7 @@ use super::js;
 
 /// Whether the user came with the browser's back or forward button, and the page was loaded again,
 /// because the browser had not kept it.
-pub(crate) fn goes_back() -> bool {
+pub(crate) fn is_history_navigation() -> bool {
     let visits = window().performance().map(|p| p.get_entries_by_type("navigation"));
     let kind = visits.and_then(|visits| js::get_string(&visits.get(0), "type"));
     kind.as_deref() == Some("back_forward")

@@ -56,7 +56,7 @@ impl Page {
         }
         // A user who goes back to this page does not ask for a member that has moved to another
         // tab.
-        let ask = address.member.is_some() && !visit::goes_back();
+        let ask = address.member.is_some() && !visit::is_history_navigation();
         for name in address.members() {
             self.taking.update_value(|taking| *taking += 1);
             spawn_local(async move {
