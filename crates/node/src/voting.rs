@@ -37,7 +37,7 @@ pub(crate) enum Change {
 
 /// The number of guests that may vote besides `others` other voters: one if that number is even,
 /// because this does not raise the majority; any number if there are no others.
-fn guests_beside(others: usize) -> usize {
+fn max_voting_guests(others: usize) -> usize {
     match others {
         0 => usize::MAX,
         others => usize::from(others.is_multiple_of(2)),
@@ -61,7 +61,7 @@ pub(crate) fn next_change(
     let away = voting.iter().find(|guest| !see(guest).is_here);
     // The guest loses its vote first, so that the two votes never count at the same time.
     let voters_soon = if voters == 0 { 0 } else { voters + usize::from(next.is_some()) };
-    if voting.len() > guests_beside(voters_soon) {
+    if voting.len() > max_voting_guests(voters_soon) {
         return away.or(voting.last()).map(|guest| Change::Take(guest.id));
     }
     if let Some(member) = next {
@@ -71,7 +71,7 @@ pub(crate) fn next_change(
         return Some(Change::Take(guest.id));
     }
     let waiting = guests.iter().find(|guest| waits(guest) && see(guest).is_here);
-    waiting.filter(|_| voting.len() < guests_beside(voters)).map(|guest| Change::Give(guest.id))
+    waiting.filter(|_| voting.len() < max_voting_guests(voters)).map(|guest| Change::Give(guest.id))
 }
 
 /// The guest that has to lose its vote before another member is removed, if there is one.
@@ -80,7 +80,7 @@ pub(crate) fn guest_before(members: &Members, rules: Rules, removed: RaftId) -> 
     let others = voters().filter(|it| !rules.is_guest(it) && it.id != removed).count();
     let mut guests = voters().filter(|member| rules.is_guest(member) && member.id != removed);
     let (guest, more) = (guests.next()?.id, guests.count());
-    (more + 1 > guests_beside(others)).then_some(guest)
+    (more + 1 > max_voting_guests(others)).then_some(guest)
 }
 
 #[cfg(test)]
