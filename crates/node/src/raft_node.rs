@@ -359,7 +359,7 @@ impl RaftNode {
 
     /// Whether these results include more than committed entries: something for the log, peers or
     /// reads.
-    pub(crate) fn has_news(&self) -> bool {
+    pub(crate) fn has_more_than_commits(&self) -> bool {
         let raft = &self.raw.raft;
         !raft.msgs.is_empty()
             || !raft.raft_log.unstable_entries().is_empty()

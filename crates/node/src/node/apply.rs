@@ -128,7 +128,7 @@ impl Node {
             // The rest is applied in the next turn. Batches for the log and messages to peers do
             // not wait for that.
             let over = budget.is_spent();
-            if over && !self.raft.as_ref().is_some_and(RaftNode::has_news) {
+            if over && !self.raft.as_ref().is_some_and(RaftNode::has_more_than_commits) {
                 return Ok(());
             }
             if !self.step_raft()? || over {
