@@ -53,7 +53,7 @@ pub struct Vote {
 impl Vote {
     /// Votes on a proposal, unless this directory has promised to follow only greater ballots.
     /// Returns whether the vote has changed. If so, it must be synced before it is sent.
-    pub fn heed(&mut self, proposal: &Proposal) -> bool {
+    pub fn vote_on(&mut self, proposal: &Proposal) -> bool {
         let before = self.clone();
         if proposal.ballot >= self.promised {
             self.promised.clone_from(&proposal.ballot);
@@ -80,16 +80,16 @@ mod tests {
         let ballot = |round| Ballot { round, proposer: "a".into() };
         let list = Some(Formation { token: "t".into(), ..Formation::default() });
         let mut vote = Vote::default();
-        assert!(vote.heed(&Proposal { ballot: ballot(2), list: None }));
+        assert!(vote.vote_on(&Proposal { ballot: ballot(2), list: None }));
         assert!(
-            !vote.heed(&Proposal { ballot: ballot(1), list: list.clone() }),
+            !vote.vote_on(&Proposal { ballot: ballot(1), list: list.clone() }),
             "an older ballot is refused"
         );
         assert!(!vote.accepts(&ballot(1)));
-        assert!(vote.heed(&Proposal { ballot: ballot(2), list: list.clone() }));
-        assert!(!vote.heed(&Proposal { ballot: ballot(2), list }), "it has accepted it before");
+        assert!(vote.vote_on(&Proposal { ballot: ballot(2), list: list.clone() }));
+        assert!(!vote.vote_on(&Proposal { ballot: ballot(2), list }), "it has accepted it before");
         assert!(vote.accepts(&ballot(2)));
-        assert!(vote.heed(&Proposal { ballot: ballot(3), list: None }));
+        assert!(vote.vote_on(&Proposal { ballot: ballot(3), list: None }));
         assert!(vote.accepts(&ballot(2)), "a promise forgets no list");
     }
 }

@@ -158,7 +158,7 @@ mod tests {
         loop {
             let mut next = None;
             for (name, vote) in &mut *votes {
-                vote.heed(&proposal);
+                vote.vote_on(&proposal);
                 let counted = bootstrap.count(TWO_OF_THREE, (name, vote.clone()), || own.clone());
                 match counted {
                     Outcome::Open => {}
@@ -209,7 +209,7 @@ mod tests {
         let mut one = Bootstrap::default();
         let old = one.propose((0, 0), TWO_OF_THREE, ("a", &a), || first.clone()).expect("its turn");
         let newer = Proposal { ballot: Ballot { round: 9, proposer: "b".into() }, list: None };
-        b.heed(&newer);
+        b.vote_on(&newer);
         let decided = decide(&mut one, old, &mut [("a", &mut a), ("b", &mut b)], &first);
         assert_eq!(decided, None);
         let next = one.propose((600, 0), TWO_OF_THREE, ("a", &a), || second);

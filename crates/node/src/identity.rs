@@ -179,9 +179,9 @@ impl Identity {
     }
 
     /// Votes on a proposal. Returns the record that must be durable before the vote is sent.
-    pub(crate) fn heed(&mut self, proposal: &Proposal) -> Option<Record> {
+    pub(crate) fn vote_on(&mut self, proposal: &Proposal) -> Option<Record> {
         let vote = self.names.vote.get_or_insert_default();
-        vote.heed(proposal).then(|| slot::record(slot::IDENTITY, self.names.encode_to_vec()))
+        vote.vote_on(proposal).then(|| slot::record(slot::IDENTITY, self.names.encode_to_vec()))
     }
 
     /// Records the list that forms the cluster. This happens only once.

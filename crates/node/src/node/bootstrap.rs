@@ -49,7 +49,7 @@ impl Node {
     /// Asks all connected initial members for their votes, including this one. This member's vote
     /// is synced before the others get the proposal, so it counts at once.
     fn put_to_vote(&mut self, proposal: Proposal) {
-        if let Some(record) = self.identity.heed(&proposal) {
+        if let Some(record) = self.identity.vote_on(&proposal) {
             self.outbox.record_vote(record);
         }
         for (name, link) in self.peers.unformed() {
@@ -60,13 +60,13 @@ impl Node {
     }
 
     /// Votes on the proposal of an initial member.
-    pub(super) fn heed(&mut self, link: LinkId, from: &str, proposal: &Proposal) {
+    pub(super) fn vote_on(&mut self, link: LinkId, from: &str, proposal: &Proposal) {
         // Unknown members and members with another token get no vote.
         let is_known = self.peers.by_name.get(from).is_some_and(|peer| peer.unformed().is_some());
         if !self.is_forming() || !is_known {
             return;
         }
-        if let Some(record) = self.identity.heed(proposal) {
+        if let Some(record) = self.identity.vote_on(proposal) {
             self.outbox.record_vote(record);
         }
         let vote = PeerBody::Vote(self.identity.vote());

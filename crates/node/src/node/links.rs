@@ -225,7 +225,7 @@ impl Node {
                 self.act(actions);
                 self.bootstrap_if_due();
             }
-            PeerBody::Proposal(proposal) => self.heed(link, from, &proposal),
+            PeerBody::Proposal(proposal) => self.vote_on(link, from, &proposal),
             PeerBody::Vote(vote) => self.count_vote(from, vote),
             PeerBody::Formation(list) => {
                 let action = self.greeting().formation(&list);
