@@ -349,7 +349,7 @@ impl Page {
             alone: link == Link::Alone,
             in_memory: self.in_memory(),
             formed: self.cluster_id().is_some(),
-            older: self.directories.with(|all| plan::holds_an_older(all, self.binding.get())),
+            older: self.directories.with(|all| plan::has_older_cluster(all, self.binding.get())),
             observers: self.observers(),
             cards: self.cards(),
             alarms: self.alarms(),

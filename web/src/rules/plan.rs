@@ -95,7 +95,7 @@ pub fn joined(initial: &[String], directories: &Directories) -> Option<String> {
 }
 
 /// Whether this browser has a majority of another cluster that had the name before.
-pub fn holds_an_older(directories: &Directories, binding: Binding) -> bool {
+pub fn has_older_cluster(directories: &Directories, binding: Binding) -> bool {
     let Binding::Bound(bound) = binding else { return false };
     let clusters = || directories.values().flat_map(|directory| &directory.clusters);
     let held = |cluster| clusters().filter(|held| **held == cluster).count();
@@ -230,13 +230,14 @@ mod tests {
 
     #[test]
     fn an_older_cluster_can_return_if_a_majority_of_it_is_here() {
-        let older =
-            |members: &[(&str, ClusterId)]| holds_an_older(&formed(members), Binding::Bound(OURS));
+        let older = |members: &[(&str, ClusterId)]| {
+            has_older_cluster(&formed(members), Binding::Bound(OURS))
+        };
         assert!(older(&[("1", OTHER), ("3", OTHER)]));
         assert!(!older(&[("1", OTHER)]));
         assert!(!older(&[("1", OTHER), ("2", ClusterId(9)), ("3", OURS)]));
         assert!(!older(&[("1", OURS), ("2", OURS), ("3", OURS)]));
-        assert!(!holds_an_older(&formed(&[("1", OTHER), ("2", OTHER)]), Binding::Free));
+        assert!(!has_older_cluster(&formed(&[("1", OTHER), ("2", OTHER)]), Binding::Free));
     }
 
     #[test]
