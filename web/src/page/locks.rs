@@ -75,11 +75,11 @@ impl Page {
     }
 
     /// Why the name cannot go to another cluster now, as far as this browser knows.
-    pub(super) async fn in_the_way(self) -> Option<String> {
+    pub(super) async fn rebind_obstacle(self) -> Option<String> {
         let prefix = self.work_lock_name("");
         let held = locks::held(&prefix).await;
         let at_work = held.iter().filter_map(|name| name.strip_prefix(&prefix)).map(String::from);
         let own = self.hosts.with_value(|hosts| hosts.keys().cloned().collect());
-        plan::in_the_way(&at_work.collect(), &own)
+        plan::rebind_obstacle(&at_work.collect(), &own)
     }
 }

@@ -43,7 +43,7 @@ impl Page {
 
     /// Gives the name to another cluster. The error is for the person who asked.
     pub(crate) async fn rebind(self, to: Rebind) -> Result<(), String> {
-        if let Some(why) = self.in_the_way().await {
+        if let Some(why) = self.rebind_obstacle().await {
             return Err(why);
         }
         self.ask_hub().await?;
