@@ -36,7 +36,7 @@ impl Simulation {
             ..Invitation::default()
         };
         let add = MemberAddRequest { invitation: Some(invitation), ..<_>::default() };
-        self.insist(&first, &Request::MemberAdd(add), &Error::PeerUrlExist)?;
+        self.retry_until_done(&first, &Request::MemberAdd(add), &Error::PeerUrlExist)?;
         let key = Some(KEY);
         for guest in GUESTS {
             self.cluster.add(guest, guest, NAME, "token", &[guest.to_owned()]);

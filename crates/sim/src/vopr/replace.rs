@@ -43,7 +43,7 @@ impl Simulation {
         self.removed = Some(old);
         let remove = Request::MemberRemove(MemberRemoveRequest { id });
         self.maybe_restart_member()?;
-        self.insist(&self.members[0].clone(), &remove, &Error::MemberNotFound)?;
+        self.retry_until_done(&self.members[0].clone(), &remove, &Error::MemberNotFound)?;
         // The new member is added by name, or invited.
         let key = (id % 2 == 1).then_some(KEY);
         let add = MemberAddRequest {
@@ -56,7 +56,11 @@ impl Simulation {
             max_learners: 0,
         };
         self.maybe_restart_member()?;
-        self.insist(&self.members[0].clone(), &Request::MemberAdd(add), &Error::PeerUrlExist)?;
+        self.retry_until_done(
+            &self.members[0].clone(),
+            &Request::MemberAdd(add),
+            &Error::PeerUrlExist,
+        )?;
         self.members.push(NEW.into());
         let members = self.members.clone();
         self.cluster.add(NEW, NEW, NAME, "token", &members);
@@ -73,7 +77,7 @@ impl Simulation {
         )?;
         // The new member can serve once it has the log.
         let read = self.range(false);
-        self.insist(NEW, &read, &Error::Compacted)?;
+        self.retry_until_done(NEW, &read, &Error::Compacted)?;
         for machine in members {
             self.serves(&machine)?;
         }
@@ -82,7 +86,7 @@ impl Simulation {
 
     /// Repeats a request until it succeeds. `done` is an error that counts as success: it shows
     /// that an earlier request has succeeded, and only its answer was lost.
-    pub(super) fn insist(
+    pub(super) fn retry_until_done(
         &mut self,
         machine: &str,
         request: &Request,
