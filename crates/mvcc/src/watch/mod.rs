@@ -289,7 +289,7 @@ impl Watchers {
 
     /// Whether a large change is still being matched with watches. Delay the next compaction until
     /// then, because it would cancel all watches.
-    pub fn is_looking(&self) -> bool {
+    pub fn is_matching_large_change(&self) -> bool {
         self.rest.is_some()
     }
 

@@ -208,7 +208,7 @@ impl Node {
             Request::Follow(part) => part.compact_revision > 0,
             _ => false,
         };
-        compacts && self.state.watchers.is_looking()
+        compacts && self.state.watchers.is_matching_large_change()
     }
 
     /// Begins to apply the command of a committed entry.
