@@ -107,7 +107,7 @@ impl Watchers {
 
     /// Matches some rows of a change that is too large to be sent live. Watches that match read it
     /// from history.
-    pub(super) fn look_through(&mut self, store: &Store) -> Result<()> {
+    pub(super) fn match_large_change(&mut self, store: &Store) -> Result<()> {
         let Some(from) = self.rest.take() else { return Ok(()) };
         if from.main < store.compact_revision() {
             self.all_behind(from.main);

@@ -246,7 +246,7 @@ impl Watchers {
     pub fn step(&mut self, store: &Store) -> Result<Step> {
         self.changed(store)?;
         match self.rest {
-            Some(_) => self.look_through(store)?,
+            Some(_) => self.match_large_change(store)?,
             None => self.catch_up(store)?,
         }
         let messages = self.hand_out();
