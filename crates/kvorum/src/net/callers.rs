@@ -52,7 +52,7 @@ impl Callers {
                 return Some(ToMember::Call(call));
             }
             TaskRequest::Open { answers, .. }
-                if answers.leader && self.leaders.is_none_for_long(now) =>
+                if answers.leader && self.leaders.is_leaderless_too_long(now) =>
             {
                 answers.send(Err(Error::NoLeader));
             }
@@ -108,7 +108,7 @@ impl Callers {
     /// Ends the streams that require a leader, if there has been none for too long. Returns their
     /// ids.
     pub(crate) fn end_leaderless(&mut self, now: u64) -> Vec<u64> {
-        if !self.leaders.is_none_for_long(now) {
+        if !self.leaders.is_leaderless_too_long(now) {
             return Vec::new();
         }
         let ended = self.streams.extract_if(.., |_, answers| answers.leader);

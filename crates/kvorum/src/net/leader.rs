@@ -60,7 +60,7 @@ impl Leaders {
     }
 
     /// Whether there has been no leader for so long that streams end and new ones are refused.
-    pub(crate) fn is_none_for_long(&self, now: u64) -> bool {
+    pub(crate) fn is_leaderless_too_long(&self, now: u64) -> bool {
         self.none_since.is_some_and(|since| since + PATIENCE * self.election_ms <= now)
     }
 
@@ -103,10 +103,10 @@ mod tests {
         let mut leaders = Leaders::new(1000);
         leaders.reported(0, &report("a", Role::Candidate, None));
         leaders.reported(2000, &report("a", Role::Candidate, None));
-        assert!(!leaders.is_none_for_long(2999) && leaders.is_none_for_long(3000));
+        assert!(!leaders.is_leaderless_too_long(2999) && leaders.is_leaderless_too_long(3000));
         leaders.reported(3000, &report("a", Role::Follower, Some("b")));
-        assert!(!leaders.is_none_for_long(9000));
+        assert!(!leaders.is_leaderless_too_long(9000));
         leaders.reported(9000, &report("a", Role::Follower, None));
-        assert!(!leaders.is_none_for_long(11_999) && leaders.is_none_for_long(12_000));
+        assert!(!leaders.is_leaderless_too_long(11_999) && leaders.is_leaderless_too_long(12_000));
     }
 }
