@@ -115,7 +115,7 @@ impl LeaderRequests {
 }
 
 /// Whether only the leader can answer a request.
-pub(crate) fn is_question(request: &Request) -> bool {
+pub(crate) fn is_leader_request(request: &Request) -> bool {
     match request {
         Request::LeaseKeepAlive(_) => true,
         // Every member knows the keys of a lease: it reads them first, then asks for the rest.

@@ -9,7 +9,7 @@ use api::{Error, Message, Result};
 
 use super::{Node, State, by_size};
 use crate::caller::{Caller, Origin};
-use crate::leader_requests::is_question;
+use crate::leader_requests::is_leader_request;
 use crate::raft_node::RaftNode;
 use crate::read::{Read, ReadRequest};
 
@@ -91,7 +91,7 @@ impl Node {
     /// dropped: the member repeats it.
     fn leader_request(&mut self, from: RaftId, Call { id, request, .. }: Call) {
         let leads = self.raft.as_ref().is_some_and(RaftNode::is_leader);
-        if !leads || !is_question(&request) {
+        if !leads || !is_leader_request(&request) {
             return;
         }
         let Some(session) = self.state.sessions.number(Origin::Member(from), 0) else { return };

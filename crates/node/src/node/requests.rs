@@ -17,7 +17,7 @@ use super::{Node, State};
 use crate::auth::{AuthInfo, has_password};
 use crate::caller::{Caller, Origin};
 use crate::io::Output;
-use crate::leader_requests::is_question;
+use crate::leader_requests::is_leader_request;
 use crate::paged_read::PagedRead;
 use crate::phase::Phase;
 use crate::read::{Read, ReadRequest};
@@ -452,7 +452,7 @@ impl Node {
                 self.answer(caller, Ok(part.into()));
             }
             Ok(Some(answer)) => match read {
-                PagedRead::Check(_, request) if is_question(&request) => {
+                PagedRead::Check(_, request) if is_leader_request(&request) => {
                     if let Err(error) = self.ask_for(caller, request) {
                         self.answer(caller, Err(error));
                     }
@@ -527,7 +527,7 @@ fn is_read(request: &Request) -> bool {
         Request::Authenticate(_) => true,
         Request::Status(_) | Request::Defragment(_) | Request::MoveLeader(_) => false,
         Request::Finish(_) | Request::ArchiveRange(_) => false,
-        _ => !request.is_change() && !is_question(request),
+        _ => !request.is_change() && !is_leader_request(request),
     }
 }
 
