@@ -146,8 +146,8 @@ impl Room {
             ));
         }
         // At a public hub anybody can register as a console.
-        let is_strange = self.public && self.bound.is_some() && owners().next().is_none();
-        is_strange.then(|| {
+        let is_of_other_cluster = self.public && self.bound.is_some() && owners().next().is_none();
+        is_of_other_cluster.then(|| {
             "on a public hub a cluster's name is given away by a page that runs its members".into()
         })
     }

@@ -149,7 +149,7 @@ impl Page {
             }
         }
         for name in self.lives.with_untracked(|lives| lives.keys().cloned().collect::<Vec<_>>()) {
-            if plan::is_strange(&name, binding, &directories) {
+            if plan::is_of_other_cluster(&name, binding, &directories) {
                 self.let_go(&name);
             }
         }

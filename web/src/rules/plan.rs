@@ -104,7 +104,7 @@ pub fn has_older_cluster(directories: &Directories, binding: Binding) -> bool {
 
 /// Whether a member belongs to another cluster than the owner of the name. This browser then has no
 /// directory of the owner, and the member would find no peers.
-pub fn is_strange(member: &str, binding: Binding, directories: &Directories) -> bool {
+pub fn is_of_other_cluster(member: &str, binding: Binding, directories: &Directories) -> bool {
     let Binding::Bound(bound) = binding else { return false };
     let formed = directories.get(member).is_some_and(|directory| !directory.clusters.is_empty());
     formed && !holds_part_of(directories, bound)
@@ -243,13 +243,16 @@ mod tests {
     #[test]
     fn only_members_of_another_formed_cluster_are_foreign() {
         let bound = Binding::Bound(OURS);
-        assert!(is_strange("1", bound, &formed(&[("1", OTHER), ("2", OTHER)])));
-        assert!(!is_strange("3", bound, &formed(&[("1", OTHER)])));
-        assert!(!is_strange("1", bound, &formed(&[("1", OTHER), ("2", OURS)])), "it is refused");
+        assert!(is_of_other_cluster("1", bound, &formed(&[("1", OTHER), ("2", OTHER)])));
+        assert!(!is_of_other_cluster("3", bound, &formed(&[("1", OTHER)])));
+        assert!(
+            !is_of_other_cluster("1", bound, &formed(&[("1", OTHER), ("2", OURS)])),
+            "it is refused"
+        );
         let forming = Directories::from_iter([("1".into(), Directory::default())]);
-        assert!(!is_strange("1", bound, &forming), "it forms right now");
-        assert!(!is_strange("1", Binding::Free, &formed(&[("1", OTHER)])));
-        assert!(!is_strange("1", Binding::Unknown, &formed(&[("1", OTHER)])));
+        assert!(!is_of_other_cluster("1", bound, &forming), "it forms right now");
+        assert!(!is_of_other_cluster("1", Binding::Free, &formed(&[("1", OTHER)])));
+        assert!(!is_of_other_cluster("1", Binding::Unknown, &formed(&[("1", OTHER)])));
     }
 
     #[test]
