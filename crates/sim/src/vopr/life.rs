@@ -187,7 +187,7 @@ impl Simulation {
             self.run(pause)?;
             self.flap();
             self.open_console();
-            self.let_a_stranger_in();
+            self.inject_invalid_frame();
             match self.random.in_1000(self.plan.faults) {
                 true => self.something_happens()?,
                 false => self.ask(),
@@ -463,7 +463,7 @@ impl Simulation {
     }
 
     /// Connects a stranger as a console, which the hub allows. This must not affect members.
-    fn let_a_stranger_in(&mut self) {
+    fn inject_invalid_frame(&mut self) {
         if self.cluster.hub_runs() && self.plan.links != Links::Direct {
             self.cluster.stranger(NAME);
             self.tally.count("strange console", 1);
