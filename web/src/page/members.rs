@@ -493,7 +493,7 @@ impl Page {
     }
 
     /// Ends all members of this page at once. Returns the state in which each of them was.
-    pub(super) fn let_all_go(self) -> LiteMap<String, Lifecycle> {
+    pub(super) fn terminate_all_workers(self) -> LiteMap<String, Lifecycle> {
         let hosts = self.hosts.try_update_value(std::mem::take);
         drop(hosts);
         self.local.update(LiteMap::clear);

@@ -48,7 +48,7 @@ impl Page {
         }
         self.ask_hub().await?;
         self.broadcast(&TabMessage::Rebinding);
-        drop(self.let_all_go());
+        drop(self.terminate_all_workers());
         let chosen = self.chosen_backup.get_value();
         self.backup.set_value(chosen.filter(|_| to == Rebind::Restore));
         let removed = match to {

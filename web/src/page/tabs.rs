@@ -30,7 +30,7 @@ impl Page {
     fn handle(self, word: TabMessage) {
         match word {
             TabMessage::HandOver(name) => self.hand_over(name),
-            TabMessage::Rebinding => drop(self.let_all_go()),
+            TabMessage::Rebinding => drop(self.terminate_all_workers()),
             TabMessage::Rebound => {
                 // This fails only if the page is being closed.
                 let _ = window().location().reload();
@@ -47,7 +47,7 @@ impl Page {
     pub(super) fn follow_visits(self) {
         let before: StoredValue<LiteMap<String, Lifecycle>> = StoredValue::new(LiteMap::new());
         let left = window_event_listener_untyped("pagehide", move |_| {
-            before.set_value(self.let_all_go());
+            before.set_value(self.terminate_all_workers());
             self.disconnect();
             self.channel.set_value(None);
         });
