@@ -130,7 +130,7 @@ impl Branch {
         while !page.led.get_untracked() {
             let (life, card) = untrack(|| (page.life(MEMBER), page.card(MEMBER)));
             if !life.as_ref().is_some_and(|life| life.is_coming() || Lifecycle::runs(life)) {
-                page.let_go(MEMBER);
+                page.terminate_worker(MEMBER);
                 let why = card.note.unwrap_or(card.text);
                 return Err(format!("The branch did not start. Is it open in another tab? {why}"));
             }
@@ -237,7 +237,7 @@ impl Branch {
     /// Removes the branch, and goes back to the cluster.
     pub(crate) fn discard(self) {
         self.run("Removing…", async move {
-            self.page.let_go(MEMBER);
+            self.page.terminate_worker(MEMBER);
             self.changes.set(Changes::default());
             if self.is_kept.get_untracked() {
                 self.page.remove_directories().await?;

@@ -121,7 +121,7 @@ impl Page {
         self.remove_member(&name).await?;
         let terms = InvitationOptions { uses: 1, seconds: REPLACED_SECONDS, votes: false };
         let key = self.invitation(terms).await?;
-        self.let_go(&name);
+        self.terminate_worker(&name);
         storage::remove_member(&self.address().cluster, &name).await?;
         self.invited.update_value(|keys| drop(keys.insert(name.clone(), key)));
         self.take(name, false).await;

@@ -84,7 +84,7 @@ impl Page {
 
     /// Starts the only member of a branch. If it runs already, it is replaced.
     pub(super) fn start_branch(self, name: &str, backup: Option<&[u8]>, in_memory: bool) {
-        self.let_go(name);
+        self.terminate_worker(name);
         self.unbind();
         self.backup.set_value(backup.map(|bytes| Backup { bytes: bytes.into(), token: None }));
         self.wants_memory.set_value(in_memory);
@@ -145,12 +145,12 @@ impl Page {
                 _ if asked || invited => self.start_worker(&name),
                 Verdict::Start => self.start_worker(&name),
                 Verdict::AwaitHub => {}
-                Verdict::Leave => self.let_go(&name),
+                Verdict::Leave => self.terminate_worker(&name),
             }
         }
         for name in self.lives.with_untracked(|lives| lives.keys().cloned().collect::<Vec<_>>()) {
             if plan::is_of_other_cluster(&name, binding, &directories) {
-                self.let_go(&name);
+                self.terminate_worker(&name);
             }
         }
     }
@@ -380,7 +380,7 @@ impl Page {
     }
 
     /// Ends the Worker and frees the lock.
-    pub(super) fn let_go(self, name: &str) {
+    pub(super) fn terminate_worker(self, name: &str) {
         let host = self.hosts.try_update_value(|hosts| hosts.remove(name)).flatten();
         drop(host);
         self.lives.update(|lives| drop(lives.remove(name)));
@@ -488,7 +488,7 @@ impl Page {
             if self.life_untracked(&name).is_some_and(|life| life.runs()) {
                 self.leave(&name).await;
             }
-            self.let_go(&name);
+            self.terminate_worker(&name);
         });
     }
 
