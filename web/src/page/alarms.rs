@@ -25,19 +25,19 @@ impl Page {
         Effect::new(move |_| {
             self.reroutes.track();
             self.led.track();
-            spawn_local(self.look_at_alarms());
+            spawn_local(self.refresh_alarms());
         });
         spawn_local(async move {
             loop {
                 time::sleep(POLL_MS).await;
-                self.look_at_alarms().await;
+                self.refresh_alarms().await;
             }
         });
     }
 
     /// Reads the alarms, if there is a member to ask. They are taken from a status, which costs
     /// nothing: etcd's own list of alarms is written to the log of every member.
-    pub(super) async fn look_at_alarms(self) {
+    pub(super) async fn refresh_alarms(self) {
         if !self.led.get_untracked() || !self.has_route() {
             return;
         }
@@ -59,7 +59,7 @@ impl Page {
 
     /// Reads the alarms soon, because one of them was the reason why a request was refused.
     pub(super) fn met_an_alarm(self) {
-        set_timeout(move || spawn_local(self.look_at_alarms()), RAISED);
+        set_timeout(move || spawn_local(self.refresh_alarms()), RAISED);
     }
 
     /// The alarms that were read last, with the names of their members.
@@ -95,7 +95,7 @@ impl Disarm {
                 answer.result.map_err(|error| outcome::of_failed_write("Disarm", &error))?;
             }
         }
-        self.page.look_at_alarms().await;
+        self.page.refresh_alarms().await;
         Ok("Disarmed; where room still lacks the alarm is raised again.".into())
     }
 }

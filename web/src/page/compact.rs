@@ -36,7 +36,7 @@ impl Compact {
         if compact::is_unknown(result.as_ref().copied()) {
             result = self.compact(revision).await;
         }
-        self.page.look_at_alarms().await;
+        self.page.refresh_alarms().await;
         compact::text(revision, result.as_ref().copied())
     }
 
