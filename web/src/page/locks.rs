@@ -26,13 +26,13 @@ impl Page {
     pub(super) fn watch_locks(self) {
         spawn_local(async move {
             loop {
-                self.look_at_locks().await;
+                self.refresh_locks().await;
                 time::sleep(LOCKS_MS).await;
             }
         });
     }
 
-    pub(super) async fn look_at_locks(self) {
+    pub(super) async fn refresh_locks(self) {
         let prefix = self.lock_name("");
         let held = locks::held(&prefix).await;
         let held = held.iter().filter_map(|name| name.strip_prefix(&prefix)).map(String::from);

@@ -112,7 +112,7 @@ impl Page {
             self.hold(name, Some(lock), Lifecycle::default());
             self.consider().await;
         }
-        self.look_at_locks().await;
+        self.refresh_locks().await;
     }
 
     /// The hub has answered: members that waited for that may start.
@@ -387,7 +387,7 @@ impl Page {
         self.local.update(|reports| drop(reports.remove(name)));
         self.reroute();
         self.broadcast(&TabMessage::Changed);
-        spawn_local(self.look_at_locks());
+        spawn_local(self.refresh_locks());
     }
 
     /// The button `Stop`: has a member leave.

@@ -36,7 +36,7 @@ impl Page {
                 let _ = window().location().reload();
             }
             TabMessage::Archive => self.folder_changed(),
-            TabMessage::Changed => spawn_local(self.look_at_locks()),
+            TabMessage::Changed => spawn_local(self.refresh_locks()),
         }
     }
 
