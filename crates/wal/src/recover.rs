@@ -12,7 +12,7 @@ use crate::format::{
     SEGMENT_HEADER_BYTES, SegmentHeader,
 };
 use crate::record::{FIRST_NUMBER, Record};
-use crate::scan::{TailScan, Window, look_behind};
+use crate::scan::{TailScan, Window, find_later_batch};
 use crate::tail::{Indexes, Tail};
 
 /// The state of a log, recovered from all its batches.
@@ -150,7 +150,7 @@ pub fn recover<E>(
             }
             Some(_) => {}
             None => {
-                let behind = look_behind(&mut window, tail.log_id, tail.position, tail.next)
+                let behind = find_later_batch(&mut window, tail.log_id, tail.position, tail.next)
                     .map_err(RecoverError::Read)?;
                 let torn = find_torn_end(segment, &tail, damage, &behind)?;
                 recovered.torn = torn.or(recovered.torn);
@@ -252,7 +252,8 @@ fn read_front<E, R: FnMut(u64, &mut [u8]) -> Result<(), E>>(
     // The header is synced before anything is written after it. If the header was not synced, the
     // file cannot contain a batch of this log.
     let after = SEGMENT_HEADER_BYTES as u64;
-    let behind = look_behind(window, log_id.unwrap_or(0), after, 0).map_err(RecoverError::Read)?;
+    let behind =
+        find_later_batch(window, log_id.unwrap_or(0), after, 0).map_err(RecoverError::Read)?;
     if behind.later.is_some() || (log_id.is_none() && behind.bytes > 0) {
         return refused(0, Refusal::SegmentHeader);
     }

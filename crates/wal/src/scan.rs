@@ -58,7 +58,7 @@ pub(crate) struct TailScan {
 
 /// Searches for a batch between `from` and the end of the file. A valid header is proof enough,
 /// because its checksum covers the log's random id.
-pub(crate) fn look_behind<E, R: FnMut(u64, &mut [u8]) -> Result<(), E>>(
+pub(crate) fn find_later_batch<E, R: FnMut(u64, &mut [u8]) -> Result<(), E>>(
     window: &mut Window<R>,
     log_id: u64,
     from: u64,
