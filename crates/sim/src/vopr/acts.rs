@@ -129,7 +129,7 @@ impl Simulation {
                 self.cluster.slow_turns(&machine, turn_ms);
             }
             Act::MakeRoom if !self.invariants.truth.model().alarms().is_empty() => {
-                for request in self.make_room() {
+                for request in self.requests_to_free_space() {
                     self.request(&machine, request);
                     // The request may end the member, so its answer is checked before that.
                     self.look()?;

@@ -278,7 +278,7 @@ impl Simulation {
                 return Ok(());
             }
             let machine = self.members[0].clone();
-            for request in self.make_room() {
+            for request in self.requests_to_free_space() {
                 // If a request fails, the next round repeats it.
                 let _ = self.succeeds(&machine, request)?;
             }

@@ -157,7 +157,7 @@ impl Simulation {
 
     /// The requests with which an operator frees space: a deletion, a compaction, and clearing the
     /// alarms.
-    pub(super) fn make_room(&self) -> Vec<Request> {
+    pub(super) fn requests_to_free_space(&self) -> Vec<Request> {
         let (model, id) = (self.invariants.truth.model(), self.history.next());
         let range_end = format!("l#{id}").into();
         let delete = DeleteRangeRequest { key: "k".into(), range_end, prev_kv: false };
