@@ -481,7 +481,7 @@ impl Node {
     }
 
     /// Whether a paged read can continue, now or in the next turn.
-    pub(super) fn may_read_on(&self) -> bool {
+    pub(super) fn can_resume_read(&self) -> bool {
         let State { paged_reads, sessions, .. } = &self.state;
         let held = |origin| sessions.is_held(origin);
         paged_reads.iter().any(|(caller, _)| !sessions.origin(caller.session).is_some_and(held))

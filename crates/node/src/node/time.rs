@@ -36,7 +36,7 @@ impl Node {
             || self.may_ask_leader()
             || state.store.is_shedding()
             || state.store.wants_count()
-            || self.may_read_on()
+            || self.can_resume_read()
             || state.sessions.is_due()
             || state.reads.is_ready(|origin| !state.sessions.is_held(origin));
         waits && !self.is_over()
