@@ -68,7 +68,7 @@ impl Page {
             run = hub.run;
         });
         if self.source == Source::Static {
-            return self.meet_tabs();
+            return self.connect_to_tab_relay();
         }
         let socket = Socket::open(&self.relay_url(), move |happened| match happened {
             SocketEvent::Open => self.register(),
@@ -83,7 +83,7 @@ impl Page {
 
     /// Opens a link to the relay in this browser. The members of this page may start even if there
     /// is none, because all directories are in this browser.
-    fn meet_tabs(self) {
+    fn connect_to_tab_relay(self) {
         if self.binding.get_untracked() == Binding::Unknown {
             self.binding.set(Binding::Free);
         }
