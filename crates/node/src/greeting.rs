@@ -117,7 +117,10 @@ impl Greeting<'_> {
             return None;
         }
         let (name, boot) = (identity.name.clone(), identity.boot);
-        self.peers.meet(link, identity).then(|| self.greet(&name, (boot, link))).flatten()
+        self.peers
+            .begin_handshake(link, identity)
+            .then(|| self.greet(&name, (boot, link)))
+            .flatten()
     }
 
     /// Sends a hello to one run of a peer, by one link.
@@ -210,7 +213,7 @@ impl Greeting<'_> {
             let reason = "its cluster has another name or token; start it with the same ones";
             return vec![self.refuse(link, &hello.me, reason)];
         }
-        self.peers.meet(link, hello.me.clone());
+        self.peers.begin_handshake(link, hello.me.clone());
         let path = (hello.me.boot, link);
         self.peers.hello_received(name, path);
         match (hello.me.formed, self.identity.formation().is_some()) {

@@ -375,7 +375,7 @@ impl Peers {
     }
 
     /// Begins the handshake with a run that is reachable by this link. Returns true if it is new.
-    pub(crate) fn meet(&mut self, link: LinkId, identity: MemberIdentity) -> bool {
+    pub(crate) fn begin_handshake(&mut self, link: LinkId, identity: MemberIdentity) -> bool {
         let (challenge, direct) = (self.seed.next(), self.is_direct(link));
         let Some(peer) = self.by_name.get_mut(&identity.name) else { return false };
         let path = (identity.boot, link);
@@ -581,7 +581,7 @@ mod tests {
         let boot = Boot { counter: 1, nonce: 9 };
         let identity =
             MemberIdentity { name: "2".into(), incarnation: Incarnation(5), boot, formed };
-        assert!(peers.meet(1, identity));
+        assert!(peers.begin_handshake(1, identity));
         peers
     }
 
