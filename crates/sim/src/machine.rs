@@ -263,7 +263,7 @@ impl Cluster {
     }
 
     /// Removes the faults of a machine's disk.
-    pub fn mend_disk(&mut self, name: &str) {
+    pub fn clear_disk_faults(&mut self, name: &str) {
         if let Some(machine) = self.machines.get(name) {
             machine.disk.mend();
         }

@@ -320,7 +320,7 @@ impl Runner {
             "slow" => self.cluster.slow_turns(&at, word(&mut args)?.parse()?),
             "step-back" => self.cluster.step_back(&at, word(&mut args)?.parse()?),
             "slow-jobs" => self.cluster.slow_jobs(&at, word(&mut args)?.parse()?),
-            "mend" => self.cluster.mend_disk(&at),
+            "mend" => self.cluster.clear_disk_faults(&at),
             "puts" => self.puts(&at, &mut args)?,
             "hold-sync" => self.cluster.hold_syncs(&at, true),
             "let-sync" => self.cluster.hold_syncs(&at, false),

@@ -236,7 +236,7 @@ impl Simulation {
         if self.cluster.is_running(machine) {
             return Ok(());
         }
-        self.cluster.mend_disk(machine);
+        self.cluster.clear_disk_faults(machine);
         self.cluster.hold_syncs(machine, false);
         let now = self.cluster.now();
         self.cluster.trace.remark(now, &format!("start {machine}"));
@@ -412,7 +412,7 @@ impl Simulation {
         let (at, bit) = (self.random.between(0, used), self.random.between(0, 8) as u8);
         self.happened("bit flip", machine);
         self.cluster.crash(machine, Crash::Lose);
-        self.cluster.mend_disk(machine);
+        self.cluster.clear_disk_faults(machine);
         self.cluster.flip(machine, &file, at, bit);
         if self.cluster.start(machine).is_ok() {
             let text =

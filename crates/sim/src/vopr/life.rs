@@ -210,7 +210,7 @@ impl Simulation {
         for machine in self.members.clone() {
             self.cluster.net.throttle(&machine, None);
             self.cluster.clock_rate(&machine, 1000);
-            self.cluster.mend_disk(&machine);
+            self.cluster.clear_disk_faults(&machine);
             self.cluster.slow_disk(&machine, None);
             self.cluster.slow_jobs(&machine, self.plan.step_ms);
             self.cluster.slow_turns(&machine, self.plan.turn_ms);
