@@ -58,7 +58,7 @@ impl Page {
     }
 
     /// Reads the alarms soon, because one of them was the reason why a request was refused.
-    pub(super) fn met_an_alarm(self) {
+    pub(super) fn refresh_alarms_soon(self) {
         set_timeout(move || spawn_local(self.refresh_alarms()), RAISED);
     }
 

@@ -268,7 +268,7 @@ impl Page {
             Output::Answer { call, result } => {
                 let call = self.requests.try_update_value(|r| r.calls.remove(&call)).flatten();
                 if result.as_ref().is_err_and(alarm::refused) {
-                    self.met_an_alarm();
+                    self.refresh_alarms_soon();
                 }
                 if let Err(error) = &result {
                     self.check_login(error);
