@@ -64,7 +64,7 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
             .fallback_service(pages.layer(middleware::from_fn(services::unknown))),
         true => router
             .route("/build.json", get(async || file))
-            .fallback_service(pages.layer(middleware::from_fn(services::none_here))),
+            .fallback_service(pages.layer(middleware::from_fn(services::unsupported_by_hub))),
     };
     let router = router.layer(middleware::from_fn_with_state(addresses, origin::check));
     let port = Port { end: "client", tls, streams: STREAMS_MAX, metrics: None, kv, router };

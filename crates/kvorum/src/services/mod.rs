@@ -147,7 +147,7 @@ pub(crate) async fn unknown(
 }
 
 /// Like [`unknown`], for a public hub, which supports no calls.
-pub(crate) async fn none_here(
+pub(crate) async fn unsupported_by_hub(
     request: axum::extract::Request,
     next: Next,
 ) -> http::Response<axum::body::Body> {
