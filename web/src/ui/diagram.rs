@@ -257,7 +257,7 @@ fn Flight(id: u64, scene: Signal<Scene>) -> impl IntoView {
             let message = s.messages.iter().find(|m| m.id == id)?;
             let (from, to) = (position(s, &message.from), position(s, &message.to));
             let radius = MEMBER * scene::size(s.members.len());
-            let (x, y) = on_the_way(from, to, radius, message.progress);
+            let (x, y) = message_position(from, to, radius, message.progress);
             Some(format!("translate({x:.1} {y:.1})"))
         })
     };
@@ -269,7 +269,7 @@ fn Flight(id: u64, scene: Signal<Scene>) -> impl IntoView {
 }
 
 /// The position of a message, between the edges of two members.
-fn on_the_way(from: (f64, f64), to: (f64, f64), radius: f64, progress: f64) -> (f64, f64) {
+fn message_position(from: (f64, f64), to: (f64, f64), radius: f64, progress: f64) -> (f64, f64) {
     let (dx, dy) = (to.0 - from.0, to.1 - from.1);
     let length = dx.hypot(dy).max(1.0);
     let (ux, uy) = (dx / length, dy / length);
