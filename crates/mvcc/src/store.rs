@@ -175,7 +175,7 @@ impl Store {
 
     /// Replaces the base. If the new one holds the frozen layer, [`shed`](Self::shed) frees the
     /// layer.
-    pub fn rest_on(&mut self, base: SharedBase) {
+    pub fn replace_base(&mut self, base: SharedBase) {
         let flushed = self.flushing.take_if(|layer| layer.revision <= base.summary().revision);
         // If a job still shares the layer, the job frees it.
         self.flushed.extend(flushed.and_then(|layer| Arc::into_inner(layer.changes)));

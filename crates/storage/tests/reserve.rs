@@ -46,14 +46,14 @@ fn freeze(store: &mut Store) -> Job {
 
 fn rest(store: &mut Store, done: Done) {
     let Done::Base(base) = done else { panic!("not moved: {done:?}") };
-    store.rest_on(base);
+    store.replace_base(base);
 }
 
 /// Runs a job, which may first find out that the reserve is gone.
 fn rest_in_the_end(store: &mut Store, store_worker: &mut TestWorker, job: &Job) {
     match run(store_worker, job.clone()) {
         Done::NoSpace { base, .. } => {
-            base.into_iter().for_each(|base| store.rest_on(base));
+            base.into_iter().for_each(|base| store.replace_base(base));
             rest(store, run(store_worker, job.clone()));
         }
         done => rest(store, done),
@@ -91,7 +91,7 @@ fn the_reserve_of_the_previous_run_is_freed() {
     directory.set_capacity(Some(directory.used()));
     let opened = StoreWorker::open(directory.clone(), OPTIONS, Some(1)).expect("it is there");
     let mut store_worker = opened.0;
-    store.rest_on(opened.1.expect("a base"));
+    store.replace_base(opened.1.expect("a base"));
     let job = fill(&mut store, "b", 100);
     let full = run(&mut store_worker, job.clone());
     assert!(matches!(full, Done::NoSpace { base: None, .. }), "{full:?}");
@@ -116,7 +116,7 @@ fn the_reserve_allows_deletions_on_a_full_disk() {
             let job = fill(&mut store, &format!("b{round}-"), 100);
             let done = run(&mut store_worker, job.clone());
             if let Done::NoSpace { base, .. } = done {
-                base.into_iter().for_each(|base| store.rest_on(base));
+                base.into_iter().for_each(|base| store.replace_base(base));
                 return Some((job, round));
             }
             rest(&mut store, done);
@@ -128,7 +128,7 @@ fn the_reserve_allows_deletions_on_a_full_disk() {
             drop(store_worker);
             let opened =
                 StoreWorker::open(directory.clone(), OPTIONS, Some(1)).expect("it is there");
-            store.rest_on(opened.1.expect("a base"));
+            store.replace_base(opened.1.expect("a base"));
             store_worker = opened.0;
         }
         rest_in_the_end(&mut store, &mut store_worker, &job);

@@ -259,14 +259,14 @@ impl World {
                 self.generation = self.generation.or(Some(1));
                 prop_assert!(count_of(&base) >= self.promised);
                 self.promised = count_of(&base);
-                self.store.rest_on(base);
+                self.store.replace_base(base);
             }
             Done::Copied { all: true } => self.begin(Job::Finish { summary: None }),
             Done::Finished(base) => {
                 let Some(Next::Filling(next)) = self.next else { panic!("what is finished?") };
                 self.next = Some(Next::Finished(next));
                 prop_assert_eq!(base.summary(), self.store.base().expect("a base").summary());
-                self.store.rest_on(base);
+                self.store.replace_base(base);
             }
             Done::Settled => {
                 if let Some(Next::Switching(next)) = self.next.take() {
@@ -277,7 +277,7 @@ impl World {
                 if let Some(base) = base {
                     let before = self.store.base().expect("a base").summary();
                     prop_assert_eq!(base.summary(), before);
-                    self.store.rest_on(base);
+                    self.store.replace_base(base);
                 }
                 match job {
                     Some(job @ Job::Flush { .. }) => self.again = Some(job),

@@ -61,7 +61,7 @@ impl MemWorker {
     pub fn arrive(&mut self, store: &mut Store, slice: usize) {
         if let Some(layer) = self.layer.take() {
             self.base.take_layer(layer, slice);
-            store.rest_on(Arc::new(self.base.clone()));
+            store.replace_base(Arc::new(self.base.clone()));
         }
     }
 
@@ -73,7 +73,7 @@ impl MemWorker {
         }
         purge(&mut self.base, &mut summary, slice).expect("memory does not fail");
         self.base.summary = summary;
-        store.rest_on(Arc::new(self.base.clone()));
+        store.replace_base(Arc::new(self.base.clone()));
         true
     }
 

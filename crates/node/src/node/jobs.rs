@@ -146,7 +146,7 @@ impl Node {
             (Kind::Abandon, Done::Settled) => self.scheduler.next = Next::None,
             (kind, Done::NoSpace { base, why }) => {
                 if let Some(base) = base {
-                    self.state.store.rest_on(base);
+                    self.state.store.replace_base(base);
                 }
                 self.no_space_for(kind, why);
             }
@@ -204,7 +204,7 @@ impl Node {
     }
 
     fn use_base(&mut self, base: SharedBase) {
-        self.state.store.rest_on(base);
+        self.state.store.replace_base(base);
         self.space.set_store_full(false);
     }
 
