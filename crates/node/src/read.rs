@@ -147,7 +147,7 @@ impl Reads {
     }
 
     /// Makes those reads ready whose index is applied, except for reads of ended sessions.
-    pub(crate) fn ripen(&mut self, applied: u64, origin: impl Fn(u64) -> Option<Origin>) {
+    pub(crate) fn release_applied(&mut self, applied: u64, origin: impl Fn(u64) -> Option<Origin>) {
         while let Some((_, reads)) = self.confirmed.pop_front_if(|(index, _)| *index <= applied) {
             for read in reads {
                 match origin(read.caller.session) {
@@ -227,7 +227,7 @@ mod tests {
 
     /// The number of reads that can be answered at this index.
     fn ready(reads: &mut Reads, applied: u64) -> usize {
-        reads.ripen(applied, |_| Some(Origin::Host));
+        reads.release_applied(applied, |_| Some(Origin::Host));
         std::iter::from_fn(|| reads.take_ready(|_| true)).count()
     }
 

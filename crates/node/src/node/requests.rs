@@ -323,7 +323,7 @@ impl Node {
     /// enough in this turn wait for the next one.
     pub(super) fn answer_reads(&mut self) {
         let State { reads, sessions, applied, .. } = &mut self.state;
-        reads.ripen(*applied, |session| sessions.origin(session));
+        reads.release_applied(*applied, |session| sessions.origin(session));
         let mut budget = Budget::new(self.config.limits.read_keys);
         while !budget.is_spent() {
             let State { reads, sessions, paged_reads, .. } = &mut self.state;
