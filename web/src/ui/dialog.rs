@@ -58,7 +58,7 @@ pub(super) fn QuestionDialog() -> impl IntoView {
                 Ok(()) => {
                     close();
                     // The button that had the focus may have disappeared with the old cluster.
-                    focus::soon_if_lost(&["#members"]);
+                    focus::restore_after_render(&["#members"]);
                 }
                 Err(why) => set_error.set(Some(why)),
             }

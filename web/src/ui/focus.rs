@@ -40,7 +40,7 @@ pub(super) fn move_after_render(selectors: &'static [&'static str]) {
 }
 
 /// Like [`move_after_render`], but only if no element has the focus then.
-pub(super) fn soon_if_lost(selectors: &'static [&'static str]) {
+pub(super) fn restore_after_render(selectors: &'static [&'static str]) {
     let refocus_if_lost = move || {
         if is_lost() {
             move_to_first(selectors);

@@ -37,7 +37,7 @@ pub(super) fn Remedies() -> impl IntoView {
         spawn_local(async move {
             disarm.start().await;
             // The button disappears together with the alarm.
-            focus::soon_if_lost(&["#members"]);
+            focus::restore_after_render(&["#members"]);
         });
     };
     view! {
