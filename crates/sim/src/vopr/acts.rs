@@ -188,7 +188,7 @@ impl Simulation {
     }
 
     /// Crashes a member soon after the event that an ambush waits for.
-    pub(super) fn spring_ambush(&mut self) {
+    pub(super) fn fire_crash_trigger(&mut self) {
         let (leader, finisher) = (self.new_leader(), self.cluster.trace.finisher.take());
         let filler = self.cluster.trace.filler.take();
         let victim = match &self.ambush {

@@ -386,7 +386,7 @@ impl Simulation {
             self.client_lost(&client);
         }
         self.forget_ended();
-        self.spring_ambush();
+        self.fire_crash_trigger();
         Ok(())
     }
 
