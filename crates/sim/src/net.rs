@@ -143,7 +143,7 @@ impl Net {
     }
 
     /// Removes the newest rule.
-    pub(crate) fn unrule(&mut self) {
+    pub(crate) fn remove_newest_rule(&mut self) {
         self.rules.pop();
     }
 
@@ -248,7 +248,7 @@ impl Cluster {
         let (net, caught) = (std::mem::take(&mut self.net.held), filter.clone());
         self.net.rule(filter, FrameFault::Hold);
         self.run_to(until, |cluster| !cluster.net.held.is_empty());
-        self.net.unrule();
+        self.net.remove_newest_rule();
         let mut new = std::mem::replace(&mut self.net.held, net);
         let at = new.iter().position(|held| caught.fits(&held.label))?;
         let caught = new.remove(at);
