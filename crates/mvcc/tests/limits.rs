@@ -18,7 +18,7 @@ fn put(key: &str) -> PutRequest {
 fn watches_of_a_member_are_limited() {
     const MOST: usize = 10_000;
     let mut store = Store::new();
-    let mut watchers = Watchers::with_most(&store, MOST);
+    let mut watchers = Watchers::with_watch_limit(&store, MOST);
     let key = Bytes::from_static(b"k");
     let create = WatchRequest::Create(WatchCreateRequest { key, ..Default::default() });
     for _ in 0..MOST {

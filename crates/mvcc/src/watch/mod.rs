@@ -171,7 +171,7 @@ impl Watchers {
 
     /// As [`new`](Self::new), with a limit on the number of watches.
     #[cfg(feature = "testing")]
-    pub fn with_most(store: &Store, watches: usize) -> Self {
+    pub fn with_watch_limit(store: &Store, watches: usize) -> Self {
         Self { limits: WatchLimits { watches, ..LIMITS }, ..Self::new(store) }
     }
 
