@@ -187,7 +187,7 @@ impl Simulation {
         self.cluster.crash(machine, crash);
     }
 
-    /// Crashes a member soon after the event that an ambush waits for.
+    /// Crashes a member soon after the event that the crash trigger waits for.
     pub(super) fn fire_crash_trigger(&mut self) {
         let (leader, finisher) = (self.new_leader(), self.cluster.trace.finisher.take());
         let filler = self.cluster.trace.filler.take();
