@@ -7,7 +7,7 @@ use crate::rules::notice::Notice;
 use crate::rules::text;
 
 /// The milliseconds after which a request is shown as waiting. Most answers arrive sooner.
-const AT_ONCE_MS: f64 = 100.0;
+const SHOW_WAITING_AFTER_MS: f64 = 100.0;
 
 /// The milliseconds after which the page shows what a request waits for, and how long.
 const SHOW_REASON_AFTER_MS: f64 = 1000.0;
@@ -96,7 +96,7 @@ impl PendingRequest {
     /// so that screen readers do not read every second.
     pub fn text(&self, now: f64, awaited: &str) -> Option<(String, String)> {
         let millis = now - self.since;
-        if millis < AT_ONCE_MS {
+        if millis < SHOW_WAITING_AFTER_MS {
             None
         } else if millis < SHOW_REASON_AFTER_MS {
             Some((format!("{}: waiting…", self.what), String::new()))
