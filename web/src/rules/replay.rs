@@ -26,7 +26,7 @@ const FLIGHT_MS: f64 = 1100.0;
 const PAUSE_MS: (f64, f64) = (90.0, 500.0);
 /// The milliseconds within which events are shown together, because messages to several members are
 /// sent one after the other.
-const AT_ONCE_MS: f64 = 2.0;
+const SIMULTANEOUS_MS: f64 = 2.0;
 /// The milliseconds before the first event and after the last one.
 const MARGIN_MS: f64 = 700.0;
 
@@ -139,7 +139,7 @@ impl Replay {
                 }
             }
             let gap = at - last;
-            let pause = if gap > AT_ONCE_MS { gap.clamp(PAUSE_MS.0, PAUSE_MS.1) } else { 0.0 };
+            let pause = if gap > SIMULTANEOUS_MS { gap.clamp(PAUSE_MS.0, PAUSE_MS.1) } else { 0.0 };
             let follows = arrivals.get(who).copied().unwrap_or_default();
             (shown, last) = ((shown + pause).max(follows), *at);
             if let Event::Sent(seen) = event {
