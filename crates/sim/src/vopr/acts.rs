@@ -136,9 +136,9 @@ impl Simulation {
                 }
             }
             Act::MakeRoom => {}
-            Act::AmbushLeader => self.ambush = Some(CrashTrigger::Leader),
-            Act::AmbushGeneration => self.ambush = Some(CrashTrigger::Generation),
-            Act::AmbushSnapshot => self.ambush = Some(CrashTrigger::Snapshot),
+            Act::AmbushLeader => self.crash_trigger = Some(CrashTrigger::Leader),
+            Act::AmbushGeneration => self.crash_trigger = Some(CrashTrigger::Generation),
+            Act::AmbushSnapshot => self.crash_trigger = Some(CrashTrigger::Snapshot),
         }
         Ok(())
     }
@@ -191,7 +191,7 @@ impl Simulation {
     pub(super) fn fire_crash_trigger(&mut self) {
         let (leader, finisher) = (self.new_leader(), self.cluster.trace.finisher.take());
         let filler = self.cluster.trace.filler.take();
-        let victim = match &self.ambush {
+        let victim = match &self.crash_trigger {
             Some(CrashTrigger::Forming) => self.formed(),
             Some(CrashTrigger::Leader) => leader,
             Some(CrashTrigger::Generation) => finisher,
@@ -201,7 +201,7 @@ impl Simulation {
             Some(CrashTrigger::Snapshot) => filler,
             Some(CrashTrigger::Sprung { at, machine }) if *at <= self.cluster.now() => {
                 let machine = machine.clone();
-                self.ambush = None;
+                self.crash_trigger = None;
                 self.happened("crash at the worst time", &machine);
                 return self.cluster.crash(&machine, Crash::Lose);
             }
@@ -217,7 +217,7 @@ impl Simulation {
         let hops = if stuck { 16 } else { 4 };
         let within = hops * (self.plan.latency_ms + self.plan.sync_ms + self.plan.step_ms);
         let at = self.cluster.now() + self.random.between(0, within);
-        self.ambush = Some(CrashTrigger::Sprung { at, machine });
+        self.crash_trigger = Some(CrashTrigger::Sprung { at, machine });
     }
 
     /// Stops the syncs of a member, and then sends it one to three writes at once. If it crashes,

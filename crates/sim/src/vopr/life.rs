@@ -90,7 +90,7 @@ pub(super) struct Simulation {
     /// had.
     pub(super) vouched: std::collections::BTreeMap<String, (String, u64)>,
     /// The event after which a member crashes.
-    pub(super) ambush: Option<CrashTrigger>,
+    pub(super) crash_trigger: Option<CrashTrigger>,
     /// Clients whose requests could not be sent, because their members had ended.
     pub(super) unheard: Vec<String>,
     /// The newest term that had a leader.
@@ -138,7 +138,7 @@ impl Simulation {
             impostor: None,
             removed: None,
             vouched: std::collections::BTreeMap::new(),
-            ambush: None,
+            crash_trigger: None,
             unheard: Vec::new(),
             led: 0,
             tally: Tally { lives: 1, ..Tally::default() },
@@ -151,7 +151,7 @@ impl Simulation {
             self.tally.count("slow links or disks for life", 1);
         }
         if self.plan.early {
-            self.ambush = Some(CrashTrigger::Forming);
+            self.crash_trigger = Some(CrashTrigger::Forming);
         } else {
             for machine in self.members.clone() {
                 self.start(&machine)?;
@@ -203,7 +203,7 @@ impl Simulation {
         self.cluster.trace.remark(now, "the trouble is over");
         self.cluster.net.faults = Faults::default();
         self.cluster.net.clear();
-        (self.flapping, self.ambush) = (None, None);
+        (self.flapping, self.crash_trigger) = (None, None);
         if !self.cluster.hub_runs() {
             self.cluster.start_hub();
         }
