@@ -199,7 +199,7 @@ impl Simulation {
                 self.leader()
             }
             Some(CrashTrigger::Snapshot) => filler,
-            Some(CrashTrigger::Sprung { at, machine }) if *at <= self.cluster.now() => {
+            Some(CrashTrigger::Fired { at, machine }) if *at <= self.cluster.now() => {
                 let machine = machine.clone();
                 self.crash_trigger = None;
                 self.happened("crash at the worst time", &machine);
@@ -217,7 +217,7 @@ impl Simulation {
         let hops = if stuck { 16 } else { 4 };
         let within = hops * (self.plan.latency_ms + self.plan.sync_ms + self.plan.step_ms);
         let at = self.cluster.now() + self.random.between(0, within);
-        self.crash_trigger = Some(CrashTrigger::Sprung { at, machine });
+        self.crash_trigger = Some(CrashTrigger::Fired { at, machine });
     }
 
     /// Stops the syncs of a member, and then sends it one to three writes at once. If it crashes,

@@ -61,7 +61,7 @@ pub(super) enum CrashTrigger {
     /// A member has received a part of a snapshot. Then this member or the leader crashes.
     Snapshot,
     /// The event has happened. This member crashes at this time.
-    Sprung { at: u64, machine: String },
+    Fired { at: u64, machine: String },
 }
 
 /// A cluster, its clients, and all checks.
