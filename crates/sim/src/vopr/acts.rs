@@ -38,7 +38,7 @@ enum Act {
     Restore,
     SlowJobs,
     MakeRoom,
-    AmbushLeader,
+    CrashNextLeader,
     AmbushGeneration,
     AmbushSnapshot,
     FillLink,
@@ -78,7 +78,7 @@ const ACTS: &[(Act, u64, bool)] = &[
     (Act::Restore, 4, false),
     (Act::SlowJobs, 3, true),
     (Act::MakeRoom, 6, false),
-    (Act::AmbushLeader, 6, true),
+    (Act::CrashNextLeader, 6, true),
     (Act::AmbushGeneration, 4, true),
     (Act::FillLink, 3, true),
     (Act::EmptyLink, 6, false),
@@ -136,7 +136,7 @@ impl Simulation {
                 }
             }
             Act::MakeRoom => {}
-            Act::AmbushLeader => self.crash_trigger = Some(CrashTrigger::Leader),
+            Act::CrashNextLeader => self.crash_trigger = Some(CrashTrigger::Leader),
             Act::AmbushGeneration => self.crash_trigger = Some(CrashTrigger::Generation),
             Act::AmbushSnapshot => self.crash_trigger = Some(CrashTrigger::Snapshot),
         }
