@@ -39,7 +39,7 @@ enum Act {
     SlowJobs,
     MakeRoom,
     CrashNextLeader,
-    AmbushGeneration,
+    CrashAtNextGeneration,
     AmbushSnapshot,
     FillLink,
     EmptyLink,
@@ -79,7 +79,7 @@ const ACTS: &[(Act, u64, bool)] = &[
     (Act::SlowJobs, 3, true),
     (Act::MakeRoom, 6, false),
     (Act::CrashNextLeader, 6, true),
-    (Act::AmbushGeneration, 4, true),
+    (Act::CrashAtNextGeneration, 4, true),
     (Act::FillLink, 3, true),
     (Act::EmptyLink, 6, false),
     (Act::SlowTurns, 4, true),
@@ -137,7 +137,7 @@ impl Simulation {
             }
             Act::MakeRoom => {}
             Act::CrashNextLeader => self.crash_trigger = Some(CrashTrigger::Leader),
-            Act::AmbushGeneration => self.crash_trigger = Some(CrashTrigger::Generation),
+            Act::CrashAtNextGeneration => self.crash_trigger = Some(CrashTrigger::Generation),
             Act::AmbushSnapshot => self.crash_trigger = Some(CrashTrigger::Snapshot),
         }
         Ok(())
