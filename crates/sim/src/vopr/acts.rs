@@ -40,7 +40,7 @@ enum Act {
     MakeRoom,
     CrashNextLeader,
     CrashAtNextGeneration,
-    AmbushSnapshot,
+    CrashAtNextSnapshot,
     FillLink,
     EmptyLink,
     SlowTurns,
@@ -83,7 +83,7 @@ const ACTS: &[(Act, u64, bool)] = &[
     (Act::FillLink, 3, true),
     (Act::EmptyLink, 6, false),
     (Act::SlowTurns, 4, true),
-    (Act::AmbushSnapshot, 6, true),
+    (Act::CrashAtNextSnapshot, 6, true),
 ];
 
 /// The least number of bytes from which a bit to flip is chosen.
@@ -138,7 +138,7 @@ impl Simulation {
             Act::MakeRoom => {}
             Act::CrashNextLeader => self.crash_trigger = Some(CrashTrigger::Leader),
             Act::CrashAtNextGeneration => self.crash_trigger = Some(CrashTrigger::Generation),
-            Act::AmbushSnapshot => self.crash_trigger = Some(CrashTrigger::Snapshot),
+            Act::CrashAtNextSnapshot => self.crash_trigger = Some(CrashTrigger::Snapshot),
         }
         Ok(())
     }
