@@ -2,7 +2,7 @@
 
 use storage::{Crash, Fault};
 
-use super::life::{CrashTrigger, Impostor, Simulation};
+use super::simulation::{CrashTrigger, Impostor, Simulation};
 use crate::invariants::Violation;
 use crate::net::{Filter, FrameFault};
 

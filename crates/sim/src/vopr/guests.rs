@@ -7,7 +7,7 @@ use node::Changes;
 use storage::Crash;
 
 use super::Failure;
-use super::life::{LED_MS, NAME, Simulation};
+use super::simulation::{LED_MS, NAME, Simulation};
 use crate::cluster::Cluster;
 
 /// The machines and names of the guests.

@@ -16,7 +16,7 @@ use api::lease::{LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest};
 use api::session::{Request, Response};
 
 use super::Failure;
-use super::life::Simulation;
+use super::simulation::Simulation;
 use crate::invariants::{Check, ensure};
 use crate::random::Random;
 use crate::truth::CommittedLog;

@@ -1,8 +1,8 @@
 //! Random runs of simulated clusters, each determined by a seed. Faults happen first, then the
-//! cluster must recover. A whole run is called a *life*.
+//! cluster must recover.
 //!
 //! ```text
-//!  seed ─► Plan ─► faults (5 to 9 s) ───► faults off ─► does it recover in time? ──► coda ─► end
+//!  seed ─► Plan ─► faults (5 to 9 s) ───► faults off ─► does it recover in time? ──► after_recovery ─► end
 //!            │        │ acts: faults and changes of the cluster              │
 //!            │        │ workload: requests of clients              a member is wiped, rolled
 //!            │        └ invariants: checked after every step       back, replaced, or none is
@@ -20,13 +20,13 @@
 //! of this crate has changes of the node's code, which are made in a copy.
 
 mod acts;
-mod coda;
+mod after_recovery;
 mod guests;
 mod leases;
-mod life;
 pub mod mutants;
 mod plan;
 mod replace;
+mod simulation;
 mod workload;
 
 use std::collections::BTreeMap;
@@ -35,8 +35,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use crate::host_fault::HostFault;
 use crate::invariants::Violation;
 use crate::trace::Kind;
-use life::Simulation;
 pub use plan::Plan;
+use simulation::Simulation;
 
 /// The reason why a run has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -39,7 +39,7 @@ pub struct Plan {
     /// The milliseconds that a step of a job takes.
     pub step_ms: u64,
     /// What happens after the cluster has recovered.
-    pub coda: AfterRecovery,
+    pub after_recovery: AfterRecovery,
     /// Whether members start one after the other, with faults before the cluster has formed.
     pub early: bool,
     /// Whether clients have leases. Then all clocks are correct, because they decide whether a
@@ -75,7 +75,7 @@ impl Plan {
         let (members, learners) = shapes[random.between(0, shapes.len() as u64) as usize];
         // In some runs syncs are slow, so that many events happen during a sync.
         let slow = random.in_1000(250);
-        let coda = match random.between(0, 4) {
+        let after_recovery = match random.between(0, 4) {
             // Without the only voter, the other members could not continue.
             _ if members - learners == 1 => AfterRecovery::None,
             0 => AfterRecovery::Wiped,
@@ -97,7 +97,7 @@ impl Plan {
             keys: random.between(2, 9),
             limits: limits(&mut random),
             step_ms: random.between(1, 8) * if slow { 4 } else { 1 },
-            coda,
+            after_recovery,
             links: match random.between(0, 1000) {
                 ..250 => Links::Direct,
                 250..400 => Links::Both,

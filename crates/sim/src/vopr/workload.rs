@@ -10,7 +10,7 @@ use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest};
 use api::session::{Call, ClientMessage, Request};
 use api::watch::WatchRequest;
 
-use super::life::Simulation;
+use super::simulation::Simulation;
 use crate::invariants::watch_reliable::Watch;
 
 /// The most watches at once.

@@ -160,7 +160,7 @@ impl Simulation {
         }
         self.run_with_faults()?;
         self.recover()?;
-        self.coda()
+        self.after_recovery()
     }
 
     pub(super) fn outcome(mut self, result: Result<(), Failure>) -> Outcome {

@@ -4,8 +4,8 @@
 use storage::Crash;
 
 use super::Failure;
-use super::life::{Impostor, LED_MS, Simulation};
 use super::plan::AfterRecovery;
+use super::simulation::{Impostor, LED_MS, Simulation};
 use crate::cluster::Cluster;
 use crate::invariants::identity;
 
@@ -14,8 +14,8 @@ const SEEN_MS: u64 = 2500;
 
 impl Simulation {
     /// Runs the end that the plan has chosen.
-    pub(super) fn coda(&mut self) -> Result<(), Failure> {
-        let what = match self.plan.coda {
+    pub(super) fn after_recovery(&mut self) -> Result<(), Failure> {
+        let what = match self.plan.after_recovery {
             AfterRecovery::None => return Ok(()),
             AfterRecovery::Replaced => return self.replace(),
             AfterRecovery::Guests => return self.guests(),
@@ -30,7 +30,7 @@ impl Simulation {
         self.cluster.crash(&machine, crash);
         let image = self.cluster.image(&machine);
         self.impostor = Some(Impostor { machine: machine.clone(), image });
-        match self.plan.coda {
+        match self.plan.after_recovery {
             AfterRecovery::RolledBack => self.cluster.set_disk(&machine, old),
             _ => self.cluster.wipe(&machine),
         }
