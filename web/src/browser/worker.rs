@@ -7,7 +7,7 @@ use wasm_bindgen::prelude::*;
 use web_sys::{ErrorEvent, MessageChannel, MessageEvent, MessagePort, WorkerOptions, WorkerType};
 
 use super::js;
-use crate::rules::life::Storage;
+use crate::rules::lifecycle::Storage;
 use crate::rules::scene::FaultKind;
 
 /// The Worker's script.

@@ -19,7 +19,7 @@ use crate::rules::address::Address;
 use crate::rules::branch::Record;
 use crate::rules::bytes::readable_key;
 use crate::rules::changes::{self, Change, Changes};
-use crate::rules::life::Lifecycle;
+use crate::rules::lifecycle::Lifecycle;
 use crate::rules::progress::Progress;
 use crate::rules::scope::Scope;
 use crate::rules::source::Source;

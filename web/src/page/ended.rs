@@ -6,7 +6,7 @@ use leptos::prelude::*;
 
 use super::Page;
 use crate::browser::{storage, time};
-use crate::rules::life::Lifecycle;
+use crate::rules::lifecycle::Lifecycle;
 use crate::rules::plan::Binding;
 use crate::rules::rebind::Rebind;
 

@@ -7,7 +7,7 @@ use super::Page;
 use super::members::LOCK_WAIT_MS;
 use crate::browser::locks::{self, Held};
 use crate::browser::time;
-use crate::rules::life::Lifecycle;
+use crate::rules::lifecycle::Lifecycle;
 use crate::rules::plan;
 
 /// How often the page asks which locks other tabs hold. The browser does not report changes.

@@ -11,7 +11,7 @@ use crate::browser::channel::TabMessage;
 use crate::browser::locks::{self, Held};
 use crate::browser::worker::{Backup, FromWorker, Start, ToWorker, Worker};
 use crate::browser::{shared, storage, time, visit};
-use crate::rules::life::{Lifecycle, MemberEvent, Phase, Reaction, Storage};
+use crate::rules::lifecycle::{Lifecycle, MemberEvent, Phase, Reaction, Storage};
 use crate::rules::plan::{self, Binding, Membership, Verdict};
 use crate::rules::source::Source;
 

@@ -59,7 +59,7 @@ use crate::browser::worker::Backup;
 use crate::browser::{offline, time, visit};
 use crate::rules::address::Address;
 use crate::rules::card::{self, Card, Facts, State};
-use crate::rules::life::{Lifecycle, Storage};
+use crate::rules::lifecycle::{Lifecycle, Storage};
 use crate::rules::native;
 use crate::rules::notice::{self, Notice, Situation};
 use crate::rules::plan::{self, Binding, Directories};

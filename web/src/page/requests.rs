@@ -21,7 +21,7 @@ use crate::browser::time;
 use crate::browser::worker::ToWorker;
 use crate::rules::alarm;
 use crate::rules::deed;
-use crate::rules::life::Lifecycle;
+use crate::rules::lifecycle::Lifecycle;
 use crate::rules::outcome::Answered;
 use crate::rules::route::{self, Route};
 use crate::rules::source::Source;

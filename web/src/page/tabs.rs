@@ -9,7 +9,7 @@ use web_sys::PageTransitionEvent;
 
 use super::Page;
 use crate::browser::channel::{Channel, TabMessage};
-use crate::rules::life::Lifecycle;
+use crate::rules::lifecycle::Lifecycle;
 use crate::rules::plan::Binding;
 
 impl Page {

@@ -3,7 +3,7 @@
 use api::identity::ClusterId;
 use api::report::{MemberReport, Role};
 
-use crate::rules::life::{Lifecycle, Phase, Storage};
+use crate::rules::lifecycle::{Lifecycle, Phase, Storage};
 use crate::rules::plan::Binding;
 use crate::rules::text;
 

@@ -25,7 +25,7 @@ pub mod json;
 pub mod key_table;
 pub mod kube;
 pub mod lesson;
-pub mod life;
+pub mod lifecycle;
 pub mod link;
 pub mod listing;
 pub mod live;

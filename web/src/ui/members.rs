@@ -11,7 +11,7 @@ use super::lessons::Lessons;
 use super::live::{Live, LiveDiagram};
 use crate::page::Page;
 use crate::rules::card::{self, Card, Location, State};
-use crate::rules::life::Lifecycle;
+use crate::rules::lifecycle::Lifecycle;
 use crate::rules::quorum::Quorum;
 use crate::rules::rebind::Rebind;
 use crate::rules::source::Source;
