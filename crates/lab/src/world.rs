@@ -46,7 +46,7 @@ pub(crate) struct World {
     invariants: Invariants,
     history: History,
     /// The run of each member to which its clients are connected.
-    lives: BTreeMap<String, u64>,
+    process_ids: BTreeMap<String, u64>,
     pub(crate) story: Story,
     /// Whether an invariant was violated. Later events have no meaning.
     pub(crate) over: bool,
@@ -75,7 +75,7 @@ impl World {
             clocks: BTreeMap::new(),
             invariants: Invariants::default(),
             history: History::default(),
-            lives: BTreeMap::new(),
+            process_ids: BTreeMap::new(),
             story: Story::default(),
             over: false,
         };
@@ -231,7 +231,7 @@ impl World {
 
     fn forget_client(&mut self, name: &str) {
         self.history.lost(name);
-        self.lives.remove(name);
+        self.process_ids.remove(name);
     }
 
     /// Checks and records all changes of the last step.
@@ -246,8 +246,10 @@ impl World {
             let member = self.member(&name);
             let durable = self.names.iter().map(|name| self.cluster.durable(name));
             self.story.looks(now, member, &durable.collect::<Vec<_>>());
-            match self.cluster.life(&name) {
-                Some(life) if self.lives.insert(name.clone(), life) != Some(life) => {
+            match self.cluster.process_id(&name) {
+                Some(process_id)
+                    if self.process_ids.insert(name.clone(), process_id) != Some(process_id) =>
+                {
                     self.history.lost(&name);
                 }
                 None => self.forget_client(&name),

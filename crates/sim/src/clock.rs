@@ -45,7 +45,7 @@ impl HostClock {
 #[derive(Clone, Debug)]
 pub(crate) enum Event {
     /// A member's host tries to reach the hub.
-    Connect { machine: String, life: u64 },
+    Connect { machine: String, process_id: u64 },
     /// A frame of this connection reaches the hub.
     ToHub { conn: u64, bytes: Vec<u8> },
     /// The hub notices that the other end has closed this connection.
@@ -66,13 +66,13 @@ pub(crate) enum Event {
     /// A frame reaches a console.
     ToConsole { console: String, bytes: Vec<u8> },
     /// The disk has synced everything that was written before.
-    Synced { machine: String, life: u64 },
+    Synced { machine: String, process_id: u64 },
     /// A host whose log has too little free space checks again.
-    CheckFreeSpace { machine: String, life: u64 },
+    CheckFreeSpace { machine: String, process_id: u64 },
     /// A step of the job on a machine is due.
-    Job { machine: String, life: u64 },
+    Job { machine: String, process_id: u64 },
     /// The process on a machine has ended.
-    Ended { machine: String, life: u64 },
+    Ended { machine: String, process_id: u64 },
     /// The hub has saved which cluster owns this name.
     Saved { name: String },
 }

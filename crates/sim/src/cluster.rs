@@ -94,7 +94,7 @@ pub struct Cluster {
     pub(crate) machines: BTreeMap<String, Machine>,
     pub(crate) hub: Hub,
     pub(crate) wires: Wires,
-    pub(crate) lives: u64,
+    pub(crate) last_process_id: u64,
     /// The network between members.
     pub net: Net,
     /// The trace of what happens.
@@ -123,7 +123,7 @@ impl Cluster {
             machines: BTreeMap::new(),
             hub: Hub::new(),
             wires: Wires::default(),
-            lives: 0,
+            last_process_id: 0,
             net,
             trace,
             replies: Vec::new(),
@@ -305,7 +305,7 @@ impl Cluster {
             return machine.waiting.push(event);
         }
         match event {
-            Event::Connect { machine, life } => self.connect(&machine, life),
+            Event::Connect { machine, process_id } => self.connect(&machine, process_id),
             Event::ToHub { conn, bytes } => {
                 if self.hub.ends.contains_key(&conn) {
                     self.hub_input(relay::Input::Frame { conn, bytes: bytes.into() });
@@ -322,10 +322,12 @@ impl Cluster {
             Event::WireDown { machine, wire } => self.wire_down(&machine, wire),
             Event::ByWire { machine, wire, bytes } => self.by_wire(&machine, wire, &bytes),
             Event::ToConsole { console, bytes } => self.at_console(&console, &bytes),
-            Event::Synced { machine, life } => self.synced(&machine, life),
-            Event::CheckFreeSpace { machine, life } => self.check_free_space(&machine, life),
-            Event::Job { machine, life } => self.step_job(&machine, life),
-            Event::Ended { machine, life } => self.ended(&machine, life),
+            Event::Synced { machine, process_id } => self.synced(&machine, process_id),
+            Event::CheckFreeSpace { machine, process_id } => {
+                self.check_free_space(&machine, process_id)
+            }
+            Event::Job { machine, process_id } => self.step_job(&machine, process_id),
+            Event::Ended { machine, process_id } => self.ended(&machine, process_id),
             Event::Saved { name } => self.hub_input(relay::Input::Saved { name }),
         }
     }

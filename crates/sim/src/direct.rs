@@ -33,7 +33,7 @@ pub(crate) struct Wires {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct End {
     machine: String,
-    life: u64,
+    process_id: u64,
 }
 
 impl Default for Wires {
@@ -87,8 +87,8 @@ impl Cluster {
     fn reachable(&self, machine: &str) -> Option<End> {
         let at =
             self.machines.get(machine).filter(|machine| machine.wants_link && !machine.ending)?;
-        let life = at.running.as_ref()?.life;
-        Some(End { machine: machine.to_owned(), life })
+        let process_id = at.running.as_ref()?.process_id;
+        Some(End { machine: machine.to_owned(), process_id })
     }
 
     pub(crate) fn dial(&mut self, machine: &str, to: &str) {
@@ -114,10 +114,10 @@ impl Cluster {
 
     /// Whether the run on a machine is at an end of a wire.
     fn is_end(&self, machine: &str, wire: u64) -> bool {
-        let life = self.life(machine);
+        let process_id = self.process_id(machine);
         let ends = self.wires.ends.get(&wire);
         ends.is_some_and(|ends| {
-            ends.iter().any(|end| end.machine == machine && Some(end.life) == life)
+            ends.iter().any(|end| end.machine == machine && Some(end.process_id) == process_id)
         })
     }
 

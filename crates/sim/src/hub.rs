@@ -83,8 +83,8 @@ impl Cluster {
     pub fn link(&mut self, name: &str) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         machine.wants_link = true;
-        let life = machine.running.as_ref().map_or(0, |running| running.life);
-        self.agenda.after(0, Event::Connect { machine: name.into(), life });
+        let process_id = machine.running.as_ref().map_or(0, |running| running.process_id);
+        self.agenda.after(0, Event::Connect { machine: name.into(), process_id });
     }
 
     /// Sets whether the send queues of the machine's links are full.
@@ -174,7 +174,7 @@ impl Cluster {
         self.hub.relay.is_some()
     }
 
-    pub(crate) fn connect(&mut self, name: &str, life: u64) {
+    pub(crate) fn connect(&mut self, name: &str, process_id: u64) {
         match self.settings.links {
             Links::Hub => {}
             Links::Direct => return self.dial_all(name),
@@ -182,11 +182,12 @@ impl Cluster {
         }
         let Some(machine) = self.machines.get_mut(name) else { return };
         let wants = machine.wants_link;
-        let Some(running) = machine.in_life(life).filter(|r| wants && r.conn.is_none()) else {
+        let Some(running) = machine.in_process(process_id).filter(|r| wants && r.conn.is_none())
+        else {
             return;
         };
         if self.hub.relay.is_none() {
-            let again = Event::Connect { machine: name.into(), life };
+            let again = Event::Connect { machine: name.into(), process_id };
             return self.agenda.after(RECONNECT_MS, again);
         }
         let conn = self.hub.connect(End::Member(name.into()));
@@ -201,9 +202,9 @@ impl Cluster {
             return;
         };
         running.conn = None;
-        let life = running.life;
+        let process_id = running.process_id;
         if again {
-            self.agenda.after(RECONNECT_MS, Event::Connect { machine: name.into(), life });
+            self.agenda.after(RECONNECT_MS, Event::Connect { machine: name.into(), process_id });
         }
         self.input(name, Input::LinkDown { link: conn as u32 });
     }

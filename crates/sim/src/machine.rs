@@ -60,7 +60,7 @@ pub(crate) struct Machine {
 pub(crate) struct Running {
     /// The number of this run, counted over all runs in the cluster. Events for earlier runs are
     /// dropped.
-    pub(crate) life: u64,
+    pub(crate) process_id: u64,
     pub(crate) node: Node,
     pub(crate) journal: Journal<DiskDirectory>,
     pub(crate) store_worker: StoreWorker<DiskDirectory>,
@@ -105,8 +105,8 @@ impl Machine {
     }
 
     /// The running node, if it is still this run.
-    pub(crate) fn in_life(&mut self, life: u64) -> Option<&mut Running> {
-        self.running.as_mut().filter(|running| running.life == life)
+    pub(crate) fn in_process(&mut self, process_id: u64) -> Option<&mut Running> {
+        self.running.as_mut().filter(|running| running.process_id == process_id)
     }
 }
 
@@ -150,12 +150,12 @@ impl Cluster {
         }
         let now = machine.clock.local(self.agenda.now);
         let node = Node::new(config, now, &recovered, base).map_err(|e| e.to_string())?;
-        self.lives += 1;
-        let life = self.lives;
+        self.last_process_id += 1;
+        let process_id = self.last_process_id;
         (machine.sync_due, machine.report) = (false, None);
         machine.running =
-            Some(Running { life, node, journal, store_worker, looks: false, conn: None });
-        self.agenda.after(0, Event::Connect { machine: name.into(), life });
+            Some(Running { process_id, node, journal, store_worker, looks: false, conn: None });
+        self.agenda.after(0, Event::Connect { machine: name.into(), process_id });
         self.touched.insert(name.into());
         self.drain(name);
         Ok(())
@@ -222,8 +222,8 @@ impl Cluster {
         let Some(machine) = self.machines.get_mut(name) else { return };
         machine.sync_held = hold;
         if !hold && std::mem::take(&mut machine.sync_due) {
-            let life = machine.running.as_ref().map_or(0, |running| running.life);
-            self.agenda.after(0, Event::Synced { machine: name.into(), life });
+            let process_id = machine.running.as_ref().map_or(0, |running| running.process_id);
+            self.agenda.after(0, Event::Synced { machine: name.into(), process_id });
         }
     }
 
@@ -310,8 +310,8 @@ impl Cluster {
 
     /// The number of a machine's current run, counted over all runs in the cluster.
     #[must_use]
-    pub fn life(&self, name: &str) -> Option<u64> {
-        Some(self.machines.get(name)?.running.as_ref()?.life)
+    pub fn process_id(&self, name: &str) -> Option<u64> {
+        Some(self.machines.get(name)?.running.as_ref()?.process_id)
     }
 
     /// Freezes a machine until [`Self::thaw`]: it processes no events while time passes.
@@ -339,17 +339,19 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn synced(&mut self, name: &str, life: u64) {
+    pub(crate) fn synced(&mut self, name: &str, process_id: u64) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         if machine.sync_held {
             machine.sync_due = true;
             return;
         }
-        let Some(running) = machine.in_life(life) else { return };
+        let Some(running) = machine.in_process(process_id) else { return };
         let Ok(number) = running.journal.sync() else { return self.disk_failed(name) };
         if running.journal.waits() && !std::mem::replace(&mut running.looks, true) {
-            self.agenda
-                .after(FULL_DISK_RETRY_MS, Event::CheckFreeSpace { machine: name.into(), life });
+            self.agenda.after(
+                FULL_DISK_RETRY_MS,
+                Event::CheckFreeSpace { machine: name.into(), process_id },
+            );
         }
         if !self.settings.has_lying_disks() {
             machine.durable.synced(number);
@@ -358,11 +360,11 @@ impl Cluster {
         self.input(name, Input::Persisted { number });
     }
 
-    pub(crate) fn check_free_space(&mut self, name: &str, life: u64) {
+    pub(crate) fn check_free_space(&mut self, name: &str, process_id: u64) {
         let Some(machine) = self.machines.get_mut(name) else { return };
-        if let Some(running) = machine.in_life(life) {
+        if let Some(running) = machine.in_process(process_id) {
             running.looks = false;
-            self.synced(name, life);
+            self.synced(name, process_id);
         }
     }
 
@@ -376,14 +378,14 @@ impl Cluster {
     }
 
     /// Runs one step of the job on a machine.
-    pub(crate) fn step_job(&mut self, name: &str, life: u64) {
+    pub(crate) fn step_job(&mut self, name: &str, process_id: u64) {
         let Some(machine) = self.machines.get_mut(name) else { return };
-        let again = Event::Job { machine: name.into(), life };
+        let again = Event::Job { machine: name.into(), process_id };
         if machine.sync_held {
             return self.agenda.after(FULL_DISK_RETRY_MS, again);
         }
         let wait = machine.step_ms;
-        let Some(running) = machine.in_life(life) else { return };
+        let Some(running) = machine.in_process(process_id) else { return };
         match running.store_worker.step() {
             Ok(Progress::Done(done)) => drop(self.input(name, Input::Done(done))),
             Ok(Progress::More | Progress::Waiting) => self.agenda.after(wait, again),
@@ -401,12 +403,16 @@ impl Cluster {
     fn end(&mut self, name: &str) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         machine.ending = true;
-        let life = machine.running.as_ref().map_or(0, |running| running.life);
-        self.agenda.after(0, Event::Ended { machine: name.into(), life });
+        let process_id = machine.running.as_ref().map_or(0, |running| running.process_id);
+        self.agenda.after(0, Event::Ended { machine: name.into(), process_id });
     }
 
-    pub(crate) fn ended(&mut self, name: &str, life: u64) {
-        if self.machines.get_mut(name).is_some_and(|machine| machine.in_life(life).is_some()) {
+    pub(crate) fn ended(&mut self, name: &str, process_id: u64) {
+        if self
+            .machines
+            .get_mut(name)
+            .is_some_and(|machine| machine.in_process(process_id).is_some())
+        {
             self.stop(name);
         }
     }
@@ -449,7 +455,7 @@ impl Cluster {
             }
             Output::Job(job) => {
                 running.store_worker.begin(job);
-                let event = Event::Job { machine: name.into(), life: running.life };
+                let event = Event::Job { machine: name.into(), process_id: running.process_id };
                 self.agenda.after(machine.step_ms, event);
             }
             Output::Hash(mut hashing) => {
@@ -471,7 +477,7 @@ impl Cluster {
                     let now = machine.clock.local(self.agenda.now);
                     running.node.handle(now, Input::FreeSpace { bytes, low });
                 }
-                let event = Event::Synced { machine: name.into(), life: running.life };
+                let event = Event::Synced { machine: name.into(), process_id: running.process_id };
                 self.agenda.after(machine.sync_ms.unwrap_or(self.settings.sync_ms), event);
             }
             Output::Reply { session: _, message } => self.replies.push((name.into(), message)),

@@ -29,10 +29,10 @@ impl Hashes {
     pub fn check(&mut self, state: &NodeState<'_>) -> Check {
         let revision = state.view.revision / EVERY * EVERY;
         let seen = self.seen.entry(state.machine.into()).or_default();
-        if revision == 0 || *seen == (state.life, revision) {
+        if revision == 0 || *seen == (state.process_id, revision) {
             return Ok(());
         }
-        *seen = (state.life, revision);
+        *seen = (state.process_id, revision);
         let Some(hash) = state.node.store_hash(revision) else { return Ok(()) };
         let (machine, at, hash) = (state.machine, hash.compact_revision, hash.hash);
         let known = self.known.entry((revision, at));

@@ -45,14 +45,16 @@ impl Logs {
     /// If an entry differs from that of another log with the same index and term.
     pub fn check(&mut self, state: &NodeState<'_>, truth: &CommittedLog) -> Check {
         let machine = state.machine;
-        if state.view.alone && self.logs.get(machine).is_none_or(|(run, _)| *run != state.life) {
+        if state.view.alone
+            && self.logs.get(machine).is_none_or(|(run, _)| *run != state.process_id)
+        {
             self.logs.remove(machine);
             self.see_again(truth);
         }
         let (anchor, anchor_term) = state.view.anchor;
         let (run, log) = self.logs.entry(machine.to_string()).or_default();
         let goes_on =
-            *run == state.life && log.at(anchor).is_some_and(|(term, _)| term == anchor_term);
+            *run == state.process_id && log.at(anchor).is_some_and(|(term, _)| term == anchor_term);
         if !goes_on {
             let chain = match anchor {
                 0 => Some(0),
@@ -65,7 +67,7 @@ impl Logs {
             })?;
             *log = Log { first: anchor, chains: vec![(anchor_term, chain.unwrap_or_default())] };
         }
-        *run = state.life;
+        *run = state.process_id;
         let kept = state.view.changed.max(anchor + 1) - log.first;
         log.chains.truncate(usize::try_from(kept).unwrap_or(usize::MAX));
         for index in log.first + log.chains.len() as u64..=state.view.last {

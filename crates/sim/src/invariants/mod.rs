@@ -54,7 +54,7 @@ pub struct NodeState<'a> {
     /// The machine on which the node runs.
     pub machine: &'a str,
     /// The number of the node's run.
-    pub life: u64,
+    pub process_id: u64,
     /// The node.
     pub node: &'a Node,
     /// The state of the node's raft.
@@ -90,11 +90,13 @@ impl Invariants {
             if impostor != Some(machine.as_str()) {
                 identity::check(&machine, cluster.report(&machine))?;
             }
-            let (Some(node), Some(life)) = (cluster.node(&machine), cluster.life(&machine)) else {
+            let (Some(node), Some(process_id)) =
+                (cluster.node(&machine), cluster.process_id(&machine))
+            else {
                 continue;
             };
             if let Some(view) = node.raft_view() {
-                self.check(&NodeState { machine: &machine, life, node, view }, history)?;
+                self.check(&NodeState { machine: &machine, process_id, node, view }, history)?;
             }
         }
         Ok(())

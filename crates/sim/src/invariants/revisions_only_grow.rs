@@ -20,8 +20,9 @@ impl Revisions {
     pub fn check(&mut self, state: &NodeState<'_>, truth: &CommittedLog) -> Check {
         let (machine, view) = (state.machine, state.view);
         let seen = self.0.entry(machine.into()).or_default();
-        let (applied, revision) = if seen.0 == state.life { (seen.1, seen.2) } else { (0, 0) };
-        *seen = (state.life, view.applied, view.revision);
+        let (applied, revision) =
+            if seen.0 == state.process_id { (seen.1, seen.2) } else { (0, 0) };
+        *seen = (state.process_id, view.applied, view.revision);
         ensure(applied <= view.applied && revision <= view.revision, NAME, || {
             format!(
                 "{machine} went from {applied} at revision {revision} to {} at {}",

@@ -33,8 +33,8 @@ impl Commits {
     ) -> Check {
         let (machine, view) = (state.machine, state.view);
         let seen = self.0.entry(machine.into()).or_default();
-        let from = if seen.0 == state.life { seen.1 } else { 0 };
-        *seen = (state.life, view.commit);
+        let from = if seen.0 == state.process_id { seen.1 } else { 0 };
+        *seen = (state.process_id, view.commit);
         ensure(view.applied <= view.commit, NAME, || {
             format!("{machine} has applied {} and knows {} as committed", view.applied, view.commit)
         })?;

@@ -142,10 +142,10 @@ pub fn live(seed: u64) -> Outcome {
 /// of lines.
 #[must_use]
 pub fn live_with(seed: u64, host_fault: Option<HostFault>, show: &[Kind]) -> Outcome {
-    let mut life = Simulation::new(seed, host_fault);
-    life.cluster.trace.show(show.iter().copied());
-    let result = caught(|| life.live());
-    life.outcome(result)
+    let mut simulation = Simulation::new(seed, host_fault);
+    simulation.cluster.trace.show(show.iter().copied());
+    let result = caught(|| simulation.live());
+    simulation.outcome(result)
 }
 
 /// Calls `live`, and turns a panic into a failure. After a panic, only trace and statistics are

@@ -78,7 +78,7 @@ pub(super) struct Simulation {
     /// Watches whose session was lost.
     pub(super) orphans: Vec<Watch>,
     /// The runs to which the clients on the machines are connected.
-    lives: std::collections::BTreeMap<String, u64>,
+    process_ids: std::collections::BTreeMap<String, u64>,
     /// The name of the console, if there is one, and the number of consoles so far.
     pub(super) console: Option<String>,
     consoles: u64,
@@ -131,7 +131,7 @@ impl Simulation {
             watches: Watches::default(),
             leases: Leases::new(seed),
             orphans: Vec::new(),
-            lives: std::collections::BTreeMap::new(),
+            process_ids: std::collections::BTreeMap::new(),
             console: None,
             consoles: 0,
             flapping: None,
@@ -148,7 +148,7 @@ impl Simulation {
     /// Runs the cluster from the beginning to the end.
     pub(super) fn live(&mut self) -> Result<(), Failure> {
         if self.plan.patience > 1 {
-            self.tally.count("slow links or disks for life", 1);
+            self.tally.count("permanently slow links or disks", 1);
         }
         if self.plan.early {
             self.crash_trigger = Some(CrashTrigger::Forming);
@@ -423,12 +423,12 @@ impl Simulation {
     /// Ends the sessions of clients whose member has ended.
     fn forget_ended(&mut self) {
         for machine in self.members.clone() {
-            let life = self.cluster.life(&machine);
-            if self.lives.get(&machine).copied() != life {
+            let process_id = self.cluster.process_id(&machine);
+            if self.process_ids.get(&machine).copied() != process_id {
                 self.client_lost(&machine);
-                match life {
-                    Some(life) => self.lives.insert(machine, life),
-                    None => self.lives.remove(&machine),
+                match process_id {
+                    Some(process_id) => self.process_ids.insert(machine, process_id),
+                    None => self.process_ids.remove(&machine),
                 };
             }
         }

@@ -28,11 +28,11 @@ impl Simulation {
             0..40 => self.send_message(&client, Self::put),
             40..50 => self.send_message(&client, Self::delete),
             50..65 => self.send_message(&client, Self::txn),
-            65..80 => self.send_message(&client, |life, _| life.range(false)),
-            80..88 => self.send_message(&client, |life, _| life.range(true)),
-            88..92 => self.send_message(&client, |life, _| life.old_range()),
-            92..94 => self.send_message(&client, |life, _| life.compact()),
-            94..96 => self.send_message(&client, |life, _| life.read_txn()),
+            65..80 => self.send_message(&client, |simulation, _| simulation.range(false)),
+            80..88 => self.send_message(&client, |simulation, _| simulation.range(true)),
+            88..92 => self.send_message(&client, |simulation, _| simulation.old_range()),
+            92..94 => self.send_message(&client, |simulation, _| simulation.compact()),
+            94..96 => self.send_message(&client, |simulation, _| simulation.read_txn()),
             _ => self.watch(&client),
         }
     }
