@@ -32,7 +32,7 @@ fn log_on_files() {
 
 /// Random simulations must have the same traces as natively.
 #[wasm_bindgen_test]
-fn lives() {
+fn runs() {
     assert!(sim::vopr::TRACES.lines().count() >= 4);
     assert_eq!(sim::vopr::traces(), sim::vopr::TRACES);
 }

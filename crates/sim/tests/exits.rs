@@ -37,5 +37,5 @@ fn a_failed_run() {
 #[test]
 fn invalid_arguments() {
     assert_eq!(vopr(&["one", "0", "of", "nothing"]).0, Some(1));
-    assert_eq!(vopr(&["lives"]).0, Some(1));
+    assert_eq!(vopr(&["runs"]).0, Some(1));
 }

@@ -26,10 +26,10 @@ fn part(part: u64) -> Tally {
     }
     if number("SEED").is_none() && number("SEEDS").is_none() {
         // A cluster without requests or answers would prove nothing.
-        assert!(tally.answered > 100 * tally.lives, "{tally:?}");
-        assert!(tally.committed > 60 * tally.lives, "{tally:?}");
-        assert!(tally.events > 100 * tally.lives, "{tally:?}");
-        assert!(tally.injected() > 40 * tally.lives, "{tally:?}");
+        assert!(tally.answered > 100 * tally.runs, "{tally:?}");
+        assert!(tally.committed > 60 * tally.runs, "{tally:?}");
+        assert!(tally.events > 100 * tally.runs, "{tally:?}");
+        assert!(tally.injected() > 40 * tally.runs, "{tally:?}");
         assert!(tally.faults.len() >= 27, "{tally:?}");
         assert!(tally.faults.values().all(|times| *times > 2), "{tally:?}");
         for job in ["runs moved", "parts purged", "snapshots taken", "files written anew"] {
@@ -40,22 +40,22 @@ fn part(part: u64) -> Tally {
 }
 
 #[test]
-fn lives_1() {
+fn runs_1() {
     part(0);
 }
 
 #[test]
-fn lives_2() {
+fn runs_2() {
     part(1);
 }
 
 #[test]
-fn lives_3() {
+fn runs_3() {
     part(2);
 }
 
 #[test]
-fn lives_4() {
+fn runs_4() {
     part(3);
 }
 

@@ -8,7 +8,7 @@ use clap::Args;
 
 use crate::{mutants, run};
 
-/// Which lives.
+/// The seeds to simulate.
 #[derive(Args)]
 pub(crate) struct Options {
     /// Run this seed and print its trace, or begin with it if there is a time.

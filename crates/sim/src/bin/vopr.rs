@@ -1,10 +1,10 @@
 //! Runs simulated clusters from the command line, for `cargo xtask vopr`. Each run is called a
-//! life.
+//! run.
 //!
 //! ```text
 //!  vopr one SEED [of NAME]        one run with its trace; NAME is a mutant
 //!  vopr minutes N from SEED       runs for N minutes
-//!  vopr lives N from SEED         N runs
+//!  vopr runs N from SEED          N runs
 //!  vopr mutants [WORD]            tests all mutants, or those named WORD, until a run finds them
 //!  vopr notice NAME within N      at most N runs, until one finds that this build is NAME
 //! ```
@@ -51,8 +51,8 @@ fn main() -> ExitCode {
             let end = Instant::now() + Duration::from_secs(n * 60);
             many(seed, |_| Instant::now() < end)
         }),
-        ["lives", lives, "from", seed] => {
-            number(lives).zip(number(seed)).map(|(n, seed)| many(seed, |done| done < n))
+        ["runs" | "lives", runs, "from", seed] => {
+            number(runs).zip(number(seed)).map(|(n, seed)| many(seed, |done| done < n))
         }
         ["notice", name, "within", seeds] => {
             number(seeds).map(|seeds| exit_code(is_noticed(name, None, seeds)))
@@ -62,14 +62,14 @@ fn main() -> ExitCode {
     }
     .unwrap_or_else(|| {
         eprintln!(
-            "vopr one SEED [of NAME] | minutes N from SEED | lives N from SEED | mutants [WORD] \
+            "vopr one SEED [of NAME] | minutes N from SEED | runs N from SEED | mutants [WORD] \
              | notice NAME within N"
         );
         ExitCode::FAILURE
     })
 }
 
-/// Runs one life and prints its result.
+/// Simulates one seed and prints its result.
 fn one(seed: u64, fault: Option<HostFault>) -> ExitCode {
     println!("seed {seed}: {:?}", Plan::of(seed));
     let outcome = live_with(seed, fault, &KINDS);
@@ -83,7 +83,7 @@ fn one(seed: u64, fault: Option<HostFault>) -> ExitCode {
     judge(seed, &outcome)
 }
 
-/// Runs lives, beginning with one seed, while `more` returns true.
+/// Runs simulations, beginning with one seed, while `more` returns true.
 fn many(first: u64, more: impl Fn(u64) -> bool) -> ExitCode {
     let mut tally = Tally::default();
     let mut shown = Instant::now();
@@ -96,7 +96,7 @@ fn many(first: u64, more: impl Fn(u64) -> bool) -> ExitCode {
         tally.add(&outcome.tally);
         if shown.elapsed() >= PROGRESS {
             shown = Instant::now();
-            println!("seed {seed}: {} lives, {} virtual hours", tally.lives, hours(&tally));
+            println!("seed {seed}: {} runs, {} virtual hours", tally.runs, hours(&tally));
         }
     }
     show(&tally);
@@ -127,7 +127,7 @@ fn exit_code(went_well: bool) -> ExitCode {
     if went_well { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Runs lives from seed 0 on until one violates an invariant, and prints which. Crashes and
+/// Runs simulations from seed 0 on until one violates an invariant, and prints which. Crashes and
 /// clusters that do not recover do not count, because each fault is made to violate an invariant.
 fn is_noticed(name: &str, fault: Option<HostFault>, within: u64) -> bool {
     let noticed = (0..within).find_map(|seed| match live_with(seed, fault, &[]).result {
@@ -160,8 +160,8 @@ fn show(tally: &Tally) {
     println!("{:>9} entries committed, {} events told", tally.committed, tally.events);
     // `cargo xtask test --long vopr` parses the last line.
     println!(
-        "{} lives, {} virtual hours, {} faults injected",
-        tally.lives,
+        "{} runs, {} virtual hours, {} faults injected",
+        tally.runs,
         hours(tally),
         tally.injected()
     );

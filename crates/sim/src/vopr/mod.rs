@@ -71,7 +71,7 @@ impl std::fmt::Display for Failure {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
     /// The number of runs.
-    pub lives: u64,
+    pub runs: u64,
     /// The virtual time, in milliseconds.
     pub virtual_ms: u64,
     /// The steps of the simulation.
@@ -103,7 +103,7 @@ impl Tally {
 
     /// Adds the statistics of other runs.
     pub fn add(&mut self, other: &Self) {
-        self.lives += other.lives;
+        self.runs += other.runs;
         self.virtual_ms += other.virtual_ms;
         self.steps += other.steps;
         self.answered += other.answered;
@@ -162,7 +162,7 @@ fn caught(live: impl FnOnce() -> Result<(), Failure>) -> Result<(), Failure> {
 /// hexadecimal.
 pub const TRACES: &str = include_str!("../../traces.txt");
 
-/// Runs these lives, and returns their hashes in the form of [`TRACES`].
+/// Simulates these seeds, and returns their hashes in the form of [`TRACES`].
 #[must_use]
 pub fn traces() -> String {
     let seed = |line: &str| line.split(' ').next().and_then(|seed| seed.parse().ok());

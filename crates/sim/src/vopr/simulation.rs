@@ -141,7 +141,7 @@ impl Simulation {
             crash_trigger: None,
             unheard: Vec::new(),
             led: 0,
-            tally: Tally { lives: 1, ..Tally::default() },
+            tally: Tally { runs: 1, ..Tally::default() },
         }
     }
 

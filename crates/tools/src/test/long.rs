@@ -60,7 +60,7 @@ enum RoundKind {
     /// A target of the fuzzer, for this many seconds. The fuzzer saves inputs with new outcomes.
     Fuzz(u64),
     /// This number of runs of the simulator, each with the next seed.
-    Lives(u64),
+    VoprTotals(u64),
     /// All deliberate faults of the simulator's members. There is only one round.
     Mutants,
     /// The tests of this build and the next one together. There is only one round.
@@ -101,10 +101,10 @@ pub(crate) const LONGS: &[Long] = &[
     },
     Long {
         name: "vopr",
-        about: "lives of whole clusters in the simulator, each from its seed",
-        unit: "lives",
+        about: "runs of whole clusters in the simulator, each from its seed",
+        unit: "runs",
         proves: SIMULATED,
-        how: RoundKind::Lives(1000),
+        how: RoundKind::VoprTotals(1000),
     },
     Long {
         name: "mutants",
@@ -289,16 +289,16 @@ pub(crate) fn run(name: &str, minutes: u64) -> Result<ExitCode> {
     let (begun, limit) = (Instant::now(), Duration::from_secs(minutes * 60));
     let mut result = Ok(());
     let (before, _) = sum(&earlier, name, &row.code);
-    let mut lives = Lives::default();
+    let mut runs = VoprTotals::default();
     let prepared = prepare(long.needs());
     prepared.complete()?;
     while result.is_ok() && (row.count == 0 || (begun.elapsed() < limit && !long.is_once())) {
-        let (count, outcome) = round(long, &prepared, before + row.count, &mut lives);
+        let (count, outcome) = round(long, &prepared, before + row.count, &mut runs);
         result = outcome;
         row.count += count;
         row.seconds = begun.elapsed().as_secs();
         row.result = if result.is_ok() { "passed" } else { "failed" }.into();
-        row.result += &lives.show();
+        row.result += &runs.show();
         // The file is written after every round, so that an interrupted run still counts.
         write(&file, earlier.iter().chain([&row]))?;
         println!("{name}: {} {} in {} s, {}", row.count, long.unit, row.seconds, row.result);
@@ -337,7 +337,7 @@ fn start(long: &Long) -> Result<Row> {
 
 /// Runs a round. Proptest generates new cases each time. It saves the seed of a failed case beside
 /// the test, and later runs of any form try it first.
-fn round(long: &Long, prepared: &Prepared, done: u64, lives: &mut Lives) -> (u64, Result<()>) {
+fn round(long: &Long, prepared: &Prepared, done: u64, runs: &mut VoprTotals) -> (u64, Result<()>) {
     let log = format!("long-{}", long.name);
     match long.how {
         RoundKind::Cases { package, tests, names, cases } => {
@@ -367,11 +367,11 @@ fn round(long: &Long, prepared: &Prepared, done: u64, lives: &mut Lives) -> (u64
             cargo.env("KVORUM_FUZZ_SECONDS", seconds.to_string()).env("KVORUM_FUZZ_KEEP", "1");
             logged(&log, &mut cargo, count::fuzzed)
         }
-        RoundKind::Lives(count) => {
-            let args = ["lives", &count.to_string(), "from", &done.to_string()].map(String::from);
-            let (new, result) = logged(&log, &mut vopr::command(&args), Lives::of_log);
-            lives.hours += new.hours;
-            lives.faults += new.faults;
+        RoundKind::VoprTotals(count) => {
+            let args = ["runs", &count.to_string(), "from", &done.to_string()].map(String::from);
+            let (new, result) = logged(&log, &mut vopr::command(&args), VoprTotals::of_log);
+            runs.hours += new.hours;
+            runs.faults += new.faults;
             (new.count, result)
         }
         RoundKind::Mutants => {
@@ -459,23 +459,23 @@ impl Long {
     }
 }
 
-/// The result of runs of the simulator, which it calls lives.
+/// The result of runs of the simulator.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
-struct Lives {
+struct VoprTotals {
     count: u64,
     /// Hours of virtual time.
     hours: f64,
     faults: u64,
 }
 
-impl Lives {
-    /// Parses the last line of the simulator, `N lives, N virtual hours, N faults injected`. If a
+impl VoprTotals {
+    /// Parses the last line of the simulator, `N runs, N virtual hours, N faults injected`. If a
     /// run has failed, nothing counts.
     fn of_log(log: &str) -> Self {
         let line = log.lines().rev().find(|line| line.ends_with(" faults injected"));
         let failed = log.lines().any(|line| line.starts_with("FAILED"));
         let words: Vec<&str> = line.filter(|_| !failed).unwrap_or_default().split(' ').collect();
-        let [count, "lives,", hours, "virtual", "hours,", faults, "faults", "injected"] = words[..]
+        let [count, "runs,", hours, "virtual", "hours,", faults, "faults", "injected"] = words[..]
         else {
             return Self::default();
         };
@@ -547,7 +547,7 @@ fn write<'a>(file: &PathBuf, rows: impl Iterator<Item = &'a Row>) -> Result<()> 
 
 #[cfg(test)]
 mod tests {
-    use super::{LONGS, Lives, RoundKind, Row, parse, read, rounds_of_log, sum, write};
+    use super::{LONGS, RoundKind, Row, VoprTotals, parse, read, rounds_of_log, sum, write};
 
     fn row(code: &str, count: u64, result: &str) -> Row {
         parse(&format!("mvcc-model\tc0ffee\t{code}\t{count}\tcases\t60\t{result}")).unwrap()
@@ -568,13 +568,16 @@ mod tests {
 
     #[test]
     fn results_are_parsed_from_the_last_line() {
-        let log = "seed 9: 10 lives\n20 lives, 1.5 virtual hours, 300 faults injected\n";
-        let lives = Lives { count: 20, hours: 1.5, faults: 300 };
-        assert_eq!(Lives::of_log(log), lives);
-        assert_eq!(lives.show(), ", 1.5 virtual hours, 300 faults injected");
-        assert_eq!(Lives::of_log(&format!("{log}FAILED seed 7: liveness\n")), Lives::default());
-        assert_eq!(Lives::of_log("thread main panicked"), Lives::default());
-        let rows = [row("new", 5, &format!("passed{}", lives.show()))];
+        let log = "seed 9: 10 runs\n20 runs, 1.5 virtual hours, 300 faults injected\n";
+        let runs = VoprTotals { count: 20, hours: 1.5, faults: 300 };
+        assert_eq!(VoprTotals::of_log(log), runs);
+        assert_eq!(runs.show(), ", 1.5 virtual hours, 300 faults injected");
+        assert_eq!(
+            VoprTotals::of_log(&format!("{log}FAILED seed 7: liveness\n")),
+            VoprTotals::default()
+        );
+        assert_eq!(VoprTotals::of_log("thread main panicked"), VoprTotals::default());
+        let rows = [row("new", 5, &format!("passed{}", runs.show()))];
         assert_eq!(sum(&rows, "mvcc-model", "new"), (5, 60));
     }
 
