@@ -136,7 +136,7 @@ impl Story {
     /// disk.
     pub(crate) fn looks(&mut self, at: u64, now: MemberSample, durable: &[u64]) {
         let before = self.recording.latest(&now.member.name).cloned();
-        let runs = |seen: &MemberSample| seen.member.life != ProcessState::Down;
+        let runs = |seen: &MemberSample| seen.member.lifecycle != ProcessState::Down;
         if let Some(before) = before.as_ref().filter(|before| runs(before) && runs(&now)) {
             self.role(at, before, &now, durable.len());
             self.dropped(at, before, &now);

@@ -293,7 +293,7 @@ impl World {
             detail.leader = None;
             let member = Member {
                 name: name.into(),
-                life: ProcessState::Down,
+                lifecycle: ProcessState::Down,
                 term: known.member.term,
                 log: Log { last, synced: last, terms: terms(&detail.entries), ..Log::default() },
                 ..Member::default()
@@ -307,7 +307,7 @@ impl World {
             report::Role::Follower | report::Role::Waiting { .. } => (Role::Follower, None),
             report::Role::Refused(why) | report::Role::Halted(why) => (Role::Follower, Some(why)),
         };
-        let life = match (&reason, self.cluster.is_frozen(name)) {
+        let lifecycle = match (&reason, self.cluster.is_frozen(name)) {
             (Some(_), _) => ProcessState::Down,
             (None, true) => ProcessState::Frozen,
             (None, false) => ProcessState::Up,
@@ -326,7 +326,7 @@ impl World {
         let member = Member {
             name: name.into(),
             role,
-            life,
+            lifecycle,
             term: report.term,
             revision: report.revision,
             log: Log {

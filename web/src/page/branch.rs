@@ -128,8 +128,11 @@ impl Branch {
         let page = self.page;
         page.start_branch(MEMBER, backup, !in_files);
         while !page.led.get_untracked() {
-            let (life, card) = untrack(|| (page.life(MEMBER), page.card(MEMBER)));
-            if !life.as_ref().is_some_and(|life| life.is_coming() || Lifecycle::runs(life)) {
+            let (lifecycle, card) = untrack(|| (page.lifecycle(MEMBER), page.card(MEMBER)));
+            if !lifecycle
+                .as_ref()
+                .is_some_and(|lifecycle| lifecycle.is_coming() || Lifecycle::runs(lifecycle))
+            {
                 page.terminate_worker(MEMBER);
                 let why = card.note.unwrap_or(card.text);
                 return Err(format!("The branch did not start. Is it open in another tab? {why}"));

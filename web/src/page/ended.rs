@@ -22,8 +22,9 @@ impl Page {
         let ended = storage::kept_in_tab(&name).and_then(|id| id.parse().ok());
         self.ended.set_value(ended.map(ClusterId));
         Effect::new(move |_| {
-            let is_here =
-                |name: &String| self.life(name).is_some_and(|life| Lifecycle::in_memory(&life));
+            let is_here = |name: &String| {
+                self.lifecycle(name).is_some_and(|lifecycle| Lifecycle::in_memory(&lifecycle))
+            };
             // When the page is left, it has no members any more, and what is kept stays.
             if self.lives.with(|lives| !lives.is_empty()) {
                 let ends = self.cluster_id().filter(|_| self.names().iter().all(is_here));

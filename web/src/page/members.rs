@@ -187,14 +187,14 @@ impl Page {
 
     fn in_phase(self, phase: &Phase) -> Vec<String> {
         self.lives.with_untracked(|lives| {
-            let found = lives.iter().filter(|(_, life)| life.phase == *phase);
+            let found = lives.iter().filter(|(_, lifecycle)| lifecycle.phase == *phase);
             found.map(|(name, _)| name.clone()).collect()
         })
     }
 
     /// Keeps a member's lock, and creates its Worker. The Worker loads its module while the page
     /// finds out whether the member may start.
-    fn hold(self, name: String, lock: Option<Held>, life: Lifecycle) {
+    fn hold(self, name: String, lock: Option<Held>, lifecycle: Lifecycle) {
         let host = Host {
             worker: None,
             is_started: false,
@@ -204,7 +204,7 @@ impl Page {
             run: 0,
         };
         self.hosts.update_value(|hosts| drop(hosts.insert(name.clone(), host)));
-        self.lives.update(|lives| drop(lives.insert(name.clone(), life)));
+        self.lives.update(|lives| drop(lives.insert(name.clone(), lifecycle)));
         self.load_worker(&name);
     }
 
@@ -328,11 +328,11 @@ impl Page {
 
     /// Applies an event to the member's state, and does what follows from it.
     fn happen(self, name: &str, happening: MemberEvent) {
-        let Some(mut life) = self.life_untracked(name) else { return };
-        let before = life.clone();
-        let duty = life.after(time::now_ms() as u64, happening);
-        if life != before {
-            self.lives.update(|lives| drop(lives.insert(name.into(), life)));
+        let Some(mut lifecycle) = self.lifecycle_untracked(name) else { return };
+        let before = lifecycle.clone();
+        let duty = lifecycle.after(time::now_ms() as u64, happening);
+        if lifecycle != before {
+            self.lives.update(|lives| drop(lives.insert(name.into(), lifecycle)));
         }
         self.update_work_lock(name, before.at_work());
         if before.phase == Phase::Leaving && self.phase(name) != Some(Phase::Leaving) {
@@ -365,7 +365,7 @@ impl Page {
     }
 
     fn phase(self, name: &str) -> Option<Phase> {
-        self.lives.with_untracked(|lives| lives.get(name).map(|life| life.phase.clone()))
+        self.lives.with_untracked(|lives| lives.get(name).map(|lifecycle| lifecycle.phase.clone()))
     }
 
     fn end_worker(self, name: &str) {
@@ -399,7 +399,7 @@ impl Page {
     /// The button `Crash`: ends the member in the middle of its work, and its Worker with it,
     /// unless this one has the data in its memory.
     pub(crate) fn crash(self, name: &str) {
-        if self.life_untracked(name).is_some_and(|life| life.in_memory()) {
+        if self.lifecycle_untracked(name).is_some_and(|lifecycle| lifecycle.in_memory()) {
             self.send_to_worker(name, &ToWorker::Crash);
         } else {
             self.happen(name, MemberEvent::Killed);
@@ -421,20 +421,20 @@ impl Page {
 
     /// Asks a member to leave in order and waits until it has, or has taken too long.
     async fn leave(self, name: &str) {
-        let Some(life) = self.life_untracked(name) else { return };
-        if !life.runs() {
+        let Some(lifecycle) = self.lifecycle_untracked(name) else { return };
+        if !lifecycle.runs() {
             self.happen(name, MemberEvent::Left);
             return;
         }
         let run = self.run_of(name);
-        let message = if life.in_memory() { ToWorker::Pause } else { ToWorker::Stop };
+        let message = if lifecycle.in_memory() { ToWorker::Pause } else { ToWorker::Stop };
         self.send_to_worker(name, &message);
         self.happen(name, MemberEvent::Asked);
         self.leaving(name).await;
         if self.phase(name) == Some(Phase::Leaving) && self.run_of(name) == run {
             // A Worker that does not answer is ended all the same: the log survives that. A member
             // in memory goes on, because ending it would lose its data.
-            let late = if life.in_memory() { MemberEvent::Resumed } else { MemberEvent::Left };
+            let late = if lifecycle.in_memory() { MemberEvent::Resumed } else { MemberEvent::Left };
             self.happen(name, late);
         }
     }
@@ -460,7 +460,7 @@ impl Page {
         }
     }
 
-    fn life_untracked(self, name: &str) -> Option<Lifecycle> {
+    fn lifecycle_untracked(self, name: &str) -> Option<Lifecycle> {
         self.lives.with_untracked(|lives| lives.get(name).cloned())
     }
 
@@ -477,7 +477,7 @@ impl Page {
     /// the lock is free.
     pub(super) fn hand_over(self, name: String) {
         // A member in memory cannot move.
-        if self.life_untracked(&name).is_none_or(|life| life.in_memory()) {
+        if self.lifecycle_untracked(&name).is_none_or(|lifecycle| lifecycle.in_memory()) {
             return;
         }
         spawn_local(async move {
@@ -485,7 +485,7 @@ impl Page {
             if !locks::is_awaited(&self.lock_name(&name)).await {
                 return;
             }
-            if self.life_untracked(&name).is_some_and(|life| life.runs()) {
+            if self.lifecycle_untracked(&name).is_some_and(|lifecycle| lifecycle.runs()) {
                 self.leave(&name).await;
             }
             self.terminate_worker(&name);
@@ -504,15 +504,15 @@ impl Page {
 
     /// The page is shown again: takes the members that it had, if they are still free.
     pub(super) fn take_again(self, before: LiteMap<String, Lifecycle>) {
-        for (name, life) in before {
-            if life.in_memory() {
+        for (name, lifecycle) in before {
+            if lifecycle.in_memory() {
                 continue;
             }
             spawn_local(async move {
                 let Some(lock) = locks::take(&self.lock_name(&name), LOCK_WAIT_MS).await else {
                     return;
                 };
-                let held = if life.can_restart() { life } else { Lifecycle::default() };
+                let held = if lifecycle.can_restart() { lifecycle } else { Lifecycle::default() };
                 self.hold(name, Some(lock), held);
                 self.consider().await;
             });

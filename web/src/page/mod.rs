@@ -262,7 +262,7 @@ impl Page {
     }
 
     /// The state of a member that this page runs.
-    pub(crate) fn life(self, name: &str) -> Option<Lifecycle> {
+    pub(crate) fn lifecycle(self, name: &str) -> Option<Lifecycle> {
         self.lives.with(|lives| lives.get(name).cloned())
     }
 
@@ -277,7 +277,7 @@ impl Page {
             return self.remote.with(|reports| native::card(name, reports.values().next()));
         }
         card::card(&Facts {
-            life: self.life(name),
+            lifecycle: self.lifecycle(name),
             lock_elsewhere: self.locked.with(|locked| locked.contains(name)),
             present: self.present.with(|present| present.contains_key(name)),
             follows: self.follows(name),
@@ -444,8 +444,8 @@ fn names<'a>(
     names
 }
 
-fn why_in_memory(life: &Lifecycle) -> Option<String> {
-    match &life.storage {
+fn why_in_memory(lifecycle: &Lifecycle) -> Option<String> {
+    match &lifecycle.storage {
         Some(Storage::Memory(why)) => Some(why.clone()),
         _ => None,
     }

@@ -11,7 +11,7 @@ use crate::rules::text;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Facts {
     /// The member's state in this page, if this page holds its lock.
-    pub life: Option<Lifecycle>,
+    pub lifecycle: Option<Lifecycle>,
     /// Whether another page of this browser holds its lock.
     pub lock_elsewhere: bool,
     /// Whether the member is connected to the hub.
@@ -134,24 +134,24 @@ pub(super) fn state_text(state: State, text: &str, note: Option<String>) -> Stat
 
 /// Creates the card of a member.
 pub fn card(facts: &Facts) -> Card {
-    let (state, text, note) = match &facts.life {
-        Some(life) => hosted(life, facts.report.as_ref()),
+    let (state, text, note) = match &facts.lifecycle {
+        Some(lifecycle) => hosted(lifecycle, facts.report.as_ref()),
         None => unhosted(facts),
     };
     let location = location(facts);
     let nowhere = location == Location::Nowhere;
     let startable = facts.may_host && !matches!(state, State::Away | State::Lost);
     Card {
-        stop: facts.life.as_ref().is_some_and(Lifecycle::can_stop),
-        restart: facts.life.as_ref().is_some_and(Lifecycle::can_restart),
+        stop: facts.lifecycle.as_ref().is_some_and(Lifecycle::can_stop),
+        restart: facts.lifecycle.as_ref().is_some_and(Lifecycle::can_restart),
         run_here: nowhere && startable,
         // A member in memory cannot move, because the other tab would start an empty one.
         own_tab: startable
             && location != Location::OtherBrowser
-            && !facts.life.as_ref().is_some_and(Lifecycle::in_memory),
+            && !facts.lifecycle.as_ref().is_some_and(Lifecycle::in_memory),
         new_cluster: matches!(state, State::Refused | State::Lost)
-            || facts.life.as_ref().is_some_and(Lifecycle::broken),
-        replace: facts.life.is_some() && matches!(state, State::Refused | State::Lost),
+            || facts.lifecycle.as_ref().is_some_and(Lifecycle::broken),
+        replace: facts.lifecycle.is_some() && matches!(state, State::Refused | State::Lost),
         remove: nowhere && matches!(facts.binding, Binding::Bound(_)),
         state,
         text,
@@ -161,8 +161,8 @@ pub fn card(facts: &Facts) -> Card {
 }
 
 /// The state of a member whose lock this page holds.
-fn hosted(life: &Lifecycle, report: Option<&MemberReport>) -> StateText {
-    match &life.phase {
+fn hosted(lifecycle: &Lifecycle, report: Option<&MemberReport>) -> StateText {
+    match &lifecycle.phase {
         Phase::Held => state_text(State::Waiting, "waiting", Some("Waits for the hub.".into())),
         Phase::Starting => state_text(State::Waiting, "starting", None),
         Phase::Running => match report {
@@ -243,7 +243,7 @@ fn not_here(no_files: bool) -> StateText {
 }
 
 fn location(facts: &Facts) -> Location {
-    if facts.life.is_some() {
+    if facts.lifecycle.is_some() {
         Location::Here
     } else if facts.lock_elsewhere {
         Location::OtherTab
@@ -260,8 +260,8 @@ fn full_stop(reason: &str) -> String {
 }
 
 /// A short text for where a member keeps its data.
-pub fn storage_word(life: Option<&Lifecycle>) -> Option<&'static str> {
-    match life?.storage.as_ref()? {
+pub fn storage_word(lifecycle: Option<&Lifecycle>) -> Option<&'static str> {
+    match lifecycle?.storage.as_ref()? {
         Storage::Files => Some("keeps files"),
         Storage::Memory(_) => Some("in memory only"),
     }
@@ -295,7 +295,7 @@ mod tests {
     }
 
     fn hosting(phase: Phase) -> Facts {
-        Facts { life: Some(Lifecycle { phase, ..Lifecycle::default() }), ..facts() }
+        Facts { lifecycle: Some(Lifecycle { phase, ..Lifecycle::default() }), ..facts() }
     }
 
     fn attributes(card: &Card) -> (&'static str, Option<&'static str>) {

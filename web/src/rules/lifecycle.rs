@@ -231,30 +231,34 @@ mod tests {
     use super::*;
 
     fn running() -> Lifecycle {
-        let mut life = Lifecycle::default();
-        life.after(0, MemberEvent::Started);
-        life.after(0, MemberEvent::Stores(Storage::Files));
-        life.after(0, MemberEvent::Reported);
-        assert_eq!(life.phase, Phase::Running);
-        life
+        let mut lifecycle = Lifecycle::default();
+        lifecycle.after(0, MemberEvent::Started);
+        lifecycle.after(0, MemberEvent::Stores(Storage::Files));
+        lifecycle.after(0, MemberEvent::Reported);
+        assert_eq!(lifecycle.phase, Phase::Running);
+        lifecycle
     }
 
     #[test]
     fn a_crashed_member_restarts_after_growing_pauses() {
-        let mut life = running();
+        let mut lifecycle = running();
         let crash = || MemberEvent::Crashed("trap".into());
-        assert_eq!(life.after(1, crash()), Reaction::StartAfter(250));
-        life.after(251, MemberEvent::Started);
-        assert_eq!(life.after(252, crash()), Reaction::StartAfter(500), "before any report");
-        life.after(752, MemberEvent::Started);
-        life.after(800, MemberEvent::Reported);
-        assert_eq!(life.after(801, crash()), Reaction::StartAfter(1000), "soon after a report");
-        life.after(1801, MemberEvent::Started);
-        life.after(2000, MemberEvent::Reported);
-        assert_eq!(life.after(1999 + STABLE_AFTER_MS, crash()), Reaction::StartAfter(2000));
-        life.after(4000 + STABLE_AFTER_MS, MemberEvent::Started);
+        assert_eq!(lifecycle.after(1, crash()), Reaction::StartAfter(250));
+        lifecycle.after(251, MemberEvent::Started);
+        assert_eq!(lifecycle.after(252, crash()), Reaction::StartAfter(500), "before any report");
+        lifecycle.after(752, MemberEvent::Started);
+        lifecycle.after(800, MemberEvent::Reported);
         assert_eq!(
-            life.after(9 * STABLE_AFTER_MS, crash()),
+            lifecycle.after(801, crash()),
+            Reaction::StartAfter(1000),
+            "soon after a report"
+        );
+        lifecycle.after(1801, MemberEvent::Started);
+        lifecycle.after(2000, MemberEvent::Reported);
+        assert_eq!(lifecycle.after(1999 + STABLE_AFTER_MS, crash()), Reaction::StartAfter(2000));
+        lifecycle.after(4000 + STABLE_AFTER_MS, MemberEvent::Started);
+        assert_eq!(
+            lifecycle.after(9 * STABLE_AFTER_MS, crash()),
             Reaction::StartAfter(4000),
             "it never ran"
         );
@@ -262,97 +266,97 @@ mod tests {
 
     #[test]
     fn a_successful_run_resets_the_pauses() {
-        let mut life = running();
+        let mut lifecycle = running();
         for now in [1, 2, 3] {
-            life.after(now, MemberEvent::Crashed("trap".into()));
-            life.after(now, MemberEvent::Started);
+            lifecycle.after(now, MemberEvent::Crashed("trap".into()));
+            lifecycle.after(now, MemberEvent::Started);
         }
-        life.after(100, MemberEvent::Reported);
-        life.after(20_000, MemberEvent::Reported);
+        lifecycle.after(100, MemberEvent::Reported);
+        lifecycle.after(20_000, MemberEvent::Reported);
         let crash = MemberEvent::Crashed("trap".into());
-        assert_eq!(life.after(100 + STABLE_AFTER_MS, crash), Reaction::StartAfter(250));
+        assert_eq!(lifecycle.after(100 + STABLE_AFTER_MS, crash), Reaction::StartAfter(250));
     }
 
     #[test]
     fn a_halted_or_refused_start_is_final() {
-        let mut life = running();
-        assert_eq!(life.after(0, MemberEvent::Halted("sync failed".into())), Reaction::End);
-        assert!(life.can_restart() && !life.can_stop());
-        let mut life = running();
+        let mut lifecycle = running();
+        assert_eq!(lifecycle.after(0, MemberEvent::Halted("sync failed".into())), Reaction::End);
+        assert!(lifecycle.can_restart() && !lifecycle.can_stop());
+        let mut lifecycle = running();
         let failed = MemberEvent::Failed { reason: "log is damaged".into(), again: false };
-        assert_eq!(life.after(0, failed), Reaction::End);
-        assert_eq!(life.phase, Phase::Failed("log is damaged".into()));
+        assert_eq!(lifecycle.after(0, failed), Reaction::End);
+        assert_eq!(lifecycle.phase, Phase::Failed("log is damaged".into()));
     }
 
     #[test]
     fn a_start_that_may_succeed_later_is_repeated() {
-        let mut life = Lifecycle::default();
-        life.after(0, MemberEvent::Started);
+        let mut lifecycle = Lifecycle::default();
+        lifecycle.after(0, MemberEvent::Started);
         let failed = MemberEvent::Failed { reason: "file is taken".into(), again: true };
-        assert_eq!(life.after(0, failed), Reaction::StartAfter(250));
+        assert_eq!(lifecycle.after(0, failed), Reaction::StartAfter(250));
     }
 
     #[test]
     fn data_in_memory_is_lost_with_its_worker() {
-        let mut life = running();
-        life.after(0, MemberEvent::Stores(Storage::Memory("private window".into())));
-        assert_eq!(life.after(0, MemberEvent::Crashed("trap".into())), Reaction::End);
-        assert_eq!(life.phase, Phase::Lost);
-        assert!(!life.can_restart() && !life.can_stop());
+        let mut lifecycle = running();
+        lifecycle.after(0, MemberEvent::Stores(Storage::Memory("private window".into())));
+        assert_eq!(lifecycle.after(0, MemberEvent::Crashed("trap".into())), Reaction::End);
+        assert_eq!(lifecycle.phase, Phase::Lost);
+        assert!(!lifecycle.can_restart() && !lifecycle.can_stop());
     }
 
     #[test]
     fn a_member_that_leaves_is_stopped_even_if_its_worker_ends_first() {
         for last in [MemberEvent::Left, MemberEvent::Crashed("ended".into())] {
-            let mut life = running();
-            life.after(0, MemberEvent::Asked);
-            assert_eq!(life.after(0, last), Reaction::End);
-            assert_eq!(life.phase, Phase::Stopped);
+            let mut lifecycle = running();
+            lifecycle.after(0, MemberEvent::Asked);
+            assert_eq!(lifecycle.after(0, last), Reaction::End);
+            assert_eq!(lifecycle.phase, Phase::Stopped);
         }
     }
 
     #[test]
     fn a_killed_member_stays_down_and_one_in_memory_cannot_be_killed() {
-        let mut life = running();
-        assert_eq!(life.after(0, MemberEvent::Killed), Reaction::End);
-        assert!(life.can_restart() && !life.at_work());
-        let mut life = running();
-        life.after(0, MemberEvent::Stores(Storage::Memory("refused".into())));
-        assert_eq!(life.after(0, MemberEvent::Killed), Reaction::None);
-        assert_eq!(life.phase, Phase::Running);
-        assert!(life.can_crash(), "within its Worker");
+        let mut lifecycle = running();
+        assert_eq!(lifecycle.after(0, MemberEvent::Killed), Reaction::End);
+        assert!(lifecycle.can_restart() && !lifecycle.at_work());
+        let mut lifecycle = running();
+        lifecycle.after(0, MemberEvent::Stores(Storage::Memory("refused".into())));
+        assert_eq!(lifecycle.after(0, MemberEvent::Killed), Reaction::None);
+        assert_eq!(lifecycle.phase, Phase::Running);
+        assert!(lifecycle.can_crash(), "within its Worker");
     }
 
     #[test]
     fn a_member_in_memory_pauses_without_ending_its_worker() {
-        let mut life = running();
-        life.after(0, MemberEvent::Stores(Storage::Memory("refused".into())));
-        life.after(0, MemberEvent::Asked);
-        assert_eq!(life.after(0, MemberEvent::Paused), Reaction::None);
-        assert!(life.can_restart());
-        assert_eq!(life.after(0, MemberEvent::Resumed), Reaction::None);
-        assert_eq!(life.phase, Phase::Running);
+        let mut lifecycle = running();
+        lifecycle.after(0, MemberEvent::Stores(Storage::Memory("refused".into())));
+        lifecycle.after(0, MemberEvent::Asked);
+        assert_eq!(lifecycle.after(0, MemberEvent::Paused), Reaction::None);
+        assert!(lifecycle.can_restart());
+        assert_eq!(lifecycle.after(0, MemberEvent::Resumed), Reaction::None);
+        assert_eq!(lifecycle.phase, Phase::Running);
     }
 
     #[test]
     fn a_member_is_active_until_it_stops_for_good() {
-        let mut life = Lifecycle::default();
-        assert!(!life.at_work(), "held");
+        let mut lifecycle = Lifecycle::default();
+        assert!(!lifecycle.at_work(), "held");
         let crash = MemberEvent::Crashed("trap".into());
         for happening in [MemberEvent::Started, crash, MemberEvent::Started, MemberEvent::Asked] {
-            life.after(0, happening);
-            assert!(life.at_work(), "{life:?}");
+            lifecycle.after(0, happening);
+            assert!(lifecycle.at_work(), "{lifecycle:?}");
         }
-        life.after(0, MemberEvent::Left);
-        assert!(!life.at_work());
+        lifecycle.after(0, MemberEvent::Left);
+        assert!(!lifecycle.at_work());
     }
 
     #[test]
     fn a_late_report_does_not_restart_a_stopped_member() {
-        let mut life = running();
-        life.after(0, MemberEvent::Asked);
-        life.after(0, MemberEvent::Left);
-        life.after(0, MemberEvent::Reported);
-        assert_eq!(life.phase, Phase::Stopped);
+        let mut lifecycle = running();
+        lifecycle.after(0, MemberEvent::Asked);
+        lifecycle.after(0, MemberEvent::Left);
+        lifecycle.after(0, MemberEvent::Reported);
+        assert_eq!(lifecycle.phase, Phase::Stopped);
     }
 }

@@ -22,7 +22,7 @@ pub fn member(
         let log = Log { last, ..was.log };
         return Member {
             name: name.into(),
-            life: ProcessState::Down,
+            lifecycle: ProcessState::Down,
             role: Role::Follower,
             log,
             ..was
@@ -35,7 +35,7 @@ pub fn member(
             State::Candidate => Role::Candidate,
             _ => Role::Follower,
         },
-        life: if frozen { ProcessState::Frozen } else { ProcessState::Up },
+        lifecycle: if frozen { ProcessState::Frozen } else { ProcessState::Up },
         term: report.term,
         revision: report.revision,
         log: Log {
@@ -51,7 +51,7 @@ pub fn member(
 /// The facts for lessons.
 pub fn facts(scene: &Scene) -> Facts {
     let mut facts = Facts::default();
-    let up = || scene.members.iter().filter(|member| member.life == ProcessState::Up);
+    let up = || scene.members.iter().filter(|member| member.lifecycle == ProcessState::Up);
     // There may be two leaders, because a disconnected one may still lead an older term.
     let leader = up().filter(|member| member.role == Role::Leader).max_by_key(|m| m.term);
     facts.set_if("leader", leader.map(|member| member.name.as_str()));
@@ -62,7 +62,7 @@ pub fn facts(scene: &Scene) -> Facts {
     facts.set("running", up().count());
     facts.set("members", scene.members.len());
     facts.set("troubled links", scene.faults.len());
-    let frozen = scene.members.iter().filter(|member| member.life == ProcessState::Frozen);
+    let frozen = scene.members.iter().filter(|member| member.lifecycle == ProcessState::Frozen);
     facts.set("frozen", frozen.count());
     facts
 }
@@ -88,9 +88,9 @@ mod tests {
     #[test]
     fn a_crash_loses_unsynced_entries() {
         let runs = member("1", State::Leader, Some(&report(5, 4)), false, None);
-        assert_eq!((runs.role, runs.life, runs.log.last), (Role::Leader, ProcessState::Up, 5));
+        assert_eq!((runs.role, runs.lifecycle, runs.log.last), (Role::Leader, ProcessState::Up, 5));
         let down = member("1", State::Stopped, None, false, Some(&runs));
-        assert_eq!((down.life, down.log.last, down.term), (ProcessState::Down, 4, 2));
+        assert_eq!((down.lifecycle, down.log.last, down.term), (ProcessState::Down, 4, 2));
     }
 
     #[test]

@@ -182,7 +182,7 @@ fn matters(kind: Kind) -> bool {
 
 /// Whether a change is visible in the diagram.
 fn is_seen((old, new): &(Member, Member)) -> bool {
-    (old.role, old.term, old.life) != (new.role, new.term, new.life)
+    (old.role, old.term, old.lifecycle) != (new.role, new.term, new.lifecycle)
 }
 
 #[cfg(test)]

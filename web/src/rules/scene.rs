@@ -25,7 +25,7 @@ pub struct Member {
     /// The member's role in the cluster, as far as it knows.
     pub role: Role,
     /// Whether the member runs.
-    pub life: ProcessState,
+    pub lifecycle: ProcessState,
     /// Raft term.
     pub term: u64,
     /// The store's revision.

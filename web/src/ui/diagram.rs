@@ -157,7 +157,7 @@ fn Node(name: String, still: Memo<Scene>, picked: RwSignal<Option<Part>>) -> imp
 
 /// The name of a member's state in the style sheet.
 fn role(member: &Member) -> &'static str {
-    match (member.life, member.role) {
+    match (member.lifecycle, member.role) {
         (ProcessState::Down, _) => "down",
         (ProcessState::Frozen, _) => "frozen",
         (_, Role::Leader) => "leader",
@@ -175,7 +175,7 @@ fn long_text(member: &Member) -> String {
 
 /// The text beside a member.
 fn text(member: &Member) -> String {
-    let role = match (member.life, member.role) {
+    let role = match (member.lifecycle, member.role) {
         (ProcessState::Down, _) => return "not running".into(),
         (ProcessState::Frozen, _) => "frozen",
         (_, Role::Leader) => "leader",
@@ -206,7 +206,7 @@ fn Link(
     let is_down = Memo::new(move |_| {
         let pair = pair.read_value();
         let is_end = |m: &&Member| m.name == pair.0 || m.name == pair.1;
-        still.with(|s| s.members.iter().filter(is_end).any(|m| m.life == ProcessState::Down))
+        still.with(|s| s.members.iter().filter(is_end).any(|m| m.lifecycle == ProcessState::Down))
     });
     let state = move || fault.get().map(fault_word).or(is_down.get().then_some("down"));
     let path = move || {

@@ -84,7 +84,9 @@ async fn crash_leader(page: Page, key: String, step: RwSignal<Step>) {
         let leads = |name: &String| page.report(name).is_some_and(|it| it.role == Role::Leader);
         untrack(|| page.names().into_iter().find(leads))
     };
-    let here = |name: &String| untrack(|| page.life(name)).is_some_and(|life| life.can_crash());
+    let here = |name: &String| {
+        untrack(|| page.lifecycle(name)).is_some_and(|lifecycle| lifecycle.can_crash())
+    };
     // Soon after the start the last member still gets the log, and then its vote.
     let survives = || untrack(|| page.quorum()).survives_a_crash();
     if !survives() {

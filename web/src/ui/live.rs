@@ -185,9 +185,10 @@ fn MemberControls(name: String) -> impl IntoView {
     let page = page();
     let known = StoredValue::new(name.clone());
     let card = Memo::new(move |_| page.card(&known.read_value()));
-    let can_crash = move || page.life(&known.read_value()).is_some_and(|life| life.can_crash());
+    let can_crash =
+        move || page.lifecycle(&known.read_value()).is_some_and(|lifecycle| lifecycle.can_crash());
     let frozen = move || page.stage.frozen.with(|all| all.contains(&*known.read_value()));
-    let is_here = move || page.life(&known.read_value()).is_some();
+    let is_here = move || page.lifecycle(&known.read_value()).is_some();
     let can_restart = move || card.with(|card| card.restart);
     // While the member changes its state, the button keeps its text.
     let act = Memo::new(move |before: Option<&Option<&'static str>>| {

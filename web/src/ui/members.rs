@@ -92,7 +92,7 @@ fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
     let card = Memo::new(move |_| page.card(&known.read_value()));
     let report = Memo::new(move |_| page.report(&known.read_value()));
     let heading = format!("member-{}", text::token(&name));
-    let storage = move || storage_text(page.life(&known.read_value()).as_ref());
+    let storage = move || storage_text(page.lifecycle(&known.read_value()).as_ref());
     let without =
         move || card.with(|card| quorum.get().without(card, page.observes(&known.read_value())));
     // The last values of a stopped member would look like current ones.
@@ -122,8 +122,8 @@ fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
     }
 }
 
-fn storage_text(life: Option<&Lifecycle>) -> Option<String> {
-    card::storage_word(life).map(|word| format!(" · {word}"))
+fn storage_text(lifecycle: Option<&Lifecycle>) -> Option<String> {
+    card::storage_word(lifecycle).map(|word| format!(" · {word}"))
 }
 
 fn location_text(location: Location) -> &'static str {

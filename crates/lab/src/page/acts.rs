@@ -36,10 +36,10 @@ pub(super) fn Acts(picked: RwSignal<Option<Part>>) -> impl IntoView {
 fn OfMember(name: String) -> impl IntoView {
     let player = player();
     let known = StoredValue::new(name.clone());
-    let life = Memo::new(move |_| {
+    let lifecycle = Memo::new(move |_| {
         player.view.with(|view| {
             let members = &view.scene.members;
-            members.iter().find(|m| m.name == *known.read_value()).map(|m| m.life)
+            members.iter().find(|m| m.name == *known.read_value()).map(|m| m.lifecycle)
         })
     });
     let detail = Memo::new(move |_| {
@@ -60,7 +60,7 @@ fn OfMember(name: String) -> impl IntoView {
     view! {
         <div class="actions" role="group" aria-label=format!("Member {name}")>
             <strong>{format!("Member {name}")}</strong>
-            {move || match life.get() {
+            {move || match lifecycle.get() {
                 Some(ProcessState::Down) => view! {
                     <button type="button" on:click=act("start")>"Start"</button>
                 }
