@@ -34,7 +34,7 @@ impl Page {
     pub(super) fn folder_changed(self) {
         self.folder.set(storage::kept(&self.folder_entry()).unwrap_or_default());
         self.status_lines.set(Vec::new());
-        for name in self.lives.get_untracked().keys() {
+        for name in self.lifecycles.get_untracked().keys() {
             self.send_to_worker(name, &ToWorker::Archive(self.archives()));
         }
     }

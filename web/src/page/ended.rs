@@ -26,7 +26,7 @@ impl Page {
                 self.lifecycle(name).is_some_and(|lifecycle| Lifecycle::in_memory(&lifecycle))
             };
             // When the page is left, it has no members any more, and what is kept stays.
-            if self.lives.with(|lives| !lives.is_empty()) {
+            if self.lifecycles.with(|lifecycles| !lifecycles.is_empty()) {
                 let ends = self.cluster_id().filter(|_| self.names().iter().all(is_here));
                 storage::keep_in_tab(&name, ends.map(|id| id.0.to_string()).as_deref());
             }

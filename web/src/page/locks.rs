@@ -71,7 +71,8 @@ impl Page {
     }
 
     fn at_work(self, name: &str) -> bool {
-        self.lives.with_untracked(|lives| lives.get(name).is_some_and(Lifecycle::at_work))
+        self.lifecycles
+            .with_untracked(|lifecycles| lifecycles.get(name).is_some_and(Lifecycle::at_work))
     }
 
     /// Why the name cannot go to another cluster now, as far as this browser knows.

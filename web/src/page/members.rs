@@ -148,7 +148,10 @@ impl Page {
                 Verdict::Leave => self.terminate_worker(&name),
             }
         }
-        for name in self.lives.with_untracked(|lives| lives.keys().cloned().collect::<Vec<_>>()) {
+        for name in self
+            .lifecycles
+            .with_untracked(|lifecycles| lifecycles.keys().cloned().collect::<Vec<_>>())
+        {
             if plan::is_of_other_cluster(&name, binding, &directories) {
                 self.terminate_worker(&name);
             }
@@ -186,8 +189,8 @@ impl Page {
     }
 
     fn in_phase(self, phase: &Phase) -> Vec<String> {
-        self.lives.with_untracked(|lives| {
-            let found = lives.iter().filter(|(_, lifecycle)| lifecycle.phase == *phase);
+        self.lifecycles.with_untracked(|lifecycles| {
+            let found = lifecycles.iter().filter(|(_, lifecycle)| lifecycle.phase == *phase);
             found.map(|(name, _)| name.clone()).collect()
         })
     }
@@ -204,7 +207,7 @@ impl Page {
             run: 0,
         };
         self.hosts.update_value(|hosts| drop(hosts.insert(name.clone(), host)));
-        self.lives.update(|lives| drop(lives.insert(name.clone(), lifecycle)));
+        self.lifecycles.update(|lifecycles| drop(lifecycles.insert(name.clone(), lifecycle)));
         self.load_worker(&name);
     }
 
@@ -332,7 +335,7 @@ impl Page {
         let before = lifecycle.clone();
         let duty = lifecycle.after(time::now_ms() as u64, happening);
         if lifecycle != before {
-            self.lives.update(|lives| drop(lives.insert(name.into(), lifecycle)));
+            self.lifecycles.update(|lifecycles| drop(lifecycles.insert(name.into(), lifecycle)));
         }
         self.update_work_lock(name, before.at_work());
         if before.phase == Phase::Leaving && self.phase(name) != Some(Phase::Leaving) {
@@ -365,7 +368,9 @@ impl Page {
     }
 
     fn phase(self, name: &str) -> Option<Phase> {
-        self.lives.with_untracked(|lives| lives.get(name).map(|lifecycle| lifecycle.phase.clone()))
+        self.lifecycles.with_untracked(|lifecycles| {
+            lifecycles.get(name).map(|lifecycle| lifecycle.phase.clone())
+        })
     }
 
     fn end_worker(self, name: &str) {
@@ -383,7 +388,7 @@ impl Page {
     pub(super) fn terminate_worker(self, name: &str) {
         let host = self.hosts.try_update_value(|hosts| hosts.remove(name)).flatten();
         drop(host);
-        self.lives.update(|lives| drop(lives.remove(name)));
+        self.lifecycles.update(|lifecycles| drop(lifecycles.remove(name)));
         self.local.update(|reports| drop(reports.remove(name)));
         self.reroute();
         self.broadcast(&TabMessage::Changed);
@@ -461,7 +466,7 @@ impl Page {
     }
 
     fn lifecycle_untracked(self, name: &str) -> Option<Lifecycle> {
-        self.lives.with_untracked(|lives| lives.get(name).cloned())
+        self.lifecycles.with_untracked(|lifecycles| lifecycles.get(name).cloned())
     }
 
     /// Sends a message to a member's Worker, if there is one.
@@ -497,9 +502,9 @@ impl Page {
         let hosts = self.hosts.try_update_value(std::mem::take);
         drop(hosts);
         self.local.update(LiteMap::clear);
-        let lives = self.lives.try_update(std::mem::take).unwrap_or_default();
+        let lifecycles = self.lifecycles.try_update(std::mem::take).unwrap_or_default();
         self.reroute();
-        lives
+        lifecycles
     }
 
     /// The page is shown again: takes the members that it had, if they are still free.

@@ -119,7 +119,7 @@ pub(crate) struct Page {
     /// Reports of members of this page.
     local: RwSignal<LiteMap<String, MemberReport>>,
     /// Members of this page.
-    lives: RwSignal<LiteMap<String, Lifecycle>>,
+    lifecycles: RwSignal<LiteMap<String, Lifecycle>>,
     /// Members whose lock any page of this browser holds.
     locked: RwSignal<BTreeSet<String>>,
     /// The directories in this browser under the cluster's name.
@@ -182,22 +182,22 @@ impl Page {
             reports.values().any(|report| report.leader.is_some())
         };
         let initial = address.initial.clone();
-        let lives = RwSignal::<LiteMap<String, Lifecycle>>::default();
+        let lifecycles = RwSignal::<LiteMap<String, Lifecycle>>::default();
         let page = Self {
             address: StoredValue::new(address),
             secret: StoredValue::new(time::secret()),
             source,
             names: Memo::new(move |known| {
-                let (local, remote, lives) = (local.read(), remote.read(), lives.read());
+                let (local, remote, lifecycles) = (local.read(), remote.read(), lifecycles.read());
                 let reports: Vec<&MemberReport> = local.values().chain(remote.values()).collect();
-                names(source, (&initial, known), &reports, lives.keys())
+                names(source, (&initial, known), &reports, lifecycles.keys())
             }),
             link: RwSignal::default(),
             binding: RwSignal::default(),
             present: RwSignal::default(),
             remote,
             local,
-            lives,
+            lifecycles,
             locked: RwSignal::default(),
             directories: RwSignal::default(),
             no_files: RwSignal::default(),
@@ -255,7 +255,7 @@ impl Page {
 
     /// A member's newest report, if it runs.
     pub(crate) fn report(self, name: &str) -> Option<MemberReport> {
-        if self.lives.with(|lives| lives.contains_key(name)) {
+        if self.lifecycles.with(|lifecycles| lifecycles.contains_key(name)) {
             return self.local.with(|reports| reports.get(name).cloned());
         }
         self.remote.with(|reports| reports.get(name).cloned())
@@ -263,7 +263,7 @@ impl Page {
 
     /// The state of a member that this page runs.
     pub(crate) fn lifecycle(self, name: &str) -> Option<Lifecycle> {
-        self.lives.with(|lives| lives.get(name).cloned())
+        self.lifecycles.with(|lifecycles| lifecycles.get(name).cloned())
     }
 
     /// The names of the cluster's members.
@@ -306,7 +306,8 @@ impl Page {
 
     /// The members that this page runs.
     pub(crate) fn here(self) -> Vec<LocalMember> {
-        let names = self.lives.with(|lives| lives.keys().cloned().collect::<Vec<_>>());
+        let names =
+            self.lifecycles.with(|lifecycles| lifecycles.keys().cloned().collect::<Vec<_>>());
         let here = |name: String| {
             let card = self.card(&name);
             LocalMember { name, text: card.text, leads: card.state == State::Leader }
@@ -358,7 +359,7 @@ impl Page {
 
     /// Why a member of this page has its data in memory, if one has.
     pub(crate) fn in_memory(self) -> Option<String> {
-        self.lives.with(|lives| lives.values().find_map(why_in_memory))
+        self.lifecycles.with(|lifecycles| lifecycles.values().find_map(why_in_memory))
     }
 
     /// How this browser stores the data of this page's members, as text.

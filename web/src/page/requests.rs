@@ -188,18 +188,20 @@ impl Page {
     pub(super) fn reroute(self) {
         // No member answers through an untrusted hub. A page without members uses it all the same,
         // and shows the error that comes back.
-        let has_members = !self.lives.with_untracked(LiteMap::is_empty);
+        let has_members = !self.lifecycles.with_untracked(LiteMap::is_empty);
         let is_closed = self.source == Source::UntrustedHub && has_members;
         // While members of this page start, requests wait for them: the hub would answer that there
         // are no members.
-        let is_coming = self.lives.with_untracked(|lives| lives.values().any(Lifecycle::is_coming))
+        let is_coming = self
+            .lifecycles
+            .with_untracked(|lifecycles| lifecycles.values().any(Lifecycle::is_coming))
             || self.taking.get_value() > 0 && self.present.with_untracked(LiteMap::is_empty);
         let is_opening = is_coming && !self.has_route();
         let hub_up = self.link.get_untracked() == Link::Up && !is_closed && !is_opening;
         let chosen = self.local.with_untracked(|reports| {
-            self.lives.with_untracked(|lives| {
+            self.lifecycles.with_untracked(|lifecycles| {
                 let running = reports.values().filter(|report| {
-                    let serves = lives.get(&report.name).is_some_and(Lifecycle::serving);
+                    let serves = lifecycles.get(&report.name).is_some_and(Lifecycle::serving);
                     serves && !self.is_frozen(&report.name)
                 });
                 self.requests.with_value(|r| {

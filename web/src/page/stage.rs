@@ -94,7 +94,7 @@ impl Page {
 
     /// Whether a link can get a fault: one of its ends has to be in this page.
     pub(crate) fn can_inject_fault(self, a: &str, b: &str) -> bool {
-        self.lives.with(|lives| lives.contains_key(a) || lives.contains_key(b))
+        self.lifecycles.with(|lifecycles| lifecycles.contains_key(a) || lifecycles.contains_key(b))
     }
 
     /// Prepares a new Worker. It is not frozen, and gets the settings that the others have.
@@ -129,7 +129,7 @@ impl Page {
     }
 
     fn hosted(self) -> Vec<String> {
-        self.lives.with_untracked(|lives| lives.keys().cloned().collect())
+        self.lifecycles.with_untracked(|lifecycles| lifecycles.keys().cloned().collect())
     }
 
     /// A member of this page has reported messages.
