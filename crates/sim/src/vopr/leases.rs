@@ -70,7 +70,7 @@ impl Leases {
     /// Chooses the next request of a client, with the number `id`.
     fn draw(&mut self, id: u64, now: u64) -> Request {
         let live: Vec<i64> =
-            self.known.iter().filter(|(_, l)| l.lives()).map(|(id, _)| *id).collect();
+            self.known.iter().filter(|(_, l)| l.is_alive()).map(|(id, _)| *id).collect();
         let Some(&lease) = live.get(self.random.between(0, live.len() as u64 + 1) as usize) else {
             let (lease, ttl) = (id.cast_signed(), self.random.between(TTL.0, TTL.1));
             let new = Lease { ttl_ms: ttl * 1000, until: 0, given_up: false, ended: None };
@@ -115,12 +115,12 @@ impl Leases {
     pub(super) fn answered(&mut self, id: u64, response: &Response) -> Check {
         let Some((id, asked)) = self.asked.remove(&id) else { return Ok(()) };
         let Some(lease) = self.known.get_mut(&id) else { return Ok(()) };
-        let lives = match response {
+        let is_alive = match response {
             Response::LeaseGrant(_) => true,
             Response::LeaseKeepAlive(renewed) => renewed.ttl > 0,
             _ => false,
         };
-        if lives {
+        if is_alive {
             lease.until = lease.until.max(asked + lease.ttl_ms);
         }
         lease.check(id)
@@ -161,7 +161,7 @@ impl Leases {
 
 impl Lease {
     /// Whether the client still uses the lease.
-    fn lives(&self) -> bool {
+    fn is_alive(&self) -> bool {
         !self.given_up && self.ended.is_none()
     }
 
