@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use sim::vopr::mutants::{MUTANTS, Mutant};
-use sim::vopr::{Failure, live_with};
+use sim::vopr::{Failure, simulate_with};
 
 #[test]
 fn broken_hosts_are_detected() {
@@ -24,7 +24,7 @@ fn broken_hosts_are_detected() {
 
 fn is_noticed(mutant: &Mutant) -> bool {
     std::iter::once(mutant.seed).chain(0..mutant.within).any(|seed| {
-        let outcome = live_with(seed, Some(mutant.fault), &[]);
+        let outcome = simulate_with(seed, Some(mutant.fault), &[]);
         matches!(outcome.result, Err(Failure::Safety(_)))
     })
 }

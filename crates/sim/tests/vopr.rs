@@ -3,7 +3,7 @@
 use std::{env, fs};
 
 use sim::trace::Kind;
-use sim::vopr::{Plan, TRACES, Tally, live, live_with, trace_hash, traces};
+use sim::vopr::{Plan, TRACES, Tally, live, simulate_with, trace_hash, traces};
 
 /// The number of seeds. They are divided into four tests, which run in parallel.
 const SEEDS: u64 = 300;
@@ -19,7 +19,7 @@ fn part(part: u64) -> Tally {
         }
         let outcome = live(seed);
         if let Err(failure) = outcome.result {
-            let account = live_with(seed, None, &[Kind::Reply, Kind::Role]).account;
+            let account = simulate_with(seed, None, &[Kind::Reply, Kind::Role]).account;
             panic!("{}\nseed {seed}, {:?}: {failure}", account.join("\n"), Plan::of(seed));
         }
         tally.add(&outcome.tally);
@@ -77,7 +77,7 @@ fn traces_are_unchanged() {
 fn a_run_depends_only_on_its_seed() {
     for seed in 0..4 {
         let kinds = [Kind::Hello, Kind::Raft, Kind::Reply, Kind::Persist, Kind::Role];
-        let (one, other) = (live_with(seed, None, &kinds), live_with(seed, None, &kinds));
+        let (one, other) = (simulate_with(seed, None, &kinds), simulate_with(seed, None, &kinds));
         assert_eq!(one, other);
         assert_eq!(one.hash, trace_hash(seed));
         assert!(one.account.len() > 200);

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use sim::host_fault::HostFault;
 use sim::trace::Kind;
 use sim::vopr::mutants::MUTANTS;
-use sim::vopr::{Failure, Outcome, Plan, Tally, live, live_with};
+use sim::vopr::{Failure, Outcome, Plan, Tally, live, simulate_with};
 
 /// The interval between reports of progress.
 const PROGRESS: Duration = Duration::from_secs(10);
@@ -72,7 +72,7 @@ fn main() -> ExitCode {
 /// Simulates one seed and prints its result.
 fn one(seed: u64, fault: Option<HostFault>) -> ExitCode {
     println!("seed {seed}: {:?}", Plan::of(seed));
-    let outcome = live_with(seed, fault, &KINDS);
+    let outcome = simulate_with(seed, fault, &KINDS);
     let skip = outcome.account.len().saturating_sub(LINES);
     if outcome.result.is_err() {
         println!("the last {LINES} lines of {}:", outcome.account.len());
@@ -130,7 +130,7 @@ fn exit_code(went_well: bool) -> ExitCode {
 /// Runs simulations from seed 0 on until one violates an invariant, and prints which. Crashes and
 /// clusters that do not recover do not count, because each fault is made to violate an invariant.
 fn is_noticed(name: &str, fault: Option<HostFault>, within: u64) -> bool {
-    let noticed = (0..within).find_map(|seed| match live_with(seed, fault, &[]).result {
+    let noticed = (0..within).find_map(|seed| match simulate_with(seed, fault, &[]).result {
         Err(failure @ Failure::Safety(_)) => Some((seed, failure)),
         Err(Failure::Crash(_) | Failure::Liveness(_)) | Ok(()) => None,
     });

@@ -135,13 +135,13 @@ pub struct Outcome {
 /// Runs the simulation of a seed.
 #[must_use]
 pub fn live(seed: u64) -> Outcome {
-    live_with(seed, None, &[])
+    simulate_with(seed, None, &[])
 }
 
 /// Runs the simulation of a seed, with an optional fault of the hosts, and a trace of these kinds
 /// of lines.
 #[must_use]
-pub fn live_with(seed: u64, host_fault: Option<HostFault>, show: &[Kind]) -> Outcome {
+pub fn simulate_with(seed: u64, host_fault: Option<HostFault>, show: &[Kind]) -> Outcome {
     let mut simulation = Simulation::new(seed, host_fault);
     simulation.cluster.trace.show(show.iter().copied());
     let result = caught(|| simulation.live());
