@@ -3,7 +3,7 @@
 use std::{env, fs};
 
 use sim::trace::Kind;
-use sim::vopr::{Plan, TRACES, Tally, live, simulate_with, trace_hash, traces};
+use sim::vopr::{Plan, TRACES, Tally, simulate, simulate_with, trace_hash, traces};
 
 /// The number of seeds. They are divided into four tests, which run in parallel.
 const SEEDS: u64 = 300;
@@ -17,7 +17,7 @@ fn part(part: u64) -> Tally {
         if number("SEED").is_some_and(|only| only != seed) {
             continue;
         }
-        let outcome = live(seed);
+        let outcome = simulate(seed);
         if let Err(failure) = outcome.result {
             let account = simulate_with(seed, None, &[Kind::Reply, Kind::Role]).account;
             panic!("{}\nseed {seed}, {:?}: {failure}", account.join("\n"), Plan::of(seed));

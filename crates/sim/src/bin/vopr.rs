@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use sim::host_fault::HostFault;
 use sim::trace::Kind;
 use sim::vopr::mutants::MUTANTS;
-use sim::vopr::{Failure, Outcome, Plan, Tally, live, simulate_with};
+use sim::vopr::{Failure, Outcome, Plan, Tally, simulate, simulate_with};
 
 /// The interval between reports of progress.
 const PROGRESS: Duration = Duration::from_secs(10);
@@ -88,7 +88,7 @@ fn many(first: u64, more: impl Fn(u64) -> bool) -> ExitCode {
     let mut tally = Tally::default();
     let mut shown = Instant::now();
     for seed in (first..).take_while(|seed| more(seed - first)) {
-        let outcome = live(seed);
+        let outcome = simulate(seed);
         if outcome.result.is_err() {
             // Run it again with a trace.
             return one(seed, None);

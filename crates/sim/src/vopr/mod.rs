@@ -134,7 +134,7 @@ pub struct Outcome {
 
 /// Runs the simulation of a seed.
 #[must_use]
-pub fn live(seed: u64) -> Outcome {
+pub fn simulate(seed: u64) -> Outcome {
     simulate_with(seed, None, &[])
 }
 
@@ -144,14 +144,14 @@ pub fn live(seed: u64) -> Outcome {
 pub fn simulate_with(seed: u64, host_fault: Option<HostFault>, show: &[Kind]) -> Outcome {
     let mut simulation = Simulation::new(seed, host_fault);
     simulation.cluster.trace.show(show.iter().copied());
-    let result = caught(|| simulation.live());
+    let result = caught(|| simulation.simulate());
     simulation.outcome(result)
 }
 
-/// Calls `live`, and turns a panic into a failure. After a panic, only trace and statistics are
+/// Calls `simulate`, and turns a panic into a failure. After a panic, only trace and statistics are
 /// used.
-fn caught(live: impl FnOnce() -> Result<(), Failure>) -> Result<(), Failure> {
-    catch_unwind(AssertUnwindSafe(live)).unwrap_or_else(|panic| {
+fn caught(simulate: impl FnOnce() -> Result<(), Failure>) -> Result<(), Failure> {
+    catch_unwind(AssertUnwindSafe(simulate)).unwrap_or_else(|panic| {
         let fixed = panic.downcast_ref::<&str>().map(ToString::to_string);
         let text = fixed.or_else(|| panic.downcast_ref::<String>().cloned());
         Err(Failure::Crash(text.unwrap_or_default()))
@@ -173,7 +173,7 @@ pub fn traces() -> String {
 /// A hash of all outputs of the nodes in a run and their times. It is the same on all platforms.
 #[must_use]
 pub fn trace_hash(seed: u64) -> u64 {
-    live(seed).hash
+    simulate(seed).hash
 }
 
 #[cfg(test)]

@@ -146,7 +146,7 @@ impl Simulation {
     }
 
     /// Runs the cluster from the beginning to the end.
-    pub(super) fn live(&mut self) -> Result<(), Failure> {
+    pub(super) fn simulate(&mut self) -> Result<(), Failure> {
         if self.plan.patience > 1 {
             self.tally.count("permanently slow links or disks", 1);
         }
