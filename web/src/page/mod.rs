@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!              ┌────────────── Page ──────────────┐
-//!  Workers ──► │ lives, reports   (members.rs)    │ ──► signals ──► ui
+//!  Workers ──► │ lifecycles, reports (members.rs) │ ──► signals ──► ui
 //!  hub     ──► │ link, presence   (hub.rs)        │
 //!  tabs    ──► │ handing over     (tabs.rs)       │
 //!              │ requests, watches (requests.rs)  │ ◄── ui

@@ -1,5 +1,4 @@
-//! Runs simulated clusters from the command line, for `cargo xtask vopr`. Each run is called a
-//! run.
+//! Runs simulated clusters from the command line, for `cargo xtask vopr`.
 //!
 //! ```text
 //!  vopr one SEED [of NAME]        one run with its trace; NAME is a mutant

@@ -2,7 +2,7 @@
 //! cluster must recover.
 //!
 //! ```text
-//!  seed ─► Plan ─► faults (5 to 9 s) ───► faults off ─► does it recover in time? ──► after_recovery ─► end
+//!  seed ─► Plan ─► faults (5 to 9 s) ───► faults off ─► does it recover in time? ──► last fault
 //!            │        │ acts: faults and changes of the cluster              │
 //!            │        │ workload: requests of clients              a member is wiped, rolled
 //!            │        └ invariants: checked after every step       back, replaced, or none is
