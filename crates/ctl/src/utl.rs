@@ -11,6 +11,22 @@ use crate::shell::{Failure, Shell, text};
 /// The path of a member's database in its data directory.
 const DATABASE_DIR: &str = "member/snap";
 
+/// The highest result of `--bump-revision`. The other half of all revisions is left for writes.
+const BUMPED_REVISION_MAX: i64 = 1 << 62;
+
+/// Adds the value of `--bump-revision` to a revision.
+///
+/// # Errors
+///
+/// A message for the user, if the sum leaves too few revisions for later writes.
+pub fn bump_revision(revision: i64, bump: i64) -> Result<i64, String> {
+    let most = BUMPED_REVISION_MAX.saturating_sub(revision).max(0);
+    if bump > most {
+        return Err(format!("--bump-revision is too large: the maximum for this data is {most}"));
+    }
+    Ok(revision + bump)
+}
+
 impl From<Invalid> for Failure {
     fn from(why: Invalid) -> Self {
         Self::error(why.to_string())
@@ -129,7 +145,8 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     };
     let backup = Import::open(bytes)?;
     let status = backup.status()?;
-    let compacted = (bump > 0).then_some(status.revision + bump);
+    let compacted = (bump > 0).then(|| bump_revision(status.revision, bump));
+    let compacted = compacted.transpose().map_err(Failure::args)?;
 
     host.create_dir(&dir).map_err(Failure::error)?;
     let inner = format!("{dir}/{DATABASE_DIR}");

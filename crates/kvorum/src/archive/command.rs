@@ -145,7 +145,7 @@ async fn restore(args: &RestoreArgs) -> Result<String> {
     let at = args.at.unwrap_or(RestorePoint::Newest);
     let rebuilt = archive.rebuild(&cluster, at).await?;
     let Moment { time_ms, revision } = rebuilt.moment;
-    let bumped = revision + args.bump_revision;
+    let bumped = ctl::bump_revision(revision, args.bump_revision).map_err(anyhow::Error::msg)?;
     let compacted = args.mark_compacted.then_some(bumped);
     let begins = match (&args.data_dir, &args.file) {
         (Some(dir), _) => {

@@ -105,6 +105,10 @@ async fn a_moment_before_a_wrong_deletion_comes_back_from_a_bucket() {
     assert!(printed.contains("restored revision 22, of "), "{printed}");
     restore("revision", &["--at", "22", "--bump-revision", "1000", "--mark-compacted"]);
     restore("newest", &[]);
+    let (path, bump) = (data("overflow").display().to_string(), i64::MAX.to_string());
+    let args = ["restore", url, "--data-dir", &path, "--bump-revision", &bump, "--mark-compacted"];
+    let refused = text(&archive(&bucket.env(), &args));
+    assert!(refused.contains("--bump-revision is too large"), "{refused}");
 
     let by_time = started_from(&data("time")).await;
     let count = |server: &Server| {
