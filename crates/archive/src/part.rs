@@ -56,8 +56,8 @@ pub struct Unversioned {
 /// Reads history from a member, and cuts it into parts.
 ///
 /// ```text
-///  while let Some(request) = cutter.next() {
-///      if let Some(part) = cutter.take(ask(request)?) { … }
+///  while let Some(request) = splitter.next() {
+///      if let Some(part) = splitter.take(ask(request)?) { … }
 ///  }
 /// ```
 #[derive(Debug)]

@@ -2,8 +2,8 @@
 //! was written by an earlier `kvorum server`, and the file next to it has the answers of that
 //! server. They must not change.
 //!
-//! `KVORUM_KEEP_DIRECTORY=NAME cargo test -p kvorum --test directories` adds a directory of this
-//! build.
+//! `KVORUM_KEEP_DIRECTORY=NAME cargo test -p kvorum --test program directories` adds a directory
+//! of this build.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -186,8 +186,8 @@ impl Series {
 
     /// Archives the changes after those that are there. Returns whether that was all.
     async fn upload(&mut self) -> Result<bool> {
-        let (mut cutter, mut read_ms) = (PartSplitter::new(self.next.after), None);
-        while let Some(request) = cutter.next() {
+        let (mut splitter, mut read_ms) = (PartSplitter::new(self.next.after), None);
+        while let Some(request) = splitter.next() {
             let answer = ask(&self.member, request).await?;
             let last = Moment {
                 time_ms: *read_ms.get_or_insert_with(now_ms),
@@ -202,10 +202,10 @@ impl Series {
                 self.begin(true).await?;
                 return Ok(false);
             }
-            let Some(mut part) = cutter.take(answer) else { continue };
+            let Some(mut part) = splitter.take(answer) else { continue };
             let known = self.moments.iter().filter(|moment| moment.revision <= part.revision);
             part.moments = known.copied().collect();
-            if cutter.next().is_none() {
+            if splitter.next().is_none() {
                 part.moments.push(last);
             }
             if !self.add(part).await? {
@@ -289,19 +289,19 @@ async fn write_state(
     cluster: &str,
     after_gap: bool,
 ) -> Result<(Ended, Part)> {
-    let mut cutter = PartSplitter::new(0);
+    let mut splitter = PartSplitter::new(0);
     let random = u32::from_le_bytes(random()?);
     let (mut state, mut ended) = (None, Ended { time_ms: 0, after_gap });
-    while let Some(request) = cutter.next() {
+    while let Some(request) = splitter.next() {
         let answer = ask(member, request).await?;
         let state = *state.get_or_insert_with(|| {
             ended.time_ms = now_ms();
             StateName { revision: answer.header.revision, random }
         });
-        let Some(mut part) = cutter.take(answer) else { continue };
+        let Some(mut part) = splitter.take(answer) else { continue };
         let unversioned = part.unversioned.take();
         archive.create(cluster, Name::Piece(state, part.after), &part).await?;
-        if cutter.next().is_none() {
+        if splitter.next().is_none() {
             let Part { revision, compact_revision, .. } = part;
             let moments = vec![Moment { time_ms: ended.time_ms, revision }];
             let end = Part {
