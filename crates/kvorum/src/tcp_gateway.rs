@@ -68,7 +68,8 @@ pub(crate) async fn run(args: GatewayArgs) -> Result<()> {
     let listener = TcpListener::bind(&args.listen_addr);
     let listener =
         listener.await.with_context(|| format!("cannot listen at {}", args.listen_addr))?;
-    tracing::info!(target: USER_LOG, "ready to proxy client requests at {}", listener.local_addr()?);
+    let address = listener.local_addr()?;
+    tracing::info!(target: USER_LOG, "ready to proxy client requests at {address}");
     loop {
         match listener.accept().await {
             Ok((client, _)) => drop(tokio::spawn(members.serve(client))),

@@ -324,7 +324,7 @@ impl Cluster {
             Event::ToConsole { console, bytes } => self.at_console(&console, &bytes),
             Event::Synced { machine, process_id } => self.synced(&machine, process_id),
             Event::CheckFreeSpace { machine, process_id } => {
-                self.check_free_space(&machine, process_id)
+                self.check_free_space(&machine, process_id);
             }
             Event::Job { machine, process_id } => self.step_job(&machine, process_id),
             Event::Ended { machine, process_id } => self.ended(&machine, process_id),

@@ -175,7 +175,7 @@ impl ConsoleClient {
                     self.end(id);
                 }
             }
-            // This console has no watches that the client resumes, and `handle_output` sends messages.
+            // This console has no watches that the client resumes; `handle_output` sends messages.
             Output::Watch { .. } | Output::Send { .. } => {}
         }
     }

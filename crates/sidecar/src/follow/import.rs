@@ -81,7 +81,7 @@ impl Replica {
             ..<_>::default()
         })
         .await?;
-        tracing::info!(target: USER_LOG, "following cluster {cluster:x} from revision {revision} on");
+        tracing::info!(target: USER_LOG, "following cluster {cluster:x} from revision {revision}");
         Ok(())
     }
 

@@ -1,9 +1,9 @@
 //! Lessons: texts with steps that are completed automatically.
 //!
 //! A lesson is a text file, so that teachers can write one without a compiler;
-//! `web/lessons/README.md` describes the format. [`Lesson::parse`] reads it, and a [`LessonProgress`] uses
-//! the [`Facts`] about a cluster to complete its steps. The cluster consists of the members of this
-//! page, or of simulated ones.
+//! `web/lessons/README.md` describes the format. [`Lesson::parse`] reads it, and a
+//! [`LessonProgress`] uses the [`Facts`] about a cluster to complete its steps. The cluster
+//! consists of the members of this page, or of simulated ones.
 
 mod course;
 mod facts;

@@ -131,7 +131,7 @@ impl ServerCertVerifier for Servers {
                 match verify_authority(certificate, intermediates, with, version1::SERVER) {
                     Some(checked) => checked?,
                     None => {
-                        verify_signature_of_server(&parsed, roots, intermediates, now, algorithms)?
+                        verify_signature_of_server(&parsed, roots, intermediates, now, algorithms)?;
                     }
                 }
             }

@@ -54,8 +54,8 @@ impl<'a> Version1<'a> {
         CertificateError::NotValidForNameContext { expected, presented }.into()
     }
 
-    /// Verifies the certificate of a client. `intermediates` has the other certificates that the client
-    /// has sent.
+    /// Verifies the certificate of a client. `intermediates` has the other certificates that the
+    /// client has sent.
     pub(super) fn verify_client(
         &self,
         intermediates: &[CertificateDer<'_>],
