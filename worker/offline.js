@@ -3,8 +3,8 @@
 // and says which build it is of: nobody sees an old page by accident.
 //
 //   page ──► network ──► of the kept build? ── yes ──► its files come from the cache
-//                                │ no: the cache goes, its files come from the network,
-//                                └── and are kept, each if it is as `build.json` says
+//                                │ no: its files come from the network, and are kept, each if it
+//                                └── is as `build.json` says; only then the old cache is deleted
 
 const PREFIX = 'kvorum-site-';
 // Hosts of files let browsers keep them for minutes: after an update new files would meet old ones.
@@ -16,35 +16,44 @@ const FRESH = /\/build\.json$/;
 // `?member=2` is the same page.
 const plain = ({ url }) => url.replace(/[?#].*/, '');
 
+// The names of the caches, the newest first. The newest one is empty until its build is complete.
 async function kept() {
   const names = await caches.keys();
-  return names.find((name) => name.startsWith(PREFIX));
+  return names.filter((name) => name.startsWith(PREFIX)).reverse();
+}
+
+async function deleteAllBut(cacheName) {
+  for (const name of await kept()) if (name !== cacheName) await caches.delete(name);
 }
 
 // Goes over to the build that this page is of. Its files are kept while the page loads.
 async function follow(event, page) {
   const build = BUILD.exec(await page.clone().text())?.[1];
+  if (!build) return;
+  const cacheName = PREFIX + build;
   // The page is kept last: without it the rest is not whole.
-  if (!build || await caches.match('./', { cacheName: PREFIX + build })) return;
-  const last = await kept();
-  if (last) await caches.delete(last);
-  event.waitUntil(keep(build, page));
+  if (await caches.match('./', { cacheName })) return deleteAllBut(cacheName);
+  event.waitUntil(keep(build, await caches.open(cacheName), page));
 }
 
-async function keep(build, page) {
+async function keep(build, cache, page) {
   const { build: newest, files } = await (await fetch('build.json', CHECKED)).json();
   // The site has just changed: the next page is of the newest build.
   if (newest !== build) return;
-  const name = PREFIX + build;
   const wanted = Object.entries(files).map(([file, integrity]) => new Request(file, { integrity, ...CHECKED }));
-  const cache = await caches.open(name);
-  try {
-    await cache.addAll(['build.json', ...wanted]);
-    await cache.put('./', page);
-  } catch (error) {
-    // The host of the site changes files: they come from the network.
-    await caches.delete(name);
-    throw error;
+  await cache.addAll(['build.json', ...wanted]);
+  await cache.put('./', page);
+  await deleteAllBut(PREFIX + build);
+}
+
+// Without a network, a page comes from the newest complete build, which then serves its files, too.
+async function offlinePage(request) {
+  for (const cacheName of await kept()) {
+    const page = await caches.match('./', { cacheName });
+    if (!page) continue;
+    await deleteAllBut(cacheName);
+    // The pages of the manual are stored under their own addresses.
+    return await caches.match(plain(request), { cacheName }) ?? page;
   }
 }
 
@@ -52,8 +61,8 @@ async function answer(event) {
   const { request } = event;
   const isPage = request.mode === 'navigate';
   const isFresh = isPage || FRESH.test(plain(request));
-  const cache = await kept();
-  const find = async () => cache && (await caches.open(cache)).match(isPage ? './' : plain(request));
+  const [cacheName] = await kept();
+  const find = () => cacheName && caches.match(plain(request), { cacheName });
   const found = isFresh ? undefined : await find();
   if (found) return found;
   try {
@@ -61,7 +70,7 @@ async function answer(event) {
     if (isPage && response.ok) await follow(event, response.clone());
     return response;
   } catch (error) {
-    const old = await find();
+    const old = await (isPage ? offlinePage(request) : find());
     if (old) return old;
     throw error;
   }
