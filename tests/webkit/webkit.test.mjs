@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 
 import { scene } from '../browser/lib/scene.mjs';
-import { STEPS, leads, says } from '../firefox/look.mjs';
+import { STEPS, leads, says } from './look.mjs';
 import { WebKit } from './webkit.mjs';
 
 /** WebKit draws without a graphics card here, and needs long on a busy machine. */

@@ -1,5 +1,5 @@
-// Firefox in the place of Chromium, for `cargo xtask test --long firefox`. Playwright drives it by
-// WebDriver BiDi. Playwright 1.65 needs a command that Firefox 153 lacks, so package.json pins 1.64.
+// Runs the browser tests in Firefox instead of Chromium. Playwright drives it by WebDriver BiDi.
+// Playwright 1.65 needs a command that Firefox 153 lacks, so package.json pins 1.64.
 
 import { appendFile, cp, readlink, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -10,8 +10,8 @@ import { need } from './env.mjs';
 
 const SITE = 'firefox-site';
 
-// Firefox's driver cannot run code in a Worker, and the page's policy forbids `eval`. So the code becomes
-// a script of the site, which a Worker imports when it is asked to.
+// Firefox's driver cannot run code in a Worker, and the page's Content-Security-Policy forbids `eval`. So
+// the code is written to a file in the site, and this listener in each Worker imports that file.
 const LISTENER = `
 self.testChannel = new BroadcastChannel('test ' + self.name.split(' ').at(-1));
 self.testChannel.onmessage = async ({ data: { script, arg } }) => {
@@ -29,6 +29,7 @@ export async function siteForFirefox(dir, from = need('KVORUM_SITE')) {
   return site;
 }
 
+/** Calls `work(arg)` in the Worker of the member `name`. */
 async function evaluate({ page }, site, name, work, arg) {
   const script = `/test-${crypto.randomUUID()}.js`;
   await writeFile(join(site, script), `export default ${work};`);
@@ -48,7 +49,9 @@ async function evaluate({ page }, site, name, work, arg) {
 }
 
 export class Firefox extends Browser {
+  /** Starts Firefox. A switch `--pref=NAME=NUMBER` sets one of its preferences. */
   async start() {
+    const prefs = this.switches.filter((text) => text.startsWith('--pref=')).map((text) => text.split('='));
     this.context = await firefox.launchPersistentContext(this.profile, {
       channel: 'moz-firefox',
       executablePath: need('FIREFOX'),
@@ -60,6 +63,7 @@ export class Firefox extends Browser {
         'dom.min_background_timeout_value': 1000,
         'dom.min_background_timeout_value_without_budget_throttling': 1000,
         'dom.timeout.enable_budget_timer_throttling': true,
+        ...Object.fromEntries(prefs.map(([, name, value]) => [name, Number(value)])),
       },
       ignoreHTTPSErrors: this.switches.includes('--ignore-certificate-errors'),
     });
@@ -94,7 +98,7 @@ export class Firefox extends Browser {
     const { context } = this;
     this.context = null;
     if (!context) return;
-    // The lock of a profile names its process, which leads a group of its own.
+    // The profile's lock contains Firefox's process id, which is also the id of its process group.
     try {
       const [, pid] = (await readlink(join(this.profile, 'lock'))).split('+');
       process.kill(-pid, 'SIGKILL');
