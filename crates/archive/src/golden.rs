@@ -1,4 +1,4 @@
-//! The bytes of an object and the names of all kinds, which no later version may read otherwise.
+//! Pins the encoding of objects and their names, which later versions must still read.
 
 use api::Bytes;
 use api::history::{GrantedLease, HistoryRow, StoredAuth};
@@ -35,11 +35,11 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn an_object_keeps_its_bytes() {
+fn object_encoding_is_stable() {
     let name = "000000000000000c/changes/0000000000000000004-000000";
     let plain = seal(name, &part(), None);
     assert_eq!(hex(&plain), PLAIN);
-    let key = Key::new(&[b'k'; 32]).expect("is long enough");
+    let key = Key::new(&[b'k'; 32]).expect("a valid key");
     let sealed = seal(name, &part(), Some((&key, [7; NONCE_BYTES])));
     assert_eq!(hex(&sealed), SEALED);
     for bytes in [plain, sealed] {
@@ -48,7 +48,7 @@ fn an_object_keeps_its_bytes() {
 }
 
 #[test]
-fn names_keep_their_form() {
+fn name_format_is_stable() {
     let state = StateName { revision: 12, random: 0xab };
     for (name, text) in [
         (Name::Changes(ChangesName { after: 12, number: 3 }), "changes/0000000000000000012-000003"),
@@ -63,11 +63,11 @@ fn names_keep_their_form() {
         ),
     ] {
         assert_eq!(name.to_string(), text);
-        assert_eq!(Name::read(text), Some(name));
+        assert_eq!(Name::parse(text), Some(name));
     }
     for other in
         ["changes/12-3", "changes", "states/x/end-1", "states/0000000000000000012-ab/end-1"]
     {
-        assert_eq!(Name::read(other), None, "{other}");
+        assert_eq!(Name::parse(other), None, "{other}");
     }
 }

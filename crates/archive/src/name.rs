@@ -4,29 +4,29 @@ use std::fmt::{self, Display, Formatter};
 
 use crate::part::Part;
 
-/// An object of a cluster's archive.
+/// The name of an object in a cluster's archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Name {
-    /// Changes.
+    /// An object with the changes of consecutive revisions.
     Changes(ChangesName),
-    /// A part of a full state: the one that begins after this revision.
+    /// The piece of a full state that begins after the given revision.
     Piece(StateName, i64),
-    /// The last object of a full state, which is complete once there is this one. It has no rows.
+    /// The end marker of a full state. It is written last, completes the state, and has no rows.
     End(StateName, Ended),
 }
 
 /// The name of an object with changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ChangesName {
-    /// The changes after this revision.
+    /// The object holds the changes after this revision.
     pub after: i64,
-    /// Tells objects apart that begin after the same revision, because the first ones have no rows:
-    /// only leases, users or roles have changed.
+    /// Numbers the objects that begin after the same revision. There are several if only leases,
+    /// users or roles changed, which does not advance the revision.
     pub number: u32,
 }
 
 impl ChangesName {
-    /// The name of the object that follows this one, which holds `part`.
+    /// The name of the next object, given that this object holds `part`.
     #[must_use]
     pub fn following(self, part: &Part) -> Self {
         match part.revision > self.after {
@@ -39,18 +39,18 @@ impl ChangesName {
 /// The name of a full state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StateName {
-    /// Its last revision.
+    /// The last revision in the state.
     pub revision: i64,
-    /// Two members may write a state of the same revision at once.
+    /// Keeps names unique if two members write a state of the same revision at once.
     pub random: u32,
 }
 
-/// What the end of a full state says in its name.
+/// The metadata in the name of a full state's end marker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ended {
     /// When the state was read, in milliseconds since 1970.
     pub time_ms: u64,
-    /// Whether the changes before it are missing.
+    /// Whether changes before the state are missing from the archive.
     pub after_gap: bool,
 }
 
@@ -81,9 +81,9 @@ impl Display for Name {
 }
 
 impl Name {
-    /// Reads a name; `None` if it is not of an archive.
+    /// Parses a name; `None` if it is not a valid object name.
     #[must_use]
-    pub fn read(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (kind, rest) = text.split_once('/')?;
         let name = match kind {
             CHANGES => {
@@ -107,47 +107,47 @@ impl Name {
             }
             _ => return None,
         };
-        // Another spelling would be another object.
+        // Reject non-canonical forms, such as numbers without padding: they name other objects.
         (name.to_string() == text).then_some(name)
     }
 }
 
-/// The objects of a cluster's archive.
+/// A sorted listing of a cluster's archive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Catalog {
-    /// The full states that are complete, the oldest first.
+    /// The complete full states, oldest first.
     pub states: Vec<(StateName, Ended)>,
-    /// The objects of states, complete or not.
+    /// The pieces of all states, complete or not.
     pub pieces: Vec<(StateName, i64)>,
-    /// The objects with changes, in their order.
+    /// The objects with changes, oldest first.
     pub changes: Vec<ChangesName>,
 }
 
 impl FromIterator<Name> for Catalog {
     fn from_iter<T: IntoIterator<Item = Name>>(names: T) -> Self {
-        let mut this = Self::default();
+        let mut catalog = Self::default();
         for name in names {
             match name {
-                Name::Changes(changes) => this.changes.push(changes),
-                Name::Piece(state, after) => this.pieces.push((state, after)),
-                Name::End(state, ended) => this.states.push((state, ended)),
+                Name::Changes(changes) => catalog.changes.push(changes),
+                Name::Piece(state, after) => catalog.pieces.push((state, after)),
+                Name::End(state, marker) => catalog.states.push((state, marker)),
             }
         }
-        this.states.sort_unstable();
-        this.pieces.sort_unstable();
-        this.changes.sort_unstable();
-        this
+        catalog.states.sort_unstable();
+        catalog.pieces.sort_unstable();
+        catalog.changes.sort_unstable();
+        catalog
     }
 }
 
 impl Catalog {
-    /// The objects of a full state, in their order.
+    /// The pieces of a full state, in order.
     pub fn pieces_of(&self, state: StateName) -> impl Iterator<Item = Name> {
-        let own = self.pieces.iter().filter(move |(of, _)| *of == state);
-        own.map(|&(of, after)| Name::Piece(of, after))
+        let pieces = self.pieces.iter().filter(move |piece| piece.0 == state);
+        pieces.map(|&(state, after)| Name::Piece(state, after))
     }
 
-    /// The changes that may follow a revision. The first object may begin before it.
+    /// The objects that may hold changes after `revision`. The first may begin before it.
     #[must_use]
     pub fn changes_after(&self, revision: i64) -> &[ChangesName] {
         let later = self.changes.partition_point(|changes| changes.after <= revision);

@@ -1,4 +1,4 @@
-//! The bytes of an object.
+//! Encodes and decodes an object: a [`Part`] with a checksum, or encrypted.
 //!
 //! ```text
 //!  0         7      8
@@ -9,8 +9,8 @@
 //! └─────────┴──────┴──────────────┴──────────────┴─────┘
 //! ```
 //!
-//! The name is that within the archive: so an object that was renamed, or is of another cluster, is
-//! recognized.
+//! The checksum or tag covers the object's name, including the cluster id. This detects an object
+//! that was renamed, or copied from another cluster.
 
 use api::{Bytes, Message as _};
 use chacha20poly1305::aead::{Aead as _, KeyInit as _, Payload};
@@ -20,34 +20,34 @@ use thiserror::Error;
 
 use crate::part::Part;
 
-/// The bytes of a nonce, which must be new for each object.
+/// The length of a nonce. Each object needs a fresh nonce.
 pub const NONCE_BYTES: usize = 24;
 
 const MAGIC: &[u8] = b"KVRMARC";
 const BOM: &[u8] = "\u{feff}".as_bytes();
 const PLAIN: u8 = 1;
 const SEALED: u8 = 2;
-/// The fewest bytes of a secret from which a key is made.
-const SECRET_BYTES: usize = 32;
+/// The minimum length of the secret from which a key is derived.
+const MIN_SECRET_BYTES: usize = 32;
 
-/// Why an object cannot be read.
+/// Why an object cannot be decoded, or a key cannot be derived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Invalid {
     /// Another program has written the object.
     #[error("it is not an object of an archive")]
     Foreign,
-    /// A later version has written it.
+    /// The object has a newer format.
     #[error("a later version of Kvorum has written it: use that version")]
-    Later,
-    /// It is encrypted, and there is no key.
+    NewerFormat,
+    /// The object is encrypted, and no key was given.
     #[error("it is encrypted: name the file with its key by --archive-key-file")]
-    Locked,
-    /// Its bytes have changed, it is another cluster's, or the key is another one.
+    KeyMissing,
+    /// The object is corrupt, was renamed, or was encrypted with a different key.
     #[error("it is damaged, was renamed, or is encrypted with another key")]
     Damaged,
     /// The secret for the key is too short.
-    #[error("a key needs at least {SECRET_BYTES} characters; `openssl rand -hex 32` makes one")]
-    Short,
+    #[error("a key needs at least {MIN_SECRET_BYTES} characters; `openssl rand -hex 32` makes one")]
+    SecretTooShort,
 }
 
 /// The key with which objects are encrypted.
@@ -59,15 +59,15 @@ pub struct Key {
 }
 
 impl Key {
-    /// The key from a secret of the user's, without a byte order mark and white space around it.
+    /// Derives a key from the user's secret, ignoring a byte order mark and surrounding whitespace.
     ///
     /// # Errors
-    /// If the secret is too short.
+    /// Fails if the secret is too short.
     pub fn new(secret: &[u8]) -> Result<Self, Invalid> {
         let text = secret.strip_prefix(BOM).unwrap_or(secret).trim_ascii_end();
         let secret = text.trim_ascii_start();
-        if secret.len() < SECRET_BYTES {
-            return Err(Invalid::Short);
+        if secret.len() < MIN_SECRET_BYTES {
+            return Err(Invalid::SecretTooShort);
         }
         let derive = |secret: &[u8]| {
             let hash = Sha256::new().chain_update(b"kvorum archive 1").chain_update(secret);
@@ -87,14 +87,14 @@ fn checksum(name: &str, part: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(name.as_bytes()), part)
 }
 
-/// The bytes of an object with this name, encrypted if there is a key. The nonce is random.
+/// Encodes a part as the object `name`, and encrypts it if a key and a random nonce are given.
 #[must_use]
 pub fn seal(name: &str, part: &Part, key: Option<(&Key, [u8; NONCE_BYTES])>) -> Vec<u8> {
     let Some((Key { cipher, .. }, nonce)) = key else {
         let mut bytes = Vec::with_capacity(MAGIC.len() + 5 + part.encoded_len());
         bytes.extend_from_slice(MAGIC);
         bytes.extend_from_slice(&[PLAIN, 0, 0, 0, 0]);
-        part.encode(&mut bytes).expect("a vector grows");
+        part.encode(&mut bytes).expect("encoding into a Vec cannot fail");
         let (head, body) = bytes.split_at_mut(MAGIC.len() + 5);
         head[MAGIC.len() + 1..].copy_from_slice(&checksum(name, body).to_le_bytes());
         return bytes;
@@ -105,10 +105,10 @@ pub fn seal(name: &str, part: &Part, key: Option<(&Key, [u8; NONCE_BYTES])>) -> 
     [MAGIC, &[SEALED], &nonce, &sealed.expect("a part is far smaller than 256 GiB")].concat()
 }
 
-/// Reads an object with this name. Its rows share the memory of the bytes, unless it is encrypted.
+/// Decodes the object `name`. Unless it is encrypted, its rows share memory with `bytes`.
 ///
 /// # Errors
-/// If it is not what was written under this name.
+/// Fails if the object cannot be verified or decrypted: see [`Invalid`].
 pub fn open(name: &str, bytes: &Bytes, key: Option<&Key>) -> Result<Part, Invalid> {
     let (kind, rest) =
         bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first).ok_or(Invalid::Foreign)?;
@@ -121,7 +121,7 @@ pub fn open(name: &str, bytes: &Bytes, key: Option<&Key>) -> Result<Part, Invali
             bytes.slice_ref(part)
         }
         SEALED => {
-            let Key { cipher, with_bom } = key.ok_or(Invalid::Locked)?;
+            let Key { cipher, with_bom } = key.ok_or(Invalid::KeyMissing)?;
             let (nonce, sealed) =
                 rest.split_first_chunk::<NONCE_BYTES>().ok_or(Invalid::Damaged)?;
             let part = [cipher, with_bom].into_iter().find_map(|cipher| {
@@ -130,7 +130,7 @@ pub fn open(name: &str, bytes: &Bytes, key: Option<&Key>) -> Result<Part, Invali
             });
             part.ok_or(Invalid::Damaged)?.into()
         }
-        _ => return Err(Invalid::Later),
+        _ => return Err(Invalid::NewerFormat),
     };
     Part::decode(part).map_err(|_| Invalid::Damaged)
 }
@@ -140,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_file_may_be_saved_again_by_an_editor() {
+    fn a_byte_order_mark_and_newline_do_not_change_the_key() {
         let secret = "k".repeat(32);
         let clean = Key::new(secret.as_bytes()).expect("a key");
         let saved = Key::new(format!("\u{feff}{secret}\r\n").as_bytes()).expect("a key");
@@ -153,10 +153,10 @@ mod tests {
     }
 
     #[test]
-    fn an_object_is_read_under_its_name_and_with_its_key_alone() {
+    fn a_wrong_name_or_key_and_flipped_bits_are_detected() {
         let part = Part { after: 4, revision: 9, ..Part::default() };
-        let [key, other] = [b'a', b'b'].map(|c| Key::new(&[c; 40]).expect("is long enough"));
-        assert_eq!(Key::new(b" short ").map(drop), Err(Invalid::Short));
+        let [key, other] = [b'a', b'b'].map(|c| Key::new(&[c; 40]).expect("a valid key"));
+        assert_eq!(Key::new(b" short ").map(drop), Err(Invalid::SecretTooShort));
 
         let plain = Bytes::from(seal("c/1", &part, None));
         assert_eq!(open("c/1", &plain, None).as_ref(), Ok(&part));
@@ -169,7 +169,7 @@ mod tests {
 
         let sealed = Bytes::from(seal("c/1", &part, Some((&key, [7; NONCE_BYTES]))));
         assert_eq!(open("c/1", &sealed, Some(&key)).as_ref(), Ok(&part));
-        assert_eq!(open("c/1", &sealed, None), Err(Invalid::Locked));
+        assert_eq!(open("c/1", &sealed, None), Err(Invalid::KeyMissing));
         assert_eq!(open("c/1", &sealed, Some(&other)), Err(Invalid::Damaged));
         assert_eq!(open("c/2", &sealed, Some(&key)), Err(Invalid::Damaged));
     }

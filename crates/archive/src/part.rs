@@ -1,10 +1,9 @@
-//! What an object holds: a part of history.
+//! The content of an archived object: a part of the store's history.
 
 use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, HistoryRow, StoredAuth};
 use prost::Message;
 
-/// The bytes of rows after which an object ends at the next revision. A change of many keys makes a
-/// larger one.
+/// The target size of a part. Parts end only between revisions, so they can be larger.
 const PART_BYTES: usize = 16 * 1024 * 1024;
 
 /// All changes of some consecutive revisions.
@@ -13,36 +12,35 @@ pub struct Part {
     /// The part begins after this revision.
     #[prost(int64, tag = "1")]
     pub after: i64,
-    /// Its last revision.
+    /// The last revision in the part.
     #[prost(int64, tag = "2")]
     pub revision: i64,
-    /// The store's compact revision when the part was read. Rows that compactions have made useless
-    /// may be missing.
+    /// The store's compact revision when the part was read. Compacted rows may be missing.
     #[prost(int64, tag = "3")]
     pub compact_revision: i64,
-    /// Which revision was the newest at which time, the oldest first.
+    /// Samples of the store's revision over time, oldest first.
     #[prost(message, repeated, tag = "4")]
     pub moments: Vec<Moment>,
     /// The changes.
     #[prost(message, repeated, tag = "5")]
     pub rows: Vec<HistoryRow>,
-    /// Leases, users and roles; none if they are as before.
+    /// Leases, users and roles; `None` if they are unchanged since the previous part.
     #[prost(message, optional, tag = "6")]
     pub unversioned: Option<Unversioned>,
 }
 
-/// The store had this revision at this time.
+/// A time, and the store's revision at that time.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct Moment {
     /// Milliseconds since 1970.
     #[prost(uint64, tag = "1")]
     pub time_ms: u64,
-    /// The newest revision then.
+    /// The store's latest revision at that time.
     #[prost(int64, tag = "2")]
     pub revision: i64,
 }
 
-/// What has no revisions.
+/// The data that is not versioned by revisions: leases, users and roles.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Unversioned {
     /// All leases.
@@ -53,11 +51,11 @@ pub struct Unversioned {
     pub auth: StoredAuth,
 }
 
-/// Reads history from a member, and cuts it into parts.
+/// Pages through a member's history and splits it into parts. The caller sends the requests:
 ///
 /// ```text
-///  while let Some(request) = splitter.next() {
-///      if let Some(part) = splitter.take(ask(request)?) { … }
+///  while let Some(request) = splitter.next_request() {
+///      if let Some(part) = splitter.add_response(call(request)?) { … }
 ///  }
 /// ```
 #[derive(Debug)]
@@ -68,7 +66,7 @@ pub struct PartSplitter {
 }
 
 impl PartSplitter {
-    /// Begins to read after a revision; after 0, all that there is.
+    /// Starts after the given revision. With 0, the whole history is read.
     #[must_use]
     pub fn new(after: i64) -> Self {
         let next = HistoryPartRequest { main: after + 1, ..HistoryPartRequest::default() };
@@ -77,25 +75,26 @@ impl PartSplitter {
 
     /// The next request to a member; `None` after the last part.
     #[must_use]
-    pub fn next(&self) -> Option<HistoryPartRequest> {
+    pub fn next_request(&self) -> Option<HistoryPartRequest> {
         self.next
     }
 
-    /// Takes the answer. Returns a part once it is complete. The first request's answer brings the
-    /// leases, users and roles, which go into the last part.
-    pub fn take(&mut self, answer: HistoryPartResponse) -> Option<Part> {
+    /// Adds a response, and returns a part if that completes one. The first response carries the
+    /// leases, users and roles, which are stored in the last part.
+    pub fn add_response(&mut self, response: HistoryPartResponse) -> Option<Part> {
         let is_first = self.next.is_some_and(|request| request.revision == 0);
         if is_first {
-            let auth = answer.auth.unwrap_or_default();
-            self.part.unversioned = Some(Unversioned { leases: answer.leases, auth });
+            let auth = response.auth.unwrap_or_default();
+            self.part.unversioned = Some(Unversioned { leases: response.leases, auth });
         }
-        self.next = answer.next;
-        self.part.compact_revision = self.part.compact_revision.max(answer.compact_revision);
-        self.bytes += answer.rows.iter().map(|row| row.key.len() + row.value.len()).sum::<usize>();
-        self.part.rows.extend(answer.rows);
-        let revision = match answer.next {
-            None => answer.header.revision,
-            // A revision is never divided.
+        self.next = response.next;
+        self.part.compact_revision = self.part.compact_revision.max(response.compact_revision);
+        self.bytes +=
+            response.rows.iter().map(|row| row.key.len() + row.value.len()).sum::<usize>();
+        self.part.rows.extend(response.rows);
+        let revision = match response.next {
+            None => response.header.revision,
+            // A revision is never split.
             Some(next) if next.sub == 0 && self.bytes >= PART_BYTES => next.main - 1,
             Some(_) => return None,
         };
@@ -103,7 +102,7 @@ impl PartSplitter {
         let rest = Part {
             after: revision,
             compact_revision: self.part.compact_revision,
-            unversioned: self.part.unversioned.take_if(|_| answer.next.is_some()),
+            unversioned: self.part.unversioned.take_if(|_| response.next.is_some()),
             ..Part::default()
         };
         Some(Part { revision, ..std::mem::replace(&mut self.part, rest) })

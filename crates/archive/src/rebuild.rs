@@ -1,4 +1,4 @@
-//! Puts a moment together: a full state, and the changes after it.
+//! Rebuilds the store at a point in history, from a full state and the changes after it.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,10 @@ use thiserror::Error;
 use crate::name::{Catalog, Ended, StateName};
 use crate::part::{Moment, Part, Unversioned};
 
-/// Which moment is wanted.
+/// The point in history to restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RestorePoint {
-    /// The newest one.
+    /// The latest archived revision.
     Newest,
     /// A revision.
     Revision(i64),
@@ -20,13 +20,13 @@ pub enum RestorePoint {
 }
 
 impl RestorePoint {
-    /// The full state from which the moment is reached: the last one before it.
+    /// The full state to restore from: the latest state that is not after this point.
     #[must_use]
     pub fn state(self, catalog: &Catalog) -> Option<(StateName, Ended)> {
-        let before = |(state, ended): &&(StateName, Ended)| match self {
+        let before = |(state, marker): &&(StateName, Ended)| match self {
             Self::Newest => true,
             Self::Revision(revision) => state.revision <= revision,
-            Self::Time(time_ms) => ended.time_ms <= time_ms,
+            Self::Time(time_ms) => marker.time_ms <= time_ms,
         };
         catalog.states.iter().rev().find(before).copied()
     }
@@ -38,30 +38,31 @@ impl RestorePoint {
 pub struct Gap {
     /// The last revision before the gap.
     pub after: i64,
-    /// The first one that can be had again.
+    /// The last missing revision.
     pub until: i64,
 }
 
-/// A moment that is put together.
+/// A rebuild in progress. Add the parts of a full state first, then the changes after it.
 #[derive(Debug)]
 pub struct Rebuild {
     at: RestorePoint,
-    /// Everything up to this revision is here.
+    /// The revision up to which all rows have been added.
     revision: i64,
     compact_revision: i64,
-    /// The last moment that is not after the wanted time.
+    /// The latest sample of the revision that is not after the restore point.
     moment: Moment,
     is_complete: bool,
     rows: Vec<HistoryRow>,
-    /// What has no revisions, as of the last two parts that had it, and the revision of the last.
+    /// The last two versions of the leases, users and roles, older first.
     unversioned: [Unversioned; 2],
-    changed: i64,
+    /// The last revision of the part that held the newer version.
+    unversioned_revision: i64,
 }
 
 /// The contents of the store at a moment.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Rebuilt {
-    /// The moment. Its time is the last one at which the store was seen to have that revision.
+    /// The restored revision, and the last time at which the store was seen at that revision.
     pub moment: Moment,
     /// The store's compact revision.
     pub compact_revision: i64,
@@ -72,7 +73,7 @@ pub struct Rebuilt {
 }
 
 impl Rebuild {
-    /// Begins with nothing. The parts of a full state are taken first, then the changes after it.
+    /// Creates an empty rebuild.
     #[must_use]
     pub fn new(at: RestorePoint) -> Self {
         Self {
@@ -83,7 +84,7 @@ impl Rebuild {
             is_complete: false,
             rows: Vec::new(),
             unversioned: Default::default(),
-            changed: 0,
+            unversioned_revision: 0,
         }
     }
 
@@ -93,23 +94,23 @@ impl Rebuild {
         self.is_complete
     }
 
-    /// Takes the next part.
+    /// Adds the next part.
     ///
     /// # Errors
-    /// If there is something missing before it.
-    pub fn take(&mut self, part: Part) -> Result<(), Gap> {
+    /// Fails if revisions are missing before the part.
+    pub fn add_part(&mut self, part: Part) -> Result<(), Gap> {
         if part.after > self.revision {
             return Err(Gap { after: self.revision, until: part.after });
         }
         // Parts may overlap, if two members have written them.
-        let known = part.rows.partition_point(|row| revision_of(row) <= self.revision);
-        self.rows.extend(part.rows.into_iter().skip(known));
+        let duplicates = part.rows.partition_point(|row| revision_of(row) <= self.revision);
+        self.rows.extend(part.rows.into_iter().skip(duplicates));
         self.revision = self.revision.max(part.revision);
         self.compact_revision = self.compact_revision.max(part.compact_revision);
         if let Some(new) = part.unversioned {
             self.unversioned.rotate_left(1);
             self.unversioned[1] = new;
-            self.changed = part.revision;
+            self.unversioned_revision = part.revision;
         }
         for moment in part.moments {
             if matches!(self.at, RestorePoint::Time(time_ms) if moment.time_ms > time_ms) {
@@ -120,13 +121,13 @@ impl Rebuild {
                 self.moment = moment;
             }
         }
-        // Leases, users and roles are in the last object of a state.
-        self.is_complete |= self.changed > 0
+        // Read a state up to its end marker, which holds the leases, users and roles.
+        self.is_complete |= self.unversioned_revision > 0
             && matches!(self.at, RestorePoint::Revision(revision) if self.revision >= revision);
         Ok(())
     }
 
-    /// Cuts off what came later than the moment.
+    /// Discards everything after the restore point, and returns the store's contents.
     #[must_use]
     pub fn finish(mut self) -> Rebuilt {
         let last = match self.at {
@@ -137,10 +138,12 @@ impl Rebuild {
         let end = self.rows.partition_point(|row| revision_of(row) <= last);
         self.rows.truncate(end);
         let [before, mut unversioned] = self.unversioned;
-        if self.changed > last {
-            // Keys may have leases that were granted between the two. A lease too many expires.
+        if self.unversioned_revision > last {
+            // The restore point lies between the two versions, so keys may use leases of either.
+            // Keep both sets: a surplus lease just expires.
             let leases = before.leases.into_iter().chain(unversioned.leases);
-            let leases: BTreeMap<i64, GrantedLease> = leases.map(|it| (it.id, it)).collect();
+            let leases: BTreeMap<i64, GrantedLease> =
+                leases.map(|lease| (lease.id, lease)).collect();
             unversioned = Unversioned { leases: leases.into_values().collect(), auth: before.auth };
         }
         Rebuilt {
@@ -190,7 +193,7 @@ mod tests {
             part(7, 12, &[(4000, 11), (5000, 12)]),
         ] {
             if !rebuild.is_complete() {
-                rebuild.take(part).expect("there is no gap");
+                rebuild.add_part(part).expect("there is no gap");
             }
         }
         let rebuilt = rebuild.finish();
@@ -212,17 +215,17 @@ mod tests {
     #[test]
     fn a_state_is_read_to_its_end() {
         let mut rebuild = Rebuild::new(RestorePoint::Revision(5));
-        rebuild.take(Part { unversioned: None, ..part(0, 5, &[]) }).expect("there is no gap");
+        rebuild.add_part(Part { unversioned: None, ..part(0, 5, &[]) }).expect("there is no gap");
         assert!(!rebuild.is_complete());
-        rebuild.take(part(5, 5, &[(1000, 5)])).expect("there is no gap");
+        rebuild.add_part(part(5, 5, &[(1000, 5)])).expect("there is no gap");
         assert!(rebuild.is_complete());
         assert_eq!(rebuild.finish().unversioned.leases.len(), 1);
     }
 
     #[test]
-    fn a_gap_is_noticed() {
+    fn a_gap_is_detected() {
         let mut rebuild = Rebuild::new(RestorePoint::Newest);
-        rebuild.take(part(0, 5, &[])).expect("it begins at the beginning");
-        assert_eq!(rebuild.take(part(6, 9, &[])), Err(Gap { after: 5, until: 6 }));
+        rebuild.add_part(part(0, 5, &[])).expect("there is no gap");
+        assert_eq!(rebuild.add_part(part(6, 9, &[])), Err(Gap { after: 5, until: 6 }));
     }
 }

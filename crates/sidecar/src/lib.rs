@@ -1,5 +1,5 @@
-//! The work of a member that needs other systems: it follows another cluster, and writes the
-//! archive. The native server and the hosts in JavaScript all use this code.
+//! The sidecar runs beside a node and does the work that needs other systems: it follows another
+//! cluster, and writes the archive. The native server and the JavaScript hosts share this code.
 //!
 //! ```text
 //!                                      ┌─► follow ──── Upstream ──► the followed cluster
@@ -37,14 +37,14 @@ pub trait Host: Send + Sync {
     /// Stops the member, because its data would differ from that of the followed cluster.
     fn halt(&self, reason: String);
 
-    /// Sets the metric of how many revisions the member is behind; `None` if that is unknown.
+    /// Sets the metric for the replica's lag in revisions; `None` if the lag is unknown.
     fn set_follow_lag(&self, _revisions: Option<i64>) {}
 
     /// Sets the metric of the Unix time before which every change is archived.
     fn set_archived_until(&self, _seconds: u64) {}
 }
 
-/// A running sidecar. Dropping it ends all of its work.
+/// A running sidecar. Dropping it cancels all its tasks.
 pub struct Sidecar {
     member: Arc<Member>,
     replica: Option<Arc<Replica>>,
@@ -52,8 +52,8 @@ pub struct Sidecar {
 }
 
 impl Sidecar {
-    /// Starts the work. Before this, and before any request of a client, the host has to tell the
-    /// node the [`SidecarTasks`](api::sidecar::SidecarTasks).
+    /// Starts the sidecar's tasks. The host must send the node the
+    /// [`SidecarTasks`](api::sidecar::SidecarTasks) before this, and before any client request.
     pub fn start(
         host: impl Host + 'static,
         follow: Option<follow::Source>,
@@ -65,11 +65,11 @@ impl Sidecar {
         Self { member, replica, archiving }
     }
 
-    /// Handles a message of the node.
+    /// Handles a message from the node.
     pub fn handle(&self, message: ToSidecar) {
         match (message, &self.replica) {
             (ToSidecar::State(state), _) => self.member.set_state(state),
-            (ToSidecar::Answer(answer), _) => self.member.answered(answer),
+            (ToSidecar::Answer(answer), _) => self.member.handle_answer(answer),
             (ToSidecar::Route(routed), Some(replica)) => replica.route(routed),
             (ToSidecar::Serve(call), _) => self.serve(call),
             (ToSidecar::Route(_) | ToSidecar::Nothing, _) => {}
@@ -91,14 +91,14 @@ impl Sidecar {
         });
     }
 
-    /// Waits until the cluster takes writes itself: at once, unless it follows another one.
+    /// Waits until the cluster accepts writes itself. Returns at once if it is not a replica.
     pub async fn until_independent(&self) {
         if self.replica.is_some() {
             self.member.until(|state| state.follows == Some(false)).await;
         }
     }
 
-    /// Archives the last changes, before the member leaves.
+    /// Archives the remaining changes before the member shuts down.
     pub async fn finish(&self) {
         if let Some(archiving) = &self.archiving {
             archiving.finish().await;

@@ -1,4 +1,4 @@
-//! The member that a sidecar belongs to: calls to it, and its state.
+//! The sidecar's handle to its member: makes calls to the node, tracks its state, and runs tasks.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,8 +15,8 @@ use crate::{Host, runtime};
 pub(crate) struct Member {
     pub(crate) host: Box<dyn Host>,
     state: watch::Sender<MemberState>,
-    last_call: AtomicU64,
-    /// The calls without an answer, by id.
+    last_call_id: AtomicU64,
+    /// The reply channels of pending calls, by id.
     calls: Mutex<BTreeMap<u64, oneshot::Sender<Result<Response>>>>,
     lines: Mutex<StatusLines>,
     has_ended: watch::Sender<bool>,
@@ -24,16 +24,16 @@ pub(crate) struct Member {
 
 impl Member {
     pub(crate) fn new(host: Box<dyn Host>) -> Self {
-        let (state, last_call, calls, lines, has_ended) = <_>::default();
-        Self { host, state, last_call, calls, lines, has_ended }
+        let (state, last_call_id, calls, lines, has_ended) = <_>::default();
+        Self { host, state, last_call_id, calls, lines, has_ended }
     }
 
-    /// Makes a call as root. The member answers it itself.
+    /// Calls the local node as root. The call is never routed to the followed cluster.
     pub(crate) async fn call<A: TryFrom<Response>>(
         &self,
         request: impl Into<Request>,
     ) -> Result<A> {
-        let id = self.last_call.fetch_add(1, Ordering::Relaxed) + 1;
+        let id = self.last_call_id.fetch_add(1, Ordering::Relaxed) + 1;
         let (reply, answer) = oneshot::channel();
         lock(&self.calls).insert(id, reply);
         let call = Call { id, request: request.into(), credentials: Some(Credentials::own()) };
@@ -41,13 +41,13 @@ impl Member {
         typed(answer.await.map_err(|_| Error::Stopped)??)
     }
 
-    /// Waits until the member has applied all committed entries. A new leader may not have yet.
+    /// Waits until the member has applied all committed entries. A new leader may lag behind.
     pub(crate) async fn catch_up(&self) -> Result<()> {
         self.call::<Response>(MemberListRequest { linearizable: true }).await.map(drop)
     }
 
-    /// Passes an answer of the member to its caller.
-    pub(crate) fn answered(&self, Answer { id, result }: Answer) {
+    /// Completes a pending call with the node's answer.
+    pub(crate) fn handle_answer(&self, Answer { id, result }: Answer) {
         if let Some(reply) = lock(&self.calls).remove(&id) {
             // The caller may have stopped waiting.
             let _ = reply.send(result);
@@ -69,7 +69,7 @@ impl Member {
 
     /// Waits until the member's state meets a condition.
     pub(crate) async fn until(&self, condition: impl FnMut(&MemberState) -> bool) {
-        // This cannot fail, because `self` has the sender.
+        // This cannot fail, because `self` owns the sender.
         let _ = self.state.subscribe().wait_for(condition).await;
     }
 
@@ -83,7 +83,7 @@ impl Member {
         }
     }
 
-    /// Runs a task, at most until [`end_tasks`](Self::end_tasks).
+    /// Spawns a task that [`end_tasks`](Self::end_tasks) cancels.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         let mut has_ended = self.has_ended.subscribe();
         runtime::spawn(async move {
@@ -100,13 +100,13 @@ impl Member {
     }
 }
 
-/// Converts an answer to the type that belongs to its request.
+/// Converts a response to the type that the caller expects.
 pub(crate) fn typed<A: TryFrom<Response>>(response: Response) -> Result<A> {
-    let text = "kvorum: the answer is of another kind than the request";
+    let text = "kvorum: the response type does not match the request";
     A::try_from(response).map_err(|_| Error::Other(Code::Internal, text.into()))
 }
 
-/// Locks a mutex. The values here stay valid even after a panic.
+/// Locks a mutex, ignoring poisoning: this crate's values stay valid after a panic.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 pub(crate) use platform::{fill_random, now_ms, sleep, spawn};
 
-/// Waits for a result; `None` if that takes too long.
+/// Awaits a future; `None` if it times out.
 pub(crate) async fn timeout<T>(limit: Duration, work: impl Future<Output = T>) -> Option<T> {
     tokio::select! {
         biased;
@@ -13,16 +13,16 @@ pub(crate) async fn timeout<T>(limit: Duration, work: impl Future<Output = T>) -
     }
 }
 
-/// The time since a value of [`now_ms`]. A clock that was set back counts as if time had passed, so
-/// that nothing waits or stays valid for too long.
-pub(crate) fn since(then_ms: u64) -> Duration {
+/// The time elapsed since a value of [`now_ms`]. A backward jump of the clock counts as elapsed
+/// time, so that it cannot prolong a wait or the life of a cache entry.
+pub(crate) fn elapsed_since(then_ms: u64) -> Duration {
     Duration::from_millis(now_ms().abs_diff(then_ms))
 }
 
-/// Random bytes that nobody can predict.
+/// Cryptographically secure random bytes.
 pub(crate) fn random<const N: usize>() -> anyhow::Result<[u8; N]> {
     let mut bytes = [0; N];
-    anyhow::ensure!(fill_random(&mut bytes).is_ok(), "the system gives no randomness");
+    anyhow::ensure!(fill_random(&mut bytes).is_ok(), "cannot get random bytes from the system");
     Ok(bytes)
 }
 
@@ -53,7 +53,7 @@ mod platform {
     #[wasm_bindgen]
     extern "C" {
         #[wasm_bindgen(js_name = setTimeout)]
-        fn set_timeout(then: &Function, millis: f64) -> JsValue;
+        fn set_timeout(callback: &Function, millis: f64) -> JsValue;
 
         #[wasm_bindgen(js_name = clearTimeout)]
         fn clear_timeout(timer: &JsValue);

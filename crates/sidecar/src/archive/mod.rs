@@ -1,12 +1,12 @@
-//! The archive: changes go to object storage every few seconds, and a full state from time to time.
+//! Archiving: uploads changes to object storage every few seconds, and occasionally a full state.
 //!
 //! ```text
 //!  node ◄─ HistoryPart ─ upload, series ──► objects ──► rebuild ──► a new cluster, or a backup
 //!                        (at the leader)                   └──────► reader: keys for a branch
 //! ```
 //!
-//! The history is read as for a backup, so no put waits for the archive. The crate `archive`
-//! defines the names and contents of the objects.
+//! The history is read in the same way as for a backup, so writes never wait for the archive. The
+//! crate `archive` defines the names and contents of the objects.
 
 mod objects;
 mod reader;

@@ -10,29 +10,29 @@ use futures_util::future::try_join_all;
 
 use crate::runtime::{now_ms, random};
 
-/// The most requests to the storage at once.
-pub(super) const REQUESTS: usize = 16;
+/// The maximum number of concurrent requests to the storage.
+pub(super) const MAX_CONCURRENT: usize = 16;
 
 /// A bucket or a directory. Names consist of letters, digits, `-` and `/`.
 #[async_trait]
 pub trait Storage: Send + Sync {
-    /// Creates an object. Returns false, and changes nothing, if there is one of that name.
+    /// Creates an object. Returns false, and changes nothing, if it already exists.
     async fn create(&self, name: &str, bytes: Vec<u8>) -> Result<bool>;
 
     /// Reads an object.
     async fn read(&self, name: &str) -> Result<Bytes>;
 
-    /// Removes an object, if it is there.
+    /// Removes an object, if it exists.
     async fn remove(&self, name: &str) -> Result<()>;
 
     /// The objects in a directory and its subdirectories whose names sort after `after`.
     async fn list(&self, directory: &str, after: &str) -> Result<Vec<String>>;
 
-    /// The directories at the top.
+    /// Lists the top-level directories.
     async fn directories(&self) -> Result<Vec<String>>;
 }
 
-/// An archive, which may have the history of several clusters.
+/// An archive, which may hold the histories of several clusters.
 #[derive(Clone)]
 pub struct Archive {
     /// Where the archive is, for messages.
@@ -41,12 +41,12 @@ pub struct Archive {
     pub storage: Arc<dyn Storage>,
     /// The key that encrypts the objects.
     pub key: Option<Key>,
-    /// The most bytes of history that the host can hold in memory to restore a moment.
+    /// The limit on the history that a restore may hold in memory.
     pub memory_bytes: u64,
 }
 
 impl Archive {
-    /// The clusters whose history is here.
+    /// The ids of the archived clusters, sorted.
     pub async fn clusters(&self) -> Result<Vec<String>> {
         let mut names = self
             .storage
@@ -58,16 +58,17 @@ impl Archive {
         Ok(names)
     }
 
-    /// The cluster with the newest changes, of those whose history begins before a moment.
-    pub(super) async fn newest(&self, at: RestorePoint) -> Result<Option<String>> {
+    /// The most recently written cluster among those whose history reaches back to `at`.
+    pub(super) async fn newest_cluster(&self, at: RestorePoint) -> Result<Option<String>> {
         let mut newest = None;
         for cluster in self.clusters().await? {
             let catalog = self.catalog(&cluster, RestorePoint::Newest).await?;
-            let Some((state, ended)) = at.state(&catalog).and(RestorePoint::Newest.state(&catalog))
+            let Some((state, marker)) =
+                at.state(&catalog).and(RestorePoint::Newest.state(&catalog))
             else {
                 continue;
             };
-            let mut time_ms = ended.time_ms;
+            let mut time_ms = marker.time_ms;
             if let Some(&changes) = catalog.changes_after(state.revision).last() {
                 let part = self.read(&cluster, Name::Changes(changes)).await?;
                 time_ms = part.moments.last().map_or(time_ms, |last| last.time_ms.max(time_ms));
@@ -77,8 +78,8 @@ impl Archive {
         Ok(newest.map(|(_, cluster)| cluster))
     }
 
-    /// A revision up to which the archive is complete, at least `known`.
-    pub(super) async fn end(&self, cluster: &str, known: i64) -> Result<i64> {
+    /// The last archived revision. The search starts at `known`, which is known to be archived.
+    pub(super) async fn last_revision(&self, cluster: &str, known: i64) -> Result<i64> {
         let inside = format!("{cluster}/changes");
         let listed = self.storage.list(&inside, &format!("{inside}/{known:019}")).await;
         let names = listed.with_context(|| format!("cannot list {}", self.url))?;
@@ -91,28 +92,28 @@ impl Archive {
             None => {
                 let states = self.storage.list(&format!("{cluster}/states"), "").await?;
                 let catalog: Catalog =
-                    states.iter().filter_map(|it| name_in(cluster, it)).collect();
+                    states.iter().filter_map(|name| name_in(cluster, name)).collect();
                 Ok(catalog.states.last().map_or(known, |(state, _)| state.revision.max(known)))
             }
             Some(last) => Ok(self.read(cluster, Name::Changes(last)).await?.revision.max(known)),
         }
     }
 
-    /// Removes the objects that no kept moment needs.
-    pub(super) async fn tidy(&self, cluster: &str, keep: &Retention) -> Result<()> {
+    /// Deletes the objects that the retention policy no longer needs.
+    pub(super) async fn delete_expired(&self, cluster: &str, keep: &Retention) -> Result<()> {
         let catalog = self.catalog(cluster, RestorePoint::Revision(0)).await?;
-        let gone = archive::superfluous(&catalog, keep, now_ms());
-        // Ends of states go first. Without its end, a state does not count.
+        let deleted = archive::superfluous(&catalog, keep, now_ms());
+        // Delete end markers first, so that a partly deleted state never looks complete.
         let (ends, others): (Vec<Name>, Vec<Name>) =
-            gone.into_iter().partition(|name| matches!(name, Name::End(..)));
-        for names in ends.chunks(REQUESTS).chain(others.chunks(REQUESTS)) {
+            deleted.into_iter().partition(|name| matches!(name, Name::End(..)));
+        for names in ends.chunks(MAX_CONCURRENT).chain(others.chunks(MAX_CONCURRENT)) {
             let names: Vec<String> = names.iter().map(|name| format!("{cluster}/{name}")).collect();
             try_join_all(names.iter().map(|name| self.storage.remove(name))).await?;
         }
         Ok(())
     }
 
-    /// Writes an object. Returns false if there is one of that name.
+    /// Writes an object unless it already exists. Returns whether it was written, and its size.
     pub(super) async fn create(
         &self,
         cluster: &str,
@@ -130,31 +131,31 @@ impl Archive {
     /// Reads an object.
     pub async fn read(&self, cluster: &str, name: Name) -> Result<Part> {
         let name = format!("{cluster}/{name}");
-        let cannot = || format!("cannot read {name} in {}", self.url);
-        let bytes = self.storage.read(&name).await.with_context(cannot)?;
-        archive::open(&name, &bytes, self.key.as_ref()).with_context(cannot)
+        let context = || format!("cannot read {name} in {}", self.url);
+        let bytes = self.storage.read(&name).await.with_context(context)?;
+        archive::open(&name, &bytes, self.key.as_ref()).with_context(context)
     }
 
-    /// The full states of a cluster, and the changes that are needed to reach a moment.
+    /// Lists a cluster's full states, and the changes that are needed to restore `at`.
     pub async fn catalog(&self, cluster: &str, at: RestorePoint) -> Result<Catalog> {
-        let cannot = || format!("cannot list {}", self.url);
-        let read = |name: &String| name_in(cluster, name);
+        let context = || format!("cannot list {}", self.url);
+        let parse = |name: &String| name_in(cluster, name);
         let states = self.storage.list(&format!("{cluster}/states"), "").await;
-        let states = states.with_context(cannot)?;
-        let catalog: Catalog = states.iter().filter_map(read).collect();
+        let states = states.with_context(context)?;
+        let catalog: Catalog = states.iter().filter_map(parse).collect();
         let state = at.state(&catalog);
         let earlier = catalog.states.iter().take_while(|&&other| Some(other) != state);
-        // An object that begins before a state may go on after it, but not over two states.
-        let behind = match (state, earlier.last()) {
+        // A changes object may straddle one state but not two, so list from the previous state.
+        let start_after = match (state, earlier.last()) {
             (Some(_), Some((before, _))) => format!("{cluster}/changes/{:019}", before.revision),
             _ => String::new(),
         };
-        let changes = self.storage.list(&format!("{cluster}/changes"), &behind).await;
-        Ok(states.iter().chain(&changes.with_context(cannot)?).filter_map(read).collect())
+        let changes = self.storage.list(&format!("{cluster}/changes"), &start_after).await;
+        Ok(states.iter().chain(&changes.with_context(context)?).filter_map(parse).collect())
     }
 }
 
-/// Reads the name of an object of this cluster.
+/// Parses an object's path; `None` unless it is a valid name in the directory of `cluster`.
 fn name_in(cluster: &str, name: &str) -> Option<Name> {
-    Name::read(name.strip_prefix(cluster)?.strip_prefix('/')?)
+    Name::parse(name.strip_prefix(cluster)?.strip_prefix('/')?)
 }

@@ -1,4 +1,5 @@
-//! Answers reads of a moment in the archive, from which a page makes a branch.
+//! Serves `ArchiveRange` requests: paged reads of the keys at a past revision or time, rebuilt from
+//! the archive. The web page uses them to open old data as a branch.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -16,17 +17,17 @@ use super::settings::parse_moment;
 use crate::member::Member;
 use crate::runtime::sleep;
 
-/// How long a moment stays in memory for the requests that read its next keys.
+/// How long rebuilt keys stay cached for requests that read further pages.
 const CACHE_TIME: Duration = Duration::from_secs(60);
-/// The most moments that stay in memory.
+/// The maximum number of cache entries.
 const CACHED_MAX: usize = 2;
-/// The most bytes of history for one moment. They are in the memory of a member that serves.
+/// The limit on the history for one rebuild, which shares memory with a running member.
 const HISTORY_BYTES: u64 = 512 * 1024 * 1024;
 
 pub(crate) struct Reader {
     archive: Archive,
     member: Arc<Member>,
-    /// The moments that were read last. The lock lets only one moment be rebuilt at a time.
+    /// The latest results, newest first. The lock also allows only one rebuild at a time.
     cache: Arc<Mutex<Vec<Arc<Keys>>>>,
 }
 
@@ -47,18 +48,18 @@ impl Reader {
         let at = parse_moment(&range.at).map_err(Error::Invalid)?;
         let keys = self.keys(at, range.prefix).await;
         let keys =
-            keys.map_err(|why| Error::Other(Code::FailedPrecondition, format!("{why:#}")))?;
-        let (mut answer, mut bytes) = (ArchiveRangeResponse::default(), 0);
-        answer.header.revision = keys.revision;
+            keys.map_err(|error| Error::Other(Code::FailedPrecondition, format!("{error:#}")))?;
+        let (mut response, mut bytes) = (ArchiveRangeResponse::default(), 0);
+        response.header.revision = keys.revision;
         for (_, pair) in keys.pairs.range((Excluded(range.after), Unbounded)) {
-            answer.more = bytes >= limits::PIECE_BYTES;
-            if answer.more {
+            response.more = bytes >= limits::PIECE_BYTES;
+            if response.more {
                 break;
             }
             bytes += pair.encoded_len();
-            answer.kvs.push(pair.clone());
+            response.kvs.push(pair.clone());
         }
-        Ok(answer)
+        Ok(response)
     }
 
     async fn keys(&self, at: RestorePoint, prefix: Bytes) -> anyhow::Result<Arc<Keys>> {

@@ -1,4 +1,4 @@
-//! Reads the objects that a moment needs, and puts the moment together.
+//! Restores from an archive: chooses the cluster, downloads its objects, and rebuilds the store.
 
 use anyhow::{Context, Result, bail, ensure};
 use api::Message as _;
@@ -7,34 +7,36 @@ use api::kv::KeyValue;
 use archive::{Catalog, Ended, Name, Rebuild, Rebuilt, RestorePoint, StateName};
 use futures_util::{StreamExt as _, stream};
 
-use super::objects::{Archive, REQUESTS};
+use super::objects::{Archive, MAX_CONCURRENT};
 
 impl Archive {
-    /// The cluster whose data a member without any is to begin with; `None` to begin with nothing.
-    /// The archive is used only if the user names a moment. Otherwise a member that `is_alone` in
-    /// its cluster refuses to start, so that a lost directory is not taken for an empty store.
+    /// Chooses the archived cluster that a member without data restores; `None` to start empty.
+    ///
+    /// A restore happens only if the user gives a restore point. Without one, a member that
+    /// `is_alone` in its cluster fails to start if the archive has data, so that a lost data
+    /// directory is not mistaken for an empty store.
     pub async fn to_restore(
         &self,
         at: Option<RestorePoint>,
         is_alone: bool,
     ) -> Result<Option<String>> {
-        match self.newest(at.unwrap_or(RestorePoint::Newest)).await {
+        match self.newest_cluster(at.unwrap_or(RestorePoint::Newest)).await {
             Ok(None) if at.is_some_and(|at| at != RestorePoint::Newest) => {
-                bail!("{} has nothing that old", self.url)
+                bail!("{} does not reach back that far", self.url)
             }
             newest if at.is_some() => newest,
             Ok(Some(cluster)) if is_alone => bail!(
-                "this member has no data, and {} has those of cluster {cluster}. Add \
-                 --archive-restore to begin with its newest moment, or name another directory or \
-                 prefix by --archive to begin with nothing",
+                "this member has no data, but {} holds the data of cluster {cluster}. Add \
+                 --archive-restore to begin with its newest moment, or set --archive to another \
+                 directory or prefix to start empty",
                 self.url
             ),
-            // Without data nothing can be lost. The archive is checked again before it is used.
+            // An empty member has nothing to lose. The archive is checked again before any upload.
             Ok(_) | Err(_) => Ok(None),
         }
     }
 
-    /// The cluster of this id, or the only one.
+    /// Selects the archived cluster with the given id or, without an id, the only cluster.
     pub async fn choose(&self, id: Option<&str>) -> Result<String> {
         let clusters = self.clusters().await?;
         let known = clusters.join(", ");
@@ -53,12 +55,12 @@ impl Archive {
         }
     }
 
-    /// Puts a moment together.
+    /// Rebuilds the store at a restore point.
     pub async fn rebuild(&self, cluster: &str, at: RestorePoint) -> Result<Rebuilt> {
         self.rebuild_prefix(cluster, at, &[]).await
     }
 
-    /// Puts a moment together, with only the keys that have a prefix.
+    /// Like [`rebuild`](Self::rebuild), but keeps only the keys that begin with `prefix`.
     pub(super) async fn rebuild_prefix(
         &self,
         cluster: &str,
@@ -66,16 +68,17 @@ impl Archive {
         prefix: &[u8],
     ) -> Result<Rebuilt> {
         let catalog = self.catalog(cluster, at).await?;
-        let Some((state, ended)) = at.state(&catalog) else {
-            bail!("{} has nothing that old: `kvorum ctl archive list` shows what it has", self.url)
+        let Some((state, marker)) = at.state(&catalog) else {
+            bail!("{} does not reach back that far: see `kvorum ctl archive list`", self.url)
         };
         let (mut rebuild, mut bytes) = (Rebuild::new(at), 0);
         // An object has up to 16 MiB, and a small host cannot hold many of them.
-        let at_once =
-            usize::try_from(self.memory_bytes >> 24).unwrap_or(REQUESTS).clamp(2, REQUESTS);
-        let mut parts = stream::iter(needed(&catalog, state, ended))
+        let concurrency = usize::try_from(self.memory_bytes >> 24)
+            .unwrap_or(MAX_CONCURRENT)
+            .clamp(2, MAX_CONCURRENT);
+        let mut parts = stream::iter(objects_to_restore(&catalog, state, marker))
             .map(|name| self.read(cluster, name))
-            .buffered(at_once);
+            .buffered(concurrency);
         while !rebuild.is_complete()
             && let Some(part) = parts.next().await
         {
@@ -92,7 +95,7 @@ impl Archive {
                 self.memory_bytes
             );
             rebuild
-                .take(part)
+                .add_part(part)
                 .with_context(|| format!("the moment cannot be restored from {}", self.url))?;
         }
         let rebuilt = rebuild.finish();
@@ -104,14 +107,14 @@ impl Archive {
     }
 }
 
-/// The objects of a state, and those with the changes after it.
-fn needed(catalog: &Catalog, state: StateName, ended: Ended) -> Vec<Name> {
+/// The objects of a full state, followed by the changes after it.
+fn objects_to_restore(catalog: &Catalog, state: StateName, marker: Ended) -> Vec<Name> {
     let changes =
         catalog.changes_after(state.revision).iter().map(|&changes| Name::Changes(changes));
-    catalog.pieces_of(state).chain([Name::End(state, ended)]).chain(changes).collect()
+    catalog.pieces_of(state).chain([Name::End(state, marker)]).chain(changes).collect()
 }
 
-/// A copy of a row whose key has the prefix. The row itself would keep its whole object in memory.
+/// Copies a row if its key has the prefix. A shared row would keep its whole object in memory.
 fn copy_if_within(HistoryRow { key, value }: &HistoryRow, prefix: &[u8]) -> Option<HistoryRow> {
     let is_within = KeyValue::decode(value.clone()).ok()?.key.starts_with(prefix);
     is_within.then(|| HistoryRow { key: key.to_vec().into(), value: value.to_vec().into() })

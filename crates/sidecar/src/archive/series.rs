@@ -1,5 +1,5 @@
-//! Archives what a cluster writes. Its leader does that. After a change of leaders, the new leader
-//! continues at the end of the archive.
+//! The series of objects that a leader appends to its cluster's archive. After an election, the new
+//! leader resumes at the end of the archive.
 //!
 //! ```text
 //!  resume ──► upload, every few seconds ──► …
@@ -25,15 +25,15 @@ use super::settings::Settings;
 use crate::member::Member;
 use crate::runtime::{now_ms, random};
 
-/// A new full state is due when the changes since the last one are larger than the store, and than
-/// this.
+/// A new full state is due once the changes since the previous state exceed both this size and the
+/// size of the store.
 const STATE_BYTES: u64 = 64 * 1024 * 1024;
 /// A new full state is due after this time, if anything has changed.
-const STATE_MS: u64 = 24 * 60 * 60 * 1000;
-/// The pause after a full state that failed.
-const STATE_PAUSE_MS: u64 = 60 * 60 * 1000;
+const STATE_INTERVAL_MS: u64 = 24 * 60 * 60 * 1000;
+/// The delay before a failed full state is retried.
+const STATE_RETRY_MS: u64 = 60 * 60 * 1000;
 
-/// The archive of a cluster, as its leader continues it.
+/// The leader's position in its cluster's archive.
 pub(super) struct Series {
     archive: Archive,
     keep: Option<Retention>,
@@ -41,30 +41,31 @@ pub(super) struct Series {
     cluster: String,
     /// The name of the next object. Everything up to its revision is in the archive.
     pub(super) next: ChangesName,
-    /// Leases, users and roles, as they are in the archive.
+    /// The leases, users and roles that were last archived.
     unversioned: Option<Unversioned>,
-    /// The times at which later revisions were seen.
+    /// Samples of the revision that are not archived yet.
     moments: Vec<Moment>,
     /// The last applied index when changes were last archived.
     applied: u64,
     /// Every change that was acknowledged before this time is in the archive.
-    pub(super) safe_ms: u64,
-    /// When the last full state was made, and the bytes of the changes since.
+    pub(super) archived_until_ms: u64,
+    /// The time of the last full state.
     state_ms: u64,
+    /// The size of the changes archived since the last full state.
     changed_bytes: u64,
-    /// The result of a full state that is being written. Dropping this cancels the work.
-    state: Option<oneshot::Receiver<Result<(Ended, Part)>>>,
+    /// Receives the result of the task that writes a full state. Dropping it cancels the task.
+    state_task: Option<oneshot::Receiver<Result<(Ended, Part)>>>,
 }
 
 impl Series {
-    /// Finds the end of the archive; begins the archive if it is empty.
+    /// Finds the end of the archive, or writes the first full state if there is none.
     pub(super) async fn resume(
         settings: &Settings,
         member: &Arc<Member>,
         cluster: String,
     ) -> Result<Self> {
         let archive = &settings.archive;
-        let mut this = Self {
+        let mut series = Self {
             archive: archive.clone(),
             keep: settings.keep,
             member: member.clone(),
@@ -73,59 +74,60 @@ impl Series {
             unversioned: None,
             moments: Vec::new(),
             applied: 0,
-            safe_ms: 0,
+            archived_until_ms: 0,
             state_ms: 0,
             changed_bytes: 0,
-            state: None,
+            state_task: None,
         };
-        let catalog = archive.catalog(&this.cluster, RestorePoint::Newest).await?;
-        let Some((state, ended)) = RestorePoint::Newest.state(&catalog) else {
+        let catalog = archive.catalog(&series.cluster, RestorePoint::Newest).await?;
+        let Some((state, marker)) = RestorePoint::Newest.state(&catalog) else {
             let others = archive.clusters().await?;
-            let in_token = || format!("{:016x}", member.state().restored_from);
-            let origin = settings.origin.clone().unwrap_or_else(in_token);
+            let origin_in_token = || format!("{:016x}", member.state().restored_from);
+            let origin = settings.origin.clone().unwrap_or_else(origin_in_token);
             ensure!(
                 // A first state of this cluster may have been interrupted.
-                others.is_empty() || others.contains(&origin) || others.contains(&this.cluster),
-                "{} has the history of another cluster, {}. Name another directory or prefix by \
-                 --archive. To go on with the data of that cluster instead, start all members with \
+                others.is_empty() || others.contains(&origin) || others.contains(&series.cluster),
+                "{} holds the history of another cluster, {}. Set --archive to another directory \
+                 or prefix. To continue with that cluster's data instead, start all members with \
                  empty data directories and --archive-restore",
                 archive.url,
                 others.join(", ")
             );
-            this.begin(false).await?;
-            return Ok(this);
+            series.start_from_state(false).await?;
+            return Ok(series);
         };
-        this.state_ms = ended.time_ms;
-        this.next.after = state.revision;
+        series.state_ms = marker.time_ms;
+        series.next.after = state.revision;
         let changes = catalog.changes.last().filter(|changes| changes.after >= state.revision);
         let end = match changes {
             Some(&changes) => {
-                let part = archive.read(&this.cluster, Name::Changes(changes)).await?;
-                this.next = changes.following(&part);
+                let part = archive.read(&series.cluster, Name::Changes(changes)).await?;
+                series.next = changes.following(&part);
                 part
             }
-            None => archive.read(&this.cluster, Name::End(state, ended)).await?,
+            None => archive.read(&series.cluster, Name::End(state, marker)).await?,
         };
         ensure!(
-            this.continues(this.last_row(&end, &catalog).await?).await?,
-            "{} has other changes of this cluster up to revision {} than the cluster itself, which \
-             goes on from older data. Name another directory or prefix by --archive",
+            series.matches_archive(series.last_row(&end, &catalog).await?).await?,
+            "{} differs from this cluster's history up to revision {}: the cluster goes on from \
+             older data. Set --archive to another directory or prefix",
             archive.url,
-            this.next.after
+            series.next.after
         );
-        this.unversioned = end.unversioned;
-        this.safe_ms = end.moments.last().map_or(0, |moment| moment.time_ms);
-        Ok(this)
+        series.unversioned = end.unversioned;
+        series.archived_until_ms = end.moments.last().map_or(0, |moment| moment.time_ms);
+        Ok(series)
     }
 
-    /// The last change that is archived. The last objects may have none.
+    /// The last archived row. Searches backwards, because the last objects may hold no rows.
     async fn last_row(&self, end: &Part, catalog: &Catalog) -> Result<Option<HistoryRow>> {
         if let Some(row) = end.rows.last() {
             return Ok(Some(row.clone()));
         }
         let changes = catalog.changes.iter().rev().map(|&changes| Name::Changes(changes));
         let state = catalog.states.last().map(|(state, _)| *state);
-        let pieces: Vec<Name> = state.into_iter().flat_map(|it| catalog.pieces_of(it)).collect();
+        let pieces: Vec<Name> =
+            state.into_iter().flat_map(|state| catalog.pieces_of(state)).collect();
         for name in changes.chain(pieces.into_iter().rev()) {
             if let Some(row) = self.archive.read(&self.cluster, name).await?.rows.pop() {
                 return Ok(Some(row));
@@ -134,9 +136,9 @@ impl Series {
         Ok(None)
     }
 
-    /// Whether this member has the last change that is archived. It has not if the cluster was
-    /// formed anew from a member that lacked the last changes.
-    async fn continues(&self, last: Option<HistoryRow>) -> Result<bool> {
+    /// Whether this member's history contains the last archived row. It does not if the cluster was
+    /// re-created from a member that lacked the latest changes.
+    async fn matches_archive(&self, last: Option<HistoryRow>) -> Result<bool> {
         self.member.catch_up().await?;
         if status(&self.member).await?.header.revision < self.next.after {
             return Ok(false);
@@ -144,30 +146,31 @@ impl Series {
         let Some(last) = last else { return Ok(true) };
         let at = read_key(&last.key).map_err(|damage| anyhow!("{}", damage.0))?;
         if at.main <= self.member.state().purged {
-            // It may have been compacted.
+            // The row may have been compacted, so it cannot be compared.
             return Ok(true);
         }
         let request = HistoryPartRequest { main: at.main, sub: at.sub, ..<_>::default() };
-        Ok(ask(&self.member, request).await?.rows.first() == Some(&last))
+        Ok(read_history(&self.member, request).await?.rows.first() == Some(&last))
     }
 
-    /// Writes a full state, and goes on after it.
-    async fn begin(&mut self, after_gap: bool) -> Result<()> {
-        let (ended, end) =
+    /// Writes a full state, and continues the series after it.
+    async fn start_from_state(&mut self, after_gap: bool) -> Result<()> {
+        let (marker, end) =
             write_state(&self.archive, &self.member, &self.cluster, after_gap).await?;
         self.next = ChangesName { after: end.revision, number: 0 };
         self.unversioned = end.unversioned;
         self.moments.retain(|moment| moment.revision > end.revision);
-        (self.safe_ms, self.state_ms, self.changed_bytes) = (ended.time_ms, ended.time_ms, 0);
+        (self.archived_until_ms, self.state_ms, self.changed_bytes) =
+            (marker.time_ms, marker.time_ms, 0);
         info!(revision = end.revision, "the archive has a full state");
         Ok(())
     }
 
-    /// Notes the revision, and archives what is new if that is due.
-    pub(super) async fn turn(&mut self, is_due: bool) -> Result<()> {
+    /// Samples the store's revision. If `is_due`, also uploads the new changes.
+    pub(super) async fn tick(&mut self, is_due: bool) -> Result<()> {
         let (before_ms, status) = (now_ms(), status(&self.member).await?);
         if status.raft_applied_index == self.applied {
-            self.safe_ms = before_ms;
+            self.archived_until_ms = before_ms;
             return Ok(());
         }
         let (time_ms, revision) = (now_ms(), status.header.revision);
@@ -184,28 +187,28 @@ impl Series {
         self.renew_state(&status).await
     }
 
-    /// Archives the changes after those that are there. Returns whether that was all.
+    /// Uploads the new changes. Returns false if a gap or another leader's object cut that short.
     async fn upload(&mut self) -> Result<bool> {
         let (mut splitter, mut read_ms) = (PartSplitter::new(self.next.after), None);
-        while let Some(request) = splitter.next() {
-            let answer = ask(&self.member, request).await?;
+        while let Some(request) = splitter.next_request() {
+            let response = read_history(&self.member, request).await?;
             let last = Moment {
                 time_ms: *read_ms.get_or_insert_with(now_ms),
-                revision: answer.header.revision,
+                revision: response.header.revision,
             };
             if self.member.state().purged > self.next.after {
                 warn!(
-                    "some changes after revision {} were compacted, and their room was needed \
-                     before they could be archived: the archive goes on with a new full state",
+                    "some changes after revision {} were compacted and purged to free space before \
+                     they could be archived: the archive continues with a new full state",
                     self.next.after
                 );
-                self.begin(true).await?;
+                self.start_from_state(true).await?;
                 return Ok(false);
             }
-            let Some(mut part) = splitter.take(answer) else { continue };
+            let Some(mut part) = splitter.add_response(response) else { continue };
             let known = self.moments.iter().filter(|moment| moment.revision <= part.revision);
             part.moments = known.copied().collect();
-            if splitter.next().is_none() {
+            if splitter.next_request().is_none() {
                 part.moments.push(last);
             }
             if !self.add(part).await? {
@@ -215,7 +218,8 @@ impl Series {
         Ok(true)
     }
 
-    /// Adds an object. Returns false if another leader was faster: then this one goes on after it.
+    /// Uploads a part as the next object. If another leader has already written that object, skips
+    /// past it and returns false.
     async fn add(&mut self, mut part: Part) -> Result<bool> {
         part.unversioned.take_if(|new| self.unversioned.as_ref() == Some(new));
         let is_new = !part.rows.is_empty() || part.unversioned.is_some();
@@ -224,7 +228,7 @@ impl Series {
             let name = Name::Changes(self.next);
             let (created, bytes) = self.archive.create(&self.cluster, name, &part).await?;
             if !created {
-                // A former leader has read committed changes, too.
+                // The other leader's object is valid: it also holds only committed changes.
                 part = self.archive.read(&self.cluster, name).await?;
                 (was_first, self.unversioned) = (false, None);
             }
@@ -232,45 +236,46 @@ impl Series {
             self.changed_bytes += bytes;
         }
         self.moments.retain(|moment| moment.revision > part.revision);
-        self.safe_ms = part.moments.last().map_or(self.safe_ms, |moment| moment.time_ms);
+        self.archived_until_ms =
+            part.moments.last().map_or(self.archived_until_ms, |moment| moment.time_ms);
         if part.unversioned.is_some() {
             self.unversioned = part.unversioned;
         }
         Ok(was_first)
     }
 
-    /// Has a new full state written beside the changes, if it is time.
+    /// Collects the result of the background task that writes a full state, and starts one if due.
     async fn renew_state(&mut self, status: &StatusResponse) -> Result<()> {
-        if let Some(state) = self.state.take_if(|state| !state.is_empty()) {
+        if let Some(state) = self.state_task.take_if(|state| !state.is_empty()) {
             match state.await? {
-                Ok((ended, end)) => {
-                    self.state_ms = ended.time_ms;
+                Ok((marker, end)) => {
+                    self.state_ms = marker.time_ms;
                     info!(revision = end.revision, "the archive has a new full state");
                 }
                 Err(error) => {
-                    self.state_ms = now_ms().saturating_sub(STATE_MS - STATE_PAUSE_MS);
-                    warn!("no new full state was archived, and changes go on: {error:#}");
+                    self.state_ms = now_ms().saturating_sub(STATE_INTERVAL_MS - STATE_RETRY_MS);
+                    warn!("cannot archive a new full state; changes are still archived: {error:#}");
                 }
             }
         }
         let store_bytes = u64::try_from(status.db_size_in_use).unwrap_or(0);
-        let is_old = self.changed_bytes > 0 && now_ms() > self.state_ms + STATE_MS;
+        let is_old = self.changed_bytes > 0 && now_ms() > self.state_ms + STATE_INTERVAL_MS;
         let is_due = is_old || self.changed_bytes > store_bytes.max(STATE_BYTES);
-        if is_due && self.state.is_none() {
+        if is_due && self.state_task.is_none() {
             self.changed_bytes = 0;
             let (archive, member) = (self.archive.clone(), self.member.clone());
             let (cluster, keep) = (self.cluster.clone(), self.keep);
             let work = async move {
                 let state = write_state(&archive, &member, &cluster, false).await?;
                 if let Some(keep) = keep
-                    && let Err(error) = archive.tidy(&cluster, &keep).await
+                    && let Err(error) = archive.delete_expired(&cluster, &keep).await
                 {
-                    warn!("what is old cannot be removed from the archive: {error:#}");
+                    warn!("cannot delete expired objects from the archive: {error:#}");
                 }
                 Ok(state)
             };
             let (mut done, state) = oneshot::channel();
-            self.state = Some(state);
+            self.state_task = Some(state);
             self.member.spawn(async move {
                 tokio::select! {
                     result = work => drop(done.send(result)),
@@ -282,7 +287,7 @@ impl Series {
     }
 }
 
-/// Writes a full state. Returns its end.
+/// Writes a full state. Returns the name and content of its end marker.
 async fn write_state(
     archive: &Archive,
     member: &Member,
@@ -291,19 +296,19 @@ async fn write_state(
 ) -> Result<(Ended, Part)> {
     let mut splitter = PartSplitter::new(0);
     let random = u32::from_le_bytes(random()?);
-    let (mut state, mut ended) = (None, Ended { time_ms: 0, after_gap });
-    while let Some(request) = splitter.next() {
-        let answer = ask(member, request).await?;
+    let (mut state, mut marker) = (None, Ended { time_ms: 0, after_gap });
+    while let Some(request) = splitter.next_request() {
+        let response = read_history(member, request).await?;
         let state = *state.get_or_insert_with(|| {
-            ended.time_ms = now_ms();
-            StateName { revision: answer.header.revision, random }
+            marker.time_ms = now_ms();
+            StateName { revision: response.header.revision, random }
         });
-        let Some(mut part) = splitter.take(answer) else { continue };
+        let Some(mut part) = splitter.add_response(response) else { continue };
         let unversioned = part.unversioned.take();
         archive.create(cluster, Name::Piece(state, part.after), &part).await?;
-        if splitter.next().is_none() {
+        if splitter.next_request().is_none() {
             let Part { revision, compact_revision, .. } = part;
-            let moments = vec![Moment { time_ms: ended.time_ms, revision }];
+            let moments = vec![Moment { time_ms: marker.time_ms, revision }];
             let end = Part {
                 after: revision,
                 revision,
@@ -312,14 +317,14 @@ async fn write_state(
                 unversioned,
                 rows: Vec::new(),
             };
-            archive.create(cluster, Name::End(state, ended), &end).await?;
-            return Ok((ended, end));
+            archive.create(cluster, Name::End(state, marker), &end).await?;
+            return Ok((marker, end));
         }
     }
     bail!("the member has no history")
 }
 
-async fn ask(member: &Member, request: HistoryPartRequest) -> Result<HistoryPartResponse> {
+async fn read_history(member: &Member, request: HistoryPartRequest) -> Result<HistoryPartResponse> {
     member.call(request).await.context("the member's history cannot be read")
 }
 

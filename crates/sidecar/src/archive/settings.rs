@@ -1,4 +1,4 @@
-//! The settings of an archive, and the forms in which users write them.
+//! The settings for archiving, and parsers for their flags.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -15,18 +15,19 @@ pub struct Settings {
     pub archive: Archive,
     /// How often changes are written.
     pub interval: Duration,
-    /// What to keep; by default everything.
+    /// The retention policy; `None` keeps everything.
     pub keep: Option<Retention>,
-    /// The cluster from whose archive this one was restored, unless its token names that.
+    /// The id of the archived cluster that this cluster was restored from. If `None`, the id is
+    /// taken from the cluster token.
     pub origin: Option<String>,
 }
 
-/// Reads `48h,14d,8w`.
+/// Parses a retention policy such as `48h,14d,8w`.
 pub fn parse_keep(text: &str) -> Result<Retention, String> {
     const HOUR_MS: u64 = 60 * 60 * 1000;
     let mut keep = Retention { all_ms: 0, days_ms: 0, weeks_ms: 0 };
     for rule in text.split(',').map(str::trim) {
-        let (number, kind, hours) = match rule.chars().last() {
+        let (number, limit_ms, hours) = match rule.chars().last() {
             Some('h') => (rule.trim_end_matches('h'), &mut keep.all_ms, 1),
             Some('d') => (rule.trim_end_matches('d'), &mut keep.days_ms, 24),
             Some('w') => (rule.trim_end_matches('w'), &mut keep.weeks_ms, 24 * 7),
@@ -37,7 +38,7 @@ pub fn parse_keep(text: &str) -> Result<Retention, String> {
             }
         };
         let number: u32 = number.parse().map_err(|error| format!("{rule:?}: {error}"))?;
-        *kind = u64::from(number) * hours * HOUR_MS;
+        *limit_ms = u64::from(number) * hours * HOUR_MS;
     }
     match keep.all_ms {
         0 => Err("it must say for how many hours every moment is kept, such as 48h".into()),
@@ -45,7 +46,7 @@ pub fn parse_keep(text: &str) -> Result<Retention, String> {
     }
 }
 
-/// Reads a revision, a time in UTC, or how long ago a moment was.
+/// Parses a restore point: a revision, a time in UTC, or an age such as `10m`.
 pub fn parse_moment(text: &str) -> Result<RestorePoint, String> {
     if let Ok(revision) = text.parse::<i64>() {
         return match revision {
@@ -58,9 +59,9 @@ pub fn parse_moment(text: &str) -> Result<RestorePoint, String> {
         return Ok(RestorePoint::Time(now_ms().saturating_sub(ago)));
     }
     let time = humantime::parse_rfc3339_weak(text).ok();
-    let since = time.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
-    let since = since.and_then(|since| u64::try_from(since.as_millis()).ok());
-    since.map(RestorePoint::Time).ok_or_else(|| {
+    let unix_time = time.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+    let unix_time = unix_time.and_then(|unix_time| u64::try_from(unix_time.as_millis()).ok());
+    unix_time.map(RestorePoint::Time).ok_or_else(|| {
         "a moment is a revision, a time in UTC such as \"2026-12-31 23:59:00\", or how long ago, \
          such as 10m"
             .into()
@@ -83,8 +84,8 @@ mod tests {
         assert_eq!(parse_moment("1970-01-01T00:01:00.5Z"), Ok(RestorePoint::Time(60_500)));
         let Ok(RestorePoint::Time(ago)) = parse_moment("10m") else { panic!("no time") };
         assert!(now_ms().abs_diff(ago).abs_diff(600_000) < 10_000);
-        for wrong in ["0", "yesterday", ""] {
-            assert!(parse_moment(wrong).is_err(), "{wrong:?}");
+        for invalid in ["0", "yesterday", ""] {
+            assert!(parse_moment(invalid).is_err(), "{invalid:?}");
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Brings each change of the followed cluster into the log of this one. Only the leader does that.
+//! The feed: the leader watches the followed cluster, and proposes each change to this cluster's
+//! log.
 
 use std::convert::Infallible;
 use std::pin::pin;
@@ -16,26 +17,25 @@ use super::replica::Replica;
 use super::source::{Answers, Settings};
 use crate::runtime::sleep;
 
-/// The pause after an error.
-const PAUSE: Duration = Duration::from_millis(500);
-/// The pause after this cluster had no room for the data.
-const FULL_PAUSE: Duration = Duration::from_secs(5 * 60);
-/// How often a watch of some keys is asked for its progress.
-const PROGRESS: Duration = Duration::from_millis(100);
-/// How often the feed polls for leases, compactions and logins.
+/// The delay before a retry.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// The additional delay before a retry if this cluster ran out of space.
+const NO_SPACE_DELAY: Duration = Duration::from_secs(5 * 60);
+/// How often a progress request is sent on a watch of a prefix.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
+/// How often the feed polls for leases, compactions and whether authentication is enabled.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// A watch counts as broken if it stays silent for this long although there are changes.
-const SILENCE_MAX: Duration = Duration::from_secs(10);
+const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A watch of the followed cluster.
 type Watch = Box<dyn Answers<WatchResponse>>;
 
-/// The followed cluster has compacted the history that this one lacks.
+/// The followed cluster has compacted changes that were not replicated yet.
 struct Gap;
 
 impl Replica {
-    /// Follows whenever this member leads. Returns only if trying again would not help, with the
-    /// reason.
+    /// Runs the feed whenever this member leads. Returns only on a permanent error, with its text.
     pub(super) async fn feed(&self) -> String {
         let mut logged = None;
         loop {
@@ -55,9 +55,9 @@ impl Replica {
             if error == Error::NoSpace {
                 // Loading the backup again would fail again.
                 tracing::warn!("the data need a higher --quota-backend-bytes, or more disk");
-                sleep(FULL_PAUSE).await;
+                sleep(NO_SPACE_DELAY).await;
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_DELAY).await;
         }
     }
 
@@ -66,46 +66,46 @@ impl Replica {
         let local = self.local().await?;
         let cluster = self.source.status().await?.header.cluster_id;
         let mut newest = self.source.newest().await?;
-        // A member with data has all of it, unless loading the backup was interrupted.
-        let mut is_whole = self.reached() > 0;
+        // `reached` is 0 until a backup has been imported completely.
+        let mut is_imported = self.reached() > 0;
         if self.member.state().follows.is_some() {
             self.check_history(cluster, newest, &local).await?;
         }
-        self.send(FollowRequest { cluster, incomplete: !is_whole, ..<_>::default() }).await?;
+        self.propose(FollowRequest { cluster, incomplete: !is_imported, ..<_>::default() }).await?;
         loop {
-            // The watch begins before the backup is made, so that no compaction comes between.
-            let watch = self.watch(if is_whole { self.reached() } else { newest } + 1);
-            if !is_whole {
-                self.take_over(cluster).await?;
+            // Open the watch before the backup is made, so that no compaction can come in between.
+            let watch = self.watch(if is_imported { self.reached() } else { newest } + 1);
+            if !is_imported {
+                self.import_backup(cluster).await?;
             }
             let Gap = tokio::select! {
-                gap = self.pass_on(cluster, watch) => gap?,
+                gap = self.replicate_events(cluster, watch) => gap?,
                 error = self.poll(cluster) => return error,
             };
-            tracing::warn!("cluster {cluster:x} has compacted changes that are not here yet");
-            (is_whole, newest) = (false, self.source.newest().await?);
+            tracing::warn!("cluster {cluster:x} has compacted changes that are not replicated yet");
+            (is_imported, newest) = (false, self.source.newest().await?);
         }
     }
 
-    /// Passes on the changes that no watch reports.
+    /// Periodically replicates the changes that no watch reports.
     async fn poll(&self, cluster: u64) -> Result<Infallible, Error> {
         loop {
             sleep(POLL_INTERVAL).await;
-            let part = self.poll_unversioned(cluster).await?;
-            if (part != FollowRequest { cluster, ..<_>::default() }) {
-                self.send(part).await?;
+            let request = self.poll_unversioned(cluster).await?;
+            if (request != FollowRequest { cluster, ..<_>::default() }) {
+                self.propose(request).await?;
             }
         }
     }
 
-    /// Refuses a cluster whose history is not the one that was followed before.
+    /// Fails if the followed cluster's history has diverged from the replicated history.
     async fn check_history(&self, cluster: u64, newest: i64, local: &Local) -> Result<(), Error> {
-        let another = |why: String| {
+        let diverged = |reason: String| {
             Error::Other(
                 Code::FailedPrecondition,
                 format!(
                     "kvorum: the history of cluster {cluster:x} at {} is not the one that was \
-                     followed here: {why}. Was it restored from a backup? To follow it anew, start \
+                     followed here: {reason}. Was it restored from a backup? To follow it anew, start \
                      with an empty data directory",
                     self.source.settings.urls
                 ),
@@ -116,7 +116,7 @@ impl Replica {
         }
         let revision = local.revision;
         if newest < revision {
-            return Err(another(format!("it is at revision {newest}, and {revision} is here")));
+            return Err(diverged(format!("it is at revision {newest}, the replica at {revision}")));
         }
         let Some(ours) = self.newest_changes(revision).await?.pop() else { return Ok(()) };
         let read = RangeRequest { key: ours.key.clone(), revision, ..<_>::default() };
@@ -126,7 +126,7 @@ impl Replica {
         };
         match theirs == Some(ours.clone()) || theirs.is_none() && ours.version == 0 {
             true => Ok(()),
-            false => Err(another(format!("they differ at revision {revision}"))),
+            false => Err(diverged(format!("they differ at revision {revision}"))),
         }
     }
 
@@ -139,12 +139,12 @@ impl Replica {
         self.source.watch(create)
     }
 
-    /// Passes on the events of a watch.
-    async fn pass_on(&self, cluster: u64, mut watch: Watch) -> Result<Gap, Error> {
-        let mut parts = Parts::default();
+    /// Replicates the events of a watch, until it fails or falls behind a compaction.
+    async fn replicate_events(&self, cluster: u64, mut watch: Watch) -> Result<Gap, Error> {
+        let mut batcher = Parts::default();
         // The watch has reported all changes up to this revision.
         let mut revision = 0;
-        let mut next = self.next(&mut watch).await;
+        let mut next = self.next_response(&mut watch).await;
         loop {
             let answer = next.ok_or_else(|| Error::Unavailable("the watch has ended".into()))??;
             let WatchResponse { canceled, compact_revision, cancel_reason, mut events, .. } =
@@ -160,30 +160,32 @@ impl Replica {
                 None => revision = answer.header.revision,
             }
             events.retain(|event| event.kv.key.starts_with(&self.source.settings.prefix));
-            parts.add_events(events);
-            // What has come meanwhile goes into the same request.
-            if !parts.is_full()
+            batcher.add_events(events);
+            // Batch the responses that have already arrived into the same request.
+            if !batcher.is_full()
                 && let Some(ready) = watch.next().now_or_never()
             {
                 next = ready;
                 continue;
             }
-            while let Some(ChangeBatch { rows, more, before }) = parts.take(!answer.fragment) {
-                let part = FollowRequest { cluster, rows, more, before, ..<_>::default() };
-                self.send(part).await?;
+            while let Some(ChangeBatch { rows, more, before }) =
+                batcher.next_batch(!answer.fragment)
+            {
+                let request = FollowRequest { cluster, rows, more, before, ..<_>::default() };
+                self.propose(request).await?;
             }
             if !answer.fragment && revision > self.reached() {
-                // All changes up to here concern other keys.
-                self.send(FollowRequest { cluster, revision, ..<_>::default() }).await?;
+                // The changes up to `revision` are outside the prefix: only advance the revision.
+                self.propose(FollowRequest { cluster, revision, ..<_>::default() }).await?;
             }
-            next = self.next(&mut watch).await;
+            next = self.next_response(&mut watch).await;
         }
     }
 
-    /// The next answer of a watch. A watch of a prefix does not report changes of other keys, so it
-    /// is asked for its progress: at once if a request waits at this member, and regularly for the
-    /// requests at other members.
-    async fn next(&self, watch: &mut Watch) -> Option<Result<WatchResponse, Error>> {
+    /// The next response of a watch. A watch of a prefix does not report changes of other keys, so
+    /// it needs progress requests: at once if a client waits for a revision at this member, and
+    /// periodically for clients that wait at other members.
+    async fn next_response(&self, watch: &mut Watch) -> Option<Result<WatchResponse, Error>> {
         let Settings { prefix, has_progress_requests, .. } = &self.source.settings;
         let needs_progress = *has_progress_requests && !prefix.is_empty();
         let mut stalled = pin!(self.until_stalled());
@@ -192,7 +194,7 @@ impl Replica {
                 answer = watch.next() => return answer,
                 error = &mut stalled => return Some(Err(error)),
                 () = self.progress_wanted.notified(), if needs_progress => {}
-                () = sleep(PROGRESS), if needs_progress => {}
+                () = sleep(PROGRESS_INTERVAL), if needs_progress => {}
             }
             watch.request_progress();
         }
@@ -202,7 +204,7 @@ impl Replica {
     async fn until_stalled(&self) -> Error {
         let mut expected = 0;
         loop {
-            sleep(SILENCE_MAX).await;
+            sleep(STALL_TIMEOUT).await;
             if self.reached() < expected {
                 return Error::Unavailable("the watch has stopped reporting changes".into());
             }

@@ -1,7 +1,8 @@
-//! `kvorum ctl follow finish`: clients move from the followed cluster to this one.
+//! `kvorum ctl follow finish`: the cutover, after which this cluster accepts writes in place of the
+//! followed cluster.
 //!
 //! ```text
-//!  followed cluster   writes … 120 │ alarm CORRUPT: no more writes, reads and watches go on
+//!  followed cluster   writes … 120 │ alarm CORRUPT: writes stop, reads and watches continue
 //!  this cluster       … 118 … 120 ─┴─► 120, then writes of its own: 121 …
 //! ```
 
@@ -11,12 +12,11 @@ use api::maintenance::{AlarmAction, AlarmRequest, AlarmResponse, AlarmType};
 use api::{Code, Error};
 
 use super::replica::Replica;
-use super::unversioned::NEW_LEASES;
+use super::unversioned::MAX_LEASES_PER_POLL;
 use crate::USER_LOG;
 
 impl Replica {
-    /// Stops the writes of the followed cluster, waits for its last one, and lets this cluster take
-    /// writes.
+    /// Blocks writes in the followed cluster, replicates its last changes, and stops following.
     pub(crate) async fn finish(&self) -> Result<FinishResponse, Error> {
         let status = self.source.status().await?;
         let cluster = status.header.cluster_id;
@@ -24,8 +24,8 @@ impl Replica {
             let text = "kvorum: this cluster has only the keys of --follow-prefix";
             return Err(Error::Other(Code::FailedPrecondition, text.into()));
         }
-        // Whatever can fail or take long comes before writes are stopped.
-        self.reach(self.source.newest().await?).await?;
+        // Do the slow and fallible steps first, to keep the write outage short.
+        self.wait_for_revision(self.source.newest().await?).await?;
         let users = self.users().await?;
         let alarm = AlarmRequest {
             action: AlarmAction::Activate.into(),
@@ -33,10 +33,10 @@ impl Replica {
             alarm: AlarmType::Corrupt.into(),
         };
         self.source.call::<AlarmResponse>(alarm).await?;
-        let finished = self.take_last(cluster, users).await.map_err(|error| {
+        let finished = self.replicate_rest(cluster, users).await.map_err(|error| {
             Error::Unavailable(format!(
-                "kvorum: cluster {cluster:x} takes no writes now, and this one does not either: \
-                 {error}. Try again, or let the other one go on with `etcdctl alarm disarm`"
+                "kvorum: neither cluster {cluster:x} nor this cluster accepts writes now: {error}. \
+                 Try again, or unblock cluster {cluster:x} with `etcdctl alarm disarm`"
             ))
         })?;
         tracing::warn!(
@@ -47,23 +47,23 @@ impl Replica {
         Ok(finished)
     }
 
-    async fn take_last(
+    async fn replicate_rest(
         &self,
         cluster: u64,
         users: Option<StoredAuth>,
     ) -> Result<FinishResponse, Error> {
-        self.reach(self.source.newest().await?).await?;
-        let mut part = self.poll_unversioned(cluster).await?;
-        while part.granted.len() == NEW_LEASES {
-            self.send(part).await?;
-            part = self.poll_unversioned(cluster).await?;
+        self.wait_for_revision(self.source.newest().await?).await?;
+        let mut request = self.poll_unversioned(cluster).await?;
+        while request.granted.len() == MAX_LEASES_PER_POLL {
+            self.propose(request).await?;
+            request = self.poll_unversioned(cluster).await?;
         }
-        part.auth = users.or(part.auth);
-        let header = self.send(FollowRequest { finished: true, ..part }).await?.header;
+        request.auth = users.or(request.auth);
+        let header = self.propose(FollowRequest { finished: true, ..request }).await?.header;
         Ok(FinishResponse { header, cluster })
     }
 
-    /// Users and roles with their passwords, which only a backup has; `None` if there are none.
+    /// Loads users, roles and passwords, which needs a backup; `None` if they were never set up.
     async fn users(&self) -> Result<Option<StoredAuth>, Error> {
         let status = self.source.auth_status().await?;
         if status.is_some_and(|status| !status.enabled && status.auth_revision <= 1) {

@@ -1,13 +1,13 @@
-//! Takes over the data of the followed cluster from a backup.
+//! Imports a backup of the followed cluster: at the start, and after falling behind a compaction.
 //!
 //! ```text
 //!  followed  … compacted up to 90 │ 90 … 120      its backup
-//!  this one  … 70                                 what it has followed
-//!                 └ 71 ─────────────────── 120    first deletions of keys that are gone since 70,
-//!                                                 then what the backup has after 70
+//!  replica   … 70                                 replicated so far
+//!                 └ 71 ─────────────────── 120    first tombstones for keys deleted since 70,
+//!                                                 then the backup's rows after 70
 //! ```
 //!
-//! Until all of it is here, this cluster serves no reads.
+//! This cluster serves no reads until the import is complete.
 
 use std::collections::BTreeSet;
 
@@ -24,22 +24,21 @@ use super::parts::{ChangeBatch, Parts};
 use super::replica::Replica;
 use crate::USER_LOG;
 
-/// The position, in its revision, of the first deletion that this server adds: behind all real
-/// ones.
-const ADDED: u32 = 1 << 30;
+/// The first sub-revision of synthesized tombstones. It sorts after all real changes.
+const FIRST_TOMBSTONE_SUB: u32 = 1 << 30;
 
 impl Replica {
     /// Brings this cluster to the state of a backup.
-    pub(super) async fn take_over(&self, cluster: u64) -> Result<()> {
+    pub(super) async fn import_backup(&self, cluster: u64) -> Result<()> {
         let Loaded { rows, compact_revision: compacted, leases: granted, auth } =
             self.source.load().await?;
         let Local { revision, leases, .. } = self.local().await?;
-        let mut gone = match compacted > revision {
-            true => self.gone(&rows, compacted).await?,
+        let mut tombstones = match compacted > revision {
+            true => self.missing_tombstones(&rows, compacted).await?,
             false => Vec::new(),
         };
         tracing::info!(target: USER_LOG, "taking over the data of cluster {cluster:x}");
-        let part = |ChangeBatch { rows, more, before }| FollowRequest {
+        let request = |ChangeBatch { rows, more, before }| FollowRequest {
             cluster,
             rows,
             more,
@@ -48,30 +47,30 @@ impl Replica {
             incomplete: true,
             ..<_>::default()
         };
-        let (mut parts, mut newest) = (Parts::default(), revision);
+        let (mut batcher, mut newest) = (Parts::default(), revision);
         for row in rows {
-            let at =
-                read_key(&row.key).map_err(|why| Error::Invalid(format!("kvorum: {}", why.0)))?;
+            let at = read_key(&row.key)
+                .map_err(|error| Error::Invalid(format!("kvorum: {}", error.0)))?;
             newest = at.main.max(newest);
             if at.main > revision + 1 {
-                // The deletions belong to the first revision that is missing here.
-                gone.drain(..).for_each(|(at, row)| parts.add(at, row));
+                // The tombstones belong to the first revision that the replica lacks.
+                tombstones.drain(..).for_each(|(at, row)| batcher.add(at, row));
             }
-            if at.main > revision && self.follows(&row) {
-                parts.add(at, row);
+            if at.main > revision && self.is_followed(&row) {
+                batcher.add(at, row);
             }
-            while let Some(taken) = parts.take(false) {
-                self.send(part(taken)).await?;
+            while let Some(batch) = batcher.next_batch(false) {
+                self.propose(request(batch)).await?;
             }
         }
-        gone.into_iter().for_each(|(at, row)| parts.add(at, row));
-        while let Some(taken) = parts.take(true) {
-            self.send(part(taken)).await?;
+        tombstones.into_iter().for_each(|(at, row)| batcher.add(at, row));
+        while let Some(batch) = batcher.next_batch(true) {
+            self.propose(request(batch)).await?;
         }
-        let kept: BTreeSet<i64> = granted.iter().map(|lease| lease.id).collect();
-        let ended = leases.iter().map(|lease| lease.id).filter(|id| !kept.contains(id)).collect();
+        let live: BTreeSet<i64> = granted.iter().map(|lease| lease.id).collect();
+        let ended = leases.iter().map(|lease| lease.id).filter(|id| !live.contains(id)).collect();
         let revision = newest.max(compacted);
-        self.send(FollowRequest {
+        self.propose(FollowRequest {
             cluster,
             revision,
             compact_revision: compacted,
@@ -85,16 +84,15 @@ impl Replica {
         Ok(())
     }
 
-    /// Whether a change is of a key that is followed.
-    fn follows(&self, row: &HistoryRow) -> bool {
+    /// Whether a row's key has the followed prefix.
+    fn is_followed(&self, row: &HistoryRow) -> bool {
         let prefix = &self.source.settings.prefix;
         let key = || KeyValue::decode(row.value.clone()).unwrap_or_default().key;
         prefix.is_empty() || key().starts_with(prefix)
     }
 
-    /// Deletions of the keys that exist here and were deleted in the part of history that the
-    /// followed cluster has compacted.
-    async fn gone(
+    /// Synthesizes tombstones for local keys whose deletion the followed cluster has compacted.
+    async fn missing_tombstones(
         &self,
         rows: &[HistoryRow],
         compacted: i64,
@@ -114,6 +112,6 @@ impl Replica {
             let at = Revision { main, sub };
             (at, history_row(at, &row))
         };
-        Ok((ADDED..).zip(keys).map(deletion).collect())
+        Ok((FIRST_TOMBSTONE_SUB..).zip(keys).map(deletion).collect())
     }
 }

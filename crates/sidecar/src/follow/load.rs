@@ -10,13 +10,13 @@ use mvcc::Revision;
 use mvcc::history::history_row;
 
 use super::source::Source;
-use super::unversioned::switched;
+use super::unversioned::with_auth_enabled;
 use crate::runtime::timeout;
 
-/// The keys that one request reads.
+/// The number of keys per range request.
 const PAGE_KEYS: i64 = 200;
 /// The longest wait for the next part of a backup.
-const PART_MAX: Duration = Duration::from_secs(5 * 60);
+const PART_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// The data of the followed cluster.
 pub(super) struct Loaded {
@@ -52,25 +52,25 @@ impl Source {
     }
 
     async fn load_backup(&self) -> Result<Loaded> {
-        let broken = |why: String| {
-            Error::Unavailable(format!("kvorum: the backup of the followed cluster: {why}"))
+        let broken = |reason: String| {
+            Error::Unavailable(format!("kvorum: the backup of the followed cluster: {reason}"))
         };
         let mut stream = self.snapshot();
-        let (mut file, mut left) = (Vec::new(), u64::MAX);
-        while let Some(Some(part)) = timeout(PART_MAX, stream.next()).await {
+        let (mut file, mut remaining) = (Vec::new(), u64::MAX);
+        while let Some(Some(part)) = timeout(PART_TIMEOUT, stream.next()).await {
             let part = part?;
-            if left == u64::MAX {
-                // A checksum follows, which the remaining bytes do not count.
+            if remaining == u64::MAX {
+                // The file ends with a SHA-256 checksum, which `remaining_bytes` does not count.
                 let rest = usize::try_from(part.remaining_bytes).unwrap_or(0);
                 file.reserve_exact(part.blob.len() + rest + 32);
             }
             file.extend_from_slice(&part.blob);
-            left = part.remaining_bytes;
+            remaining = part.remaining_bytes;
         }
-        if left != 0 {
+        if remaining != 0 {
             return Err(broken("it ended before it was complete".into()));
         }
-        read_backup(file.into()).map_err(|why| broken(why.to_string()))
+        read_backup(file.into()).map_err(|reason| broken(reason.to_string()))
     }
 
     async fn load_keys(&self) -> Result<Loaded> {
@@ -92,8 +92,8 @@ impl Source {
         let rows = rows
             .map(|(sub, pair)| history_row(Revision { main: pair.mod_revision, sub }, pair))
             .collect();
-        let auth = switched(StoredAuth::default(), self.ask_auth_enabled().await?);
-        // The next poll brings the leases.
+        let auth = with_auth_enabled(StoredAuth::default(), self.fetch_auth_enabled().await?);
+        // The next poll fetches the leases.
         Ok(Loaded { rows, compact_revision: range.revision, leases: Vec::new(), auth })
     }
 }

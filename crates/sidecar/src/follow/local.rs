@@ -18,7 +18,7 @@ pub(super) struct Local {
 }
 
 impl Replica {
-    /// Reads a part of this cluster's own history, though it may be incomplete.
+    /// Reads a part of the replica's history, even while an import is incomplete.
     async fn history(&self, part: HistoryPartRequest) -> Result<HistoryPartResponse> {
         self.member.call(HistoryPartRequest { incomplete: true, ..part }).await
     }

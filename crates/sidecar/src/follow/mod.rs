@@ -1,5 +1,5 @@
-//! A read replica: this cluster takes over the data of another one, such as an etcd, and then
-//! each of its changes, with the same revisions.
+//! A read replica: this cluster imports the data of another cluster, such as an etcd, and then
+//! replicates each of its changes under the same revision.
 //!
 //! ```text
 //!                  backup, then a watch                    Request::Follow
@@ -8,8 +8,8 @@
 //!           ◄── newest revision? ┴─ router ◄── requests of clients ──► reads, watches ─────┘
 //! ```
 //!
-//! A write is answered once this member has its result. A linearizable read first asks the followed
-//! cluster for its revision, and waits until this member has it, too.
+//! A write is answered once it has been replicated to this member. A linearizable read first asks
+//! the followed cluster for its revision, and waits until this member has reached it.
 
 mod feed;
 mod finish;
@@ -28,7 +28,7 @@ pub(crate) use self::replica::Replica;
 pub use self::source::{Answers, Settings, Source, Upstream};
 use crate::member::Member;
 
-/// Starts to follow. The work ends when this cluster has stopped following.
+/// Spawns the task that follows `source`. The task ends when this cluster stops following.
 pub(crate) fn start(source: Source, member: &Arc<Member>) -> Arc<Replica> {
     let replica = Arc::new(Replica::new(source, member.clone()));
     let running = replica.clone();

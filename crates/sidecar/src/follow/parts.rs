@@ -1,4 +1,4 @@
-//! Divides a history into requests of limited size.
+//! Splits replicated changes into batches that each fit into one `FollowRequest`.
 
 use std::collections::VecDeque;
 
@@ -7,39 +7,38 @@ use api::watch::Event;
 use mvcc::Revision;
 use mvcc::history::history_row;
 
-/// Bytes and rows from which on a request is complete.
-const BYTES: usize = 1024 * 1024;
-const ROWS: usize = 5000;
+/// A batch is full once it reaches this many bytes, or `BATCH_ROWS` rows.
+const BATCH_BYTES: usize = 1024 * 1024;
+const BATCH_ROWS: usize = 5000;
 
-/// Changes that are not sent yet.
+/// A buffer of changes that are not proposed yet.
 #[derive(Default)]
 pub(super) struct Parts {
     rows: VecDeque<(Revision, HistoryRow)>,
     bytes: usize,
-    /// The position of the last change that was added.
+    /// The revision of the last change that was added.
     last: Revision,
-    /// The last revision of which changes were taken, and their number.
+    /// The last revision that batches took changes from, and how many they took from it.
     taken: (i64, u32),
 }
 
 /// The changes for a request.
 pub(super) struct ChangeBatch {
     pub(super) rows: Vec<HistoryRow>,
-    /// Whether the last revision goes on in the next request.
+    /// Whether the last revision continues in the next batch.
     pub(super) more: bool,
-    /// How many changes of the first revision were taken before.
+    /// How many changes of the first revision were in earlier batches.
     pub(super) before: u32,
 }
 
 impl Parts {
-    /// Adds a change.
     pub(super) fn add(&mut self, at: Revision, row: HistoryRow) {
         self.bytes += row.key.len() + row.value.len();
         self.last = at;
         self.rows.push_back((at, row));
     }
 
-    /// Adds the events of a watch of all keys, which come in the order of their changes.
+    /// Adds the events of a watch, and numbers their sub-revisions in order of arrival.
     pub(super) fn add_events(&mut self, events: Vec<Event>) {
         for event in events {
             let main = event.kv.mod_revision;
@@ -49,21 +48,20 @@ impl Parts {
         }
     }
 
-    /// Whether there is enough for a request.
+    /// Whether the buffer holds a full batch.
     pub(super) fn is_full(&self) -> bool {
-        self.bytes >= BYTES || self.rows.len() >= ROWS
+        self.bytes >= BATCH_BYTES || self.rows.len() >= BATCH_ROWS
     }
 
-    /// Takes the changes for the next request. `is_whole` says whether the last revision is
-    /// complete: otherwise one change is held back, so that it is known whether the revision goes
-    /// on.
-    pub(super) fn take(&mut self, is_whole: bool) -> Option<ChangeBatch> {
-        if self.rows.is_empty() || !is_whole && !self.is_full() {
+    /// Removes the next batch. If the last revision may be incomplete, returns `None` until the
+    /// buffer is full, and holds one change back so that [`ChangeBatch::more`] is known.
+    pub(super) fn next_batch(&mut self, is_revision_complete: bool) -> Option<ChangeBatch> {
+        if self.rows.is_empty() || !is_revision_complete && !self.is_full() {
             return None;
         }
         let (mut rows, mut bytes, mut before) = (Vec::new(), 0, None);
-        let kept = usize::from(!is_whole);
-        while self.rows.len() > kept && bytes < BYTES && rows.len() < ROWS {
+        let held_back = usize::from(!is_revision_complete);
+        while self.rows.len() > held_back && bytes < BATCH_BYTES && rows.len() < BATCH_ROWS {
             let Some((at, row)) = self.rows.pop_front() else { break };
             if self.taken.0 != at.main {
                 self.taken = (at.main, 0);
@@ -92,25 +90,25 @@ mod tests {
 
     #[test]
     fn a_revision_is_divided_only_if_it_is_large() {
-        let mut parts = Parts::default();
-        parts.add_events(events(2, 2));
-        assert!(parts.take(false).is_none(), "more of it may come, and there is little");
-        parts.add_events(events(3, ROWS));
-        let taken = parts.take(false).expect("it is full");
-        assert_eq!((taken.rows.len(), taken.more, taken.before), (ROWS, true, 0));
-        parts.add_events(events(4, 1));
-        let taken = parts.take(true).expect("there is a rest");
-        assert_eq!((taken.rows.len(), taken.more, taken.before), (3, false, ROWS as u32 - 2));
-        assert!(parts.take(true).is_none() && parts.bytes == 0);
+        let mut batcher = Parts::default();
+        batcher.add_events(events(2, 2));
+        assert!(batcher.next_batch(false).is_none(), "the buffer is not full");
+        batcher.add_events(events(3, BATCH_ROWS));
+        let batch = batcher.next_batch(false).expect("a full batch");
+        assert_eq!((batch.rows.len(), batch.more, batch.before), (BATCH_ROWS, true, 0));
+        batcher.add_events(events(4, 1));
+        let batch = batcher.next_batch(true).expect("the remaining rows");
+        assert_eq!((batch.rows.len(), batch.more, batch.before), (3, false, BATCH_ROWS as u32 - 2));
+        assert!(batcher.next_batch(true).is_none() && batcher.bytes == 0);
     }
 
     #[test]
     fn the_last_change_is_held_back_until_its_revision_is_complete() {
-        let mut parts = Parts::default();
-        parts.add_events(events(2, ROWS));
-        let taken = parts.take(false).expect("it is full");
-        assert_eq!((taken.rows.len(), taken.more, taken.before), (ROWS - 1, true, 0));
-        let taken = parts.take(true).expect("it was the last one");
-        assert_eq!((taken.rows.len(), taken.more, taken.before), (1, false, ROWS as u32 - 1));
+        let mut batcher = Parts::default();
+        batcher.add_events(events(2, BATCH_ROWS));
+        let batch = batcher.next_batch(false).expect("a full batch");
+        assert_eq!((batch.rows.len(), batch.more, batch.before), (BATCH_ROWS - 1, true, 0));
+        let batch = batcher.next_batch(true).expect("the held-back row");
+        assert_eq!((batch.rows.len(), batch.more, batch.before), (1, false, BATCH_ROWS as u32 - 1));
     }
 }

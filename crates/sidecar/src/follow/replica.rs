@@ -15,9 +15,9 @@ use super::source::Source;
 use crate::member::{Member, lock};
 use crate::runtime::{sleep, timeout};
 
-/// How long a request waits for this member, for example until it has a revision.
-const WAIT_MAX: Duration = Duration::from_secs(7);
-/// The most bytes of the requests that are routed at once.
+/// How long a request waits for this member's state, for example to reach a revision.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(7);
+/// The limit on the total size of the requests that are being routed.
 const ROUTED_BYTES: u64 = 64 * 1024 * 1024;
 /// How often the lag is measured.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
@@ -26,19 +26,19 @@ const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct Replica {
     pub(super) source: Source,
     pub(super) member: Arc<Member>,
-    /// The number of requests for the followed cluster's revision that have begun.
+    /// How many requests for the followed cluster's revision have been started.
     revision_requests: AtomicU64,
-    /// The number of the last such request that has ended, and its result.
+    /// The sequence number and result of the last such request that finished.
     newest: tokio::sync::Mutex<(u64, Result<i64>)>,
-    /// The time at which each token was last allowed to read a range.
-    pub(super) admitted: Mutex<BTreeMap<(String, Bytes, Bytes), u64>>,
+    /// The permission cache: when the followed cluster last allowed a token to read a key range.
+    pub(super) permissions: Mutex<BTreeMap<(String, Bytes, Bytes), u64>>,
     /// A permit for each byte of the requests that are routed.
     pub(super) permits: Arc<Semaphore>,
     /// For each session, a channel that closes once its latest watch request is routed.
     pub(super) last_watch: Mutex<BTreeMap<u64, oneshot::Receiver<()>>>,
-    /// Tells the feed that a request waits for a revision.
+    /// Wakes the feed when a request is waiting for a revision.
     pub(super) progress_wanted: Notify,
-    /// How far behind this member is, as text.
+    /// The lag as text, for error messages.
     lag: Mutex<String>,
 }
 
@@ -50,7 +50,7 @@ impl Replica {
             member,
             revision_requests: AtomicU64::new(0),
             newest: tokio::sync::Mutex::new((0, Ok(0))),
-            admitted: <_>::default(),
+            permissions: <_>::default(),
             permits: Arc::new(Semaphore::new(routed_bytes)),
             last_watch: <_>::default(),
             progress_wanted: Notify::new(),
@@ -59,8 +59,8 @@ impl Replica {
     }
 
     /// Writes a part of the followed cluster's history to the log of this one.
-    pub(super) async fn send(&self, part: FollowRequest) -> Result<FollowResponse> {
-        self.member.call(part).await
+    pub(super) async fn propose(&self, request: FollowRequest) -> Result<FollowResponse> {
+        self.member.call(request).await
     }
 
     /// The revision that this member has reached; 0 while it lacks a part of the history.
@@ -68,29 +68,29 @@ impl Replica {
         self.member.state().reached
     }
 
-    /// Whether clients have to log in. The replicated state counts, too, because this member may be
-    /// cut off from the followed cluster while the leader is not.
+    /// Whether authentication is enabled. Also checks the replicated state, because this member may
+    /// be cut off from the followed cluster while the leader is not.
     pub(super) fn has_auth(&self) -> bool {
         let state = self.member.state();
         state.has_auth || self.source.auth_enabled().unwrap_or(state.reached == 0)
     }
 
-    /// Waits until this member has a revision of the followed cluster.
-    pub(super) async fn reach(&self, revision: i64) -> Result<()> {
+    /// Waits until this member has replicated `revision`.
+    pub(super) async fn wait_for_revision(&self, revision: i64) -> Result<()> {
         if self.reached() < revision {
             self.progress_wanted.notify_one();
         }
         self.wait_for(|state| state.reached >= revision || state.follows == Some(false)).await
     }
 
-    /// Waits until the member's state meets a condition, but no longer than a request may.
+    /// Waits until the member's state meets a condition, for at most [`WAIT_TIMEOUT`].
     pub(super) async fn wait_for(&self, condition: impl FnMut(&MemberState) -> bool) -> Result<()> {
-        let met = timeout(WAIT_MAX, self.member.until(condition)).await;
+        let met = timeout(WAIT_TIMEOUT, self.member.until(condition)).await;
         met.ok_or_else(|| Error::Unavailable(format!("kvorum: this server {}", lock(&self.lag))))
     }
 
-    /// The newest revision of the followed cluster. Callers share a request, but only one that
-    /// began after they came: an earlier one could miss a write that they have seen.
+    /// The newest revision of the followed cluster. Concurrent callers share a request, but only if
+    /// it started after their call: an earlier request could miss a write that they have seen.
     pub(super) async fn newest(&self) -> Result<i64> {
         let begun = self.revision_requests.load(Ordering::SeqCst);
         let mut newest = self.newest.lock().await;
@@ -105,7 +105,7 @@ impl Replica {
     pub(super) async fn measure_lag(&self) -> Infallible {
         loop {
             let behind = async {
-                self.source.ask_auth_enabled().await?;
+                self.source.fetch_auth_enabled().await?;
                 Ok::<_, Error>((self.newest().await? - self.reached()).max(0))
             };
             let behind = behind.await;

@@ -1,4 +1,4 @@
-//! Decides who answers each request of a client: the followed cluster, or this member.
+//! Routes each client request of a replica: to the followed cluster, or to this member.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,21 +14,20 @@ use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use super::replica::Replica;
 use crate::member::lock;
-use crate::runtime::{now_ms, since};
+use crate::runtime::{elapsed_since, now_ms};
 
-/// How long a permission of the followed cluster is cached. A user who has lost it may still read
-/// during this time.
-const ADMITTED_TIME: Duration = Duration::from_secs(2);
-/// The most permissions that are cached.
-const ADMITTED_MAX: usize = 10_000;
-/// The memory of a task that routes a request, besides the request itself.
+/// How long a permission is cached. A user can still read for this long after it is revoked.
+const PERMISSION_TTL: Duration = Duration::from_secs(2);
+/// The maximum number of cached permissions.
+const MAX_PERMISSIONS: usize = 10_000;
+/// The memory overhead of the task that routes a request.
 const TASK_BYTES: usize = 3000;
 
-/// The decision about a request.
+/// Where a request is served.
 enum Route {
-    /// The followed cluster has answered it.
+    /// The followed cluster has served the request, with this response.
     Answered(Box<Response>),
-    /// This member answers it. The followed cluster has checked the user's permission.
+    /// This member serves the request. The followed cluster has checked the user's permission.
     Local,
     /// This cluster no longer follows, so this member checks the permission itself.
     Independent,
@@ -45,26 +44,26 @@ impl Replica {
         let Ok(permit) = self.permits.clone().try_acquire_many_owned(bytes) else {
             return self.member.reply(session, id, Err(Error::TooManyRequests));
         };
-        // Watch requests keep their order, by which clients match them with their answers.
+        // Watch requests must stay in order, because clients match responses to them by order.
         let (done, is_done) = oneshot::channel();
         let is_watch = id == SessionAnswer::WATCH;
         let previous = if is_watch { self.enqueue_watch(session, is_done) } else { None };
-        let this = self.clone();
+        let replica = self.clone();
         self.member.spawn(async move {
             let _held = (permit, done);
-            let route = this.decide(&message).await;
+            let route = replica.decide(&message).await;
             if let Some(previous) = previous {
                 let _ = previous.await;
             }
             match (route, message.credentials_mut()) {
-                (Err(error), _) => return this.member.reply(session, id, Err(error)),
+                (Err(error), _) => return replica.member.reply(session, id, Err(error)),
                 (Ok(Route::Answered(answer)), _) => {
-                    return this.member.reply(session, id, Ok(*answer));
+                    return replica.member.reply(session, id, Ok(*answer));
                 }
                 (Ok(Route::Local), Some(credentials)) => *credentials = Some(Credentials::own()),
                 (Ok(_), _) => {}
             }
-            this.member.host.send(SessionMessage { session, message }.into());
+            replica.member.host.send(SessionMessage { session, message }.into());
         });
     }
 
@@ -82,7 +81,7 @@ impl Replica {
     }
 
     async fn decide(&self, message: &ClientMessage) -> Result<Route> {
-        // Before this cluster knows the followed one, it would seem to be empty.
+        // Until following has begun, this cluster would wrongly appear empty.
         self.wait_for(|state| state.follows.is_some()).await?;
         if self.member.state().follows == Some(false) {
             return Ok(Route::Independent);
@@ -104,13 +103,13 @@ impl Replica {
         let has_auth = self.has_auth();
         let covers = |range: &RangeRequest| source.covers(&range.key, &range.range_end);
         let is_linearizable = match request {
-            // A linearizable read with a login would need two round trips, so it is forwarded.
+            // With authentication, a linearizable read would take two round trips: forward it.
             Request::Range(range) if covers(range) && (range.serializable || !has_auth) => {
-                self.admit(token, &range.key, &range.range_end).await?;
+                self.authorize_read(token, &range.key, &range.range_end).await?;
                 !range.serializable
             }
             Request::RangePart(part) if covers(&part.range) => {
-                self.admit(token, &part.range.key, &part.range.range_end).await?;
+                self.authorize_read(token, &part.range.key, &part.range.range_end).await?;
                 !part.range.serializable
             }
             Request::Txn(txn)
@@ -118,14 +117,14 @@ impl Replica {
             {
                 !check::is_serializable(txn)
             }
-            request => match same_permission(request) {
+            request => match permission_probe(request) {
                 Some(probe) if has_auth => source.send(probe, token).await.map(|_| false)?,
                 Some(_) => false,
                 None => return self.forward(request, token).await,
             },
         };
         if is_linearizable {
-            self.reach(self.newest().await?).await?;
+            self.wait_for_revision(self.newest().await?).await?;
         }
         Ok(Route::Local)
     }
@@ -136,23 +135,24 @@ impl Replica {
             let prefix = String::from_utf8_lossy(&self.source.settings.prefix);
             return Err(Error::Invalid(format!("{text} {prefix:?}")));
         }
-        self.admit(token, &watch.key, &watch.range_end).await?;
+        self.authorize_read(token, &watch.key, &watch.range_end).await?;
         Ok(Route::Local)
     }
 
-    /// Refuses a read that the followed cluster does not allow the caller. First it waits until
-    /// this member has loaded the data.
-    async fn admit(&self, token: &str, key: &Bytes, range_end: &Bytes) -> Result<()> {
-        self.reach(1).await?;
+    /// Waits until this member has imported the data, then fails unless the followed cluster allows
+    /// the caller to read the range.
+    async fn authorize_read(&self, token: &str, key: &Bytes, range_end: &Bytes) -> Result<()> {
+        self.wait_for_revision(1).await?;
         if !self.has_auth() {
             return Ok(());
         }
         let entry = (token.to_owned(), key.clone(), range_end.clone());
-        if lock(&self.admitted).get(&entry).is_some_and(|at| since(*at) < ADMITTED_TIME) {
+        if lock(&self.permissions).get(&entry).is_some_and(|at| elapsed_since(*at) < PERMISSION_TTL)
+        {
             return Ok(());
         }
         let read = RangeRequest {
-            // In a watch, an empty key stands for the lowest one.
+            // In a watch, an empty key stands for the smallest key.
             key: if key.is_empty() { Bytes::from_static(&[0]) } else { key.clone() },
             range_end: range_end.clone(),
             limit: 1,
@@ -161,27 +161,27 @@ impl Replica {
             ..<_>::default()
         };
         self.source.send(read.into(), token).await?;
-        let mut admitted = lock(&self.admitted);
-        if admitted.len() >= ADMITTED_MAX {
-            admitted.clear();
+        let mut permissions = lock(&self.permissions);
+        if permissions.len() >= MAX_PERMISSIONS {
+            permissions.clear();
         }
-        admitted.insert(entry, now_ms());
+        permissions.insert(entry, now_ms());
         Ok(())
     }
 
-    /// Has the followed cluster answer a request, and waits until this member has the result.
+    /// Forwards a request to the followed cluster, and waits until its effect is replicated here.
     async fn forward(&self, request: &Request, token: &str) -> Result<Route> {
         match self.source.send(request.clone(), token).await {
             Ok(answer) => {
-                // Loading a backup can take longer than a lease lives.
+                // Do not wait during an import, or for a keep-alive: leases could expire meanwhile.
                 if self.reached() > 0 && !matches!(request, Request::LeaseKeepAlive(_)) {
                     // The write has taken effect, even if it does not arrive here in time.
-                    let _ = self.reach(answer.header().revision).await;
+                    let _ = self.wait_for_revision(answer.header().revision).await;
                 }
                 Ok(Route::Answered(Box::new(answer)))
             }
             Err(Error::Corrupt) => {
-                // `kvorum ctl follow finish` stops the writes there. They go on here in a moment.
+                // `kvorum ctl follow finish` raises this alarm just before this cluster takes over.
                 let finished = self.wait_for(|state| state.follows == Some(false)).await;
                 finished.map(|()| Route::Independent).map_err(|_| Error::Corrupt)
             }
@@ -192,7 +192,7 @@ impl Replica {
 
 /// For a request about this member or its own cluster: a harmless request that needs the same
 /// permission, so that the followed cluster can check the user. `None` for all other requests.
-fn same_permission(request: &Request) -> Option<Request> {
+fn permission_probe(request: &Request) -> Option<Request> {
     let (any_user, root) = (Request::Status(<_>::default()), Request::RoleList(<_>::default()));
     match request {
         Request::Status(_) | Request::MemberList(_) => Some(any_user),
@@ -208,7 +208,7 @@ fn same_permission(request: &Request) -> Option<Request> {
     }
 }
 
-/// The token of a caller; empty if it has none.
+/// The caller's auth token; empty for an anonymous caller.
 fn token(credentials: Option<&Credentials>) -> &str {
     credentials.map_or("", |credentials| &credentials.token)
 }

@@ -14,10 +14,10 @@ use async_trait::async_trait;
 use crate::member::{lock, typed};
 use crate::runtime::timeout;
 
-/// How long a call may take, as for members of etcd.
-const CALL_MAX: Duration = Duration::from_secs(7);
+/// The timeout of a call, the same as in etcd's server.
+const CALL_TIMEOUT: Duration = Duration::from_secs(7);
 
-/// The transport to the followed cluster. An empty token stands for no user.
+/// The transport to the followed cluster. An empty token makes an anonymous call.
 #[async_trait]
 pub trait Upstream: Send + Sync {
     /// Makes a call, without a time limit.
@@ -26,7 +26,7 @@ pub trait Upstream: Send + Sync {
     /// Opens a watch at once, before its first answer is awaited.
     fn watch(&self, create: WatchCreateRequest, token: &str) -> Box<dyn Answers<WatchResponse>>;
 
-    /// Asks for a backup.
+    /// Opens the stream of a backup.
     fn snapshot(&self, token: &str) -> Box<dyn Answers<SnapshotResponse>>;
 
     /// The reason why no member can be reached now, if it is known.
@@ -35,17 +35,17 @@ pub trait Upstream: Send + Sync {
     }
 }
 
-/// A stream of answers. Dropping it ends the call.
+/// A stream of responses. Dropping it cancels the call.
 #[async_trait]
 pub trait Answers<T>: Send {
-    /// The next answer; `None` at the end. If the future is dropped, no answer is lost.
+    /// The next response; `None` at the end of the stream. This method is cancel safe.
     async fn next(&mut self) -> Option<Result<T>>;
 
     /// Sends a progress request on a watch: see [`Settings::has_progress_requests`].
     fn request_progress(&mut self) {}
 }
 
-/// What to follow, and what the host is able to do.
+/// The cluster and keys to follow, and the capabilities of the host.
 pub struct Settings {
     /// The addresses of the followed cluster, for messages.
     pub urls: String,
@@ -53,12 +53,12 @@ pub struct Settings {
     pub prefix: Bytes,
     /// A user who has the role root, as `NAME:PASSWORD`.
     pub user: Option<String>,
-    /// Whether the host shows a certificate, which may identify a user.
+    /// Whether the host presents a client certificate, which may authenticate it as a user.
     pub has_certificate: bool,
     /// Whether the transport can send progress requests. Otherwise all keys are watched, because
     /// only their events show which revision the followed cluster has reached.
     pub has_progress_requests: bool,
-    /// The most bytes of the followed cluster's data that the host can hold in memory.
+    /// The limit on the followed cluster's data that an import may hold in memory.
     pub memory_bytes: u64,
 }
 
@@ -66,7 +66,7 @@ pub struct Settings {
 pub struct Source {
     upstream: Box<dyn Upstream>,
     pub(super) settings: Settings,
-    /// Whether the cluster asks its clients to log in; `None` until it has answered.
+    /// Whether authentication is enabled in the cluster; `None` until the first check.
     auth_enabled: Mutex<Option<bool>>,
     /// The login of the replica's own user.
     login: Option<AuthenticateRequest>,
@@ -107,7 +107,7 @@ impl Source {
         self.upstream.watch(create, &self.token())
     }
 
-    /// Asks for a backup as the replica's own user.
+    /// Opens the stream of a backup as the replica's own user.
     pub(super) fn snapshot(&self) -> Box<dyn Answers<SnapshotResponse>> {
         self.upstream.snapshot(&self.token())
     }
@@ -118,13 +118,14 @@ impl Source {
         request: impl Into<Request>,
     ) -> Result<A> {
         let request = request.into();
-        let mut answer = self.call_in_time(request.clone(), &self.token()).await;
+        let mut answer = self.call_with_timeout(request.clone(), &self.token()).await;
         if let Err(Error::InvalidAuthToken | Error::UserEmpty | Error::AuthOldRevision) = answer
             && let Some(login) = self.login.clone()
         {
-            let login: AuthenticateResponse = typed(self.call_in_time(login.into(), "").await?)?;
+            let login: AuthenticateResponse =
+                typed(self.call_with_timeout(login.into(), "").await?)?;
             *lock(&self.token) = login.token;
-            answer = self.call_in_time(request, &self.token()).await;
+            answer = self.call_with_timeout(request, &self.token()).await;
         }
         typed(answer?)
     }
@@ -144,7 +145,7 @@ impl Source {
             // Otherwise the client would have the rights of this server's certificate.
             return Err(Error::UserEmpty);
         }
-        self.call_in_time(request, token).await
+        self.call_with_timeout(request, token).await
     }
 
     /// The newest revision of the followed cluster.
@@ -152,7 +153,7 @@ impl Source {
         Ok(self.call::<RangeResponse>(smallest_key()).await?.header.revision)
     }
 
-    /// Whether the followed cluster asked its clients to log in when that was last checked.
+    /// The cached result of [`fetch_auth_enabled`](Self::ask_auth_enabled).
     pub(super) fn auth_enabled(&self) -> Option<bool> {
         *lock(&self.auth_enabled)
     }
@@ -165,21 +166,23 @@ impl Source {
         }
     }
 
-    /// Checks whether the followed cluster asks its clients to log in.
-    pub(super) async fn ask_auth_enabled(&self) -> Result<bool> {
+    /// Checks whether authentication is enabled in the followed cluster.
+    pub(super) async fn fetch_auth_enabled(&self) -> Result<bool> {
         let enabled = match self.settings.has_certificate {
             true => match self.auth_status().await? {
                 Some(status) => status.enabled,
-                None => match self.call_in_time(AuthenticateRequest::default().into(), "").await {
-                    Err(Error::AuthNotEnabled) => false,
-                    Ok(_) | Err(Error::AuthFailed) => true,
-                    Err(error) => return Err(error),
-                },
+                None => {
+                    match self.call_with_timeout(AuthenticateRequest::default().into(), "").await {
+                        Err(Error::AuthNotEnabled) => false,
+                        Ok(_) | Err(Error::AuthFailed) => true,
+                        Err(error) => return Err(error),
+                    }
+                }
             },
-            // This is cheaper for the cluster: an anonymous read, which it refuses then.
+            // A cheaper probe: an anonymous read fails exactly if authentication is enabled.
             false => {
                 let read = RangeRequest { serializable: true, ..smallest_key() };
-                match self.call_in_time(read.into(), "").await {
+                match self.call_with_timeout(read.into(), "").await {
                     Err(Error::UserEmpty | Error::PermissionDenied) => true,
                     answer => answer.map(|_| false)?,
                 }
@@ -189,13 +192,13 @@ impl Source {
         Ok(enabled)
     }
 
-    async fn call_in_time(&self, request: Request, token: &str) -> Result<Response> {
-        timeout(CALL_MAX, self.upstream.call(request, token)).await.unwrap_or_else(|| {
-            let why =
-                self.upstream.connection_error().unwrap_or_else(|| "it takes too long".into());
+    async fn call_with_timeout(&self, request: Request, token: &str) -> Result<Response> {
+        timeout(CALL_TIMEOUT, self.upstream.call(request, token)).await.unwrap_or_else(|| {
+            let reason =
+                self.upstream.connection_error().unwrap_or_else(|| "the request timed out".into());
             let urls = &self.settings.urls;
             Err(Error::Unavailable(format!(
-                "kvorum: the followed cluster at {urls} does not answer: {why}"
+                "kvorum: the followed cluster at {urls} does not answer: {reason}"
             )))
         })
     }

@@ -15,48 +15,48 @@ use api::watch::WatchCreateRequest;
 use super::replica::Replica;
 use crate::runtime::timeout;
 
-/// How long a watch may take to say that its first revision is compacted.
-const COMPACTED_MAX: Duration = Duration::from_millis(500);
-/// The most new leases that one poll takes over.
-pub(super) const NEW_LEASES: usize = 1000;
+/// How long to wait for a watch to report that its start revision is compacted.
+const COMPACTED_TIMEOUT: Duration = Duration::from_millis(500);
+/// The maximum number of new leases that one poll replicates.
+pub(super) const MAX_LEASES_PER_POLL: usize = 1000;
 
 impl Replica {
-    /// What has changed in the followed cluster besides keys.
+    /// Builds a request with the differences between the followed cluster and the replica.
     pub(super) async fn poll_unversioned(&self, cluster: u64) -> Result<FollowRequest, Error> {
         let local = self.local().await?;
-        let mut part = FollowRequest { cluster, ..<_>::default() };
+        let mut request = FollowRequest { cluster, ..<_>::default() };
         let compacted = self.compacted().await?;
         if compacted > local.compact_revision && compacted <= local.revision {
-            part.compact_revision = compacted;
+            request.compact_revision = compacted;
         }
         let theirs = self.source.call::<LeaseLeasesResponse>(LeaseLeasesRequest {}).await?;
         let theirs: BTreeSet<i64> = theirs.leases.iter().map(|lease| lease.id).collect();
         let ours: BTreeSet<i64> = local.leases.iter().map(|lease| lease.id).collect();
-        part.ended = ours.difference(&theirs).copied().collect();
+        request.ended = ours.difference(&theirs).copied().collect();
         for &id in theirs.difference(&ours) {
-            if part.granted.len() == NEW_LEASES {
+            if request.granted.len() == MAX_LEASES_PER_POLL {
                 break;
             }
-            let ask = LeaseTimeToLiveRequest { id, keys: false };
-            let lease = self.source.call::<LeaseTimeToLiveResponse>(ask).await?;
+            let lookup = LeaseTimeToLiveRequest { id, keys: false };
+            let lease = self.source.call::<LeaseTimeToLiveResponse>(lookup).await?;
             if lease.ttl >= 0 {
-                part.granted.push(GrantedLease { id, ttl: lease.granted_ttl });
+                request.granted.push(GrantedLease { id, ttl: lease.granted_ttl });
             }
         }
-        let enabled = self.source.ask_auth_enabled().await?;
+        let enabled = self.source.fetch_auth_enabled().await?;
         if enabled != local.auth.enabled {
-            part.auth = Some(switched(local.auth, enabled));
+            request.auth = Some(with_auth_enabled(local.auth, enabled));
         }
-        Ok(part)
+        Ok(request)
     }
 
-    /// The compact revision of the followed cluster; 0 if there was no compaction. Only a watch of
-    /// compacted history tells it.
+    /// The compact revision of the followed cluster; 0 if there was no compaction. etcd reports it
+    /// only when it cancels a watch of compacted history.
     async fn compacted(&self) -> Result<i64, Error> {
-        // An empty key stands for the lowest one.
+        // An empty key stands for the smallest key.
         let create = WatchCreateRequest { start_revision: 1, ..<_>::default() };
         let mut watch = self.source.watch(create);
-        while let Some(Some(answer)) = timeout(COMPACTED_MAX, watch.next()).await {
+        while let Some(Some(answer)) = timeout(COMPACTED_TIMEOUT, watch.next()).await {
             let answer = answer?;
             if answer.canceled {
                 return Ok(answer.compact_revision);
@@ -66,8 +66,9 @@ impl Replica {
     }
 }
 
-/// Users and roles, with logins switched on or off. The real users come only with a backup.
-pub(super) fn switched(mut auth: StoredAuth, enabled: bool) -> StoredAuth {
+/// Turns authentication on or off, and adds a placeholder root user and role if they are missing.
+/// The real users can only be read from a backup.
+pub(super) fn with_auth_enabled(mut auth: StoredAuth, enabled: bool) -> StoredAuth {
     use api::auth::{ROOT, Role, User};
     (auth.enabled, auth.revision) = (enabled, auth.revision + 1);
     if !auth.users.iter().any(|user| user.name == ROOT) {

@@ -1,0 +1,100 @@
+//! The retention policy, which decides when archived objects are deleted.
+
+use std::collections::BTreeSet;
+
+use crate::name::{Catalog, Name};
+
+/// How long history is kept: all recent changes, and before them daily and weekly full states.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Retention {
+    /// The age up to which every change is kept, in milliseconds.
+    pub all_ms: u64,
+    /// The age up to which one full state per day is kept.
+    pub days_ms: u64,
+    /// The age up to which one full state per week is kept.
+    pub weeks_ms: u64,
+}
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1000;
+
+/// The objects that the policy no longer needs, in the order in which to delete them. End markers
+/// come first, so that a state never looks complete while pieces of it are missing.
+#[must_use]
+pub fn superfluous(catalog: &Catalog, keep: &Retention, now_ms: u64) -> Vec<Name> {
+    let cutoff_ms = now_ms.saturating_sub(keep.all_ms);
+    // Every moment after `cutoff_ms` can be restored from this state.
+    let base = catalog.states.iter().rposition(|(_, marker)| marker.time_ms <= cutoff_ms);
+    let Some(base) = base else { return Vec::new() };
+    let mut periods = BTreeSet::new();
+    let mut is_kept = |time_ms: u64| {
+        let age = now_ms.saturating_sub(time_ms);
+        let daily = age <= keep.days_ms && periods.insert((DAY_MS, time_ms / DAY_MS));
+        let weekly = age <= keep.weeks_ms && periods.insert((DAY_MS * 7, time_ms / (DAY_MS * 7)));
+        daily || weekly
+    };
+    // The oldest state of each day or week is kept, so newer states never change the choice.
+    let deleted: Vec<_> =
+        catalog.states[..base].iter().filter(|(_, marker)| !is_kept(marker.time_ms)).collect();
+    let first = catalog.states[base].0;
+    // A state without an end marker may still be in progress, unless it is older than `first`.
+    let kept: BTreeSet<_> =
+        catalog.states.iter().filter(|state| !deleted.contains(state)).collect();
+    let kept: BTreeSet<_> = kept.into_iter().map(|(state, _)| *state).collect();
+    let pieces = catalog.pieces.iter().filter(|(state, _)| *state < first && !kept.contains(state));
+    let needed = catalog.changes_after(first.revision).len();
+    let changes = &catalog.changes[..catalog.changes.len() - needed];
+    let ends = deleted.iter().map(|&&(state, marker)| Name::End(state, marker));
+    ends.chain(changes.iter().map(|&changes| Name::Changes(changes)))
+        .chain(pieces.map(|&(state, after)| Name::Piece(state, after)))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::name::{ChangesName, Ended, StateName};
+
+    const HOUR_MS: u64 = 60 * 60 * 1000;
+
+    #[test]
+    fn recent_changes_and_daily_and_weekly_states_are_kept() {
+        // 30 days with a state every six hours, and one revision and changes object per hour.
+        let state = |hour: u64| {
+            let state = StateName { revision: hour as i64, random: 1 };
+            (state, Ended { time_ms: hour * HOUR_MS, after_gap: false })
+        };
+        let hours = 30 * 24;
+        let names = (0..hours).flat_map(|hour| {
+            let (name, marker) = state(hour);
+            let states = [Name::Piece(name, 0), Name::End(name, marker)];
+            let changes = ChangesName { after: hour as i64, number: 0 };
+            let states = states.into_iter().filter(move |_| hour % 6 == 0);
+            states.chain([Name::Changes(changes)])
+        });
+        let catalog: Catalog = names.collect();
+        let keep = Retention { all_ms: 48 * HOUR_MS, days_ms: 7 * DAY_MS, weeks_ms: 21 * DAY_MS };
+        let now = hours * HOUR_MS;
+        let deleted: BTreeSet<Name> = superfluous(&catalog, &keep, now).into_iter().collect();
+        let remaining: Catalog =
+            names_of(&catalog).filter(|name| !deleted.contains(name)).collect();
+
+        let first = remaining.changes[0].after as u64;
+        assert_eq!(first, hours - 48, "exactly 48 hours of changes are kept");
+        assert!(remaining.states.contains(&state(first)), "the state before these changes is kept");
+        let older = remaining.states.iter().filter(|(name, _)| (name.revision as u64) < first);
+        // Days 23 to 27, the weeks that begin on days 14 and 21, and the week before from day 9.
+        let days: Vec<i64> = older.map(|(name, _)| name.revision / 24).collect();
+        assert_eq!(days, [9, 14, 21, 23, 24, 25, 26, 27]);
+        for (state, _) in &remaining.states {
+            assert_eq!(remaining.pieces_of(*state).count(), 1, "{state}");
+        }
+        assert_eq!(remaining.pieces.len(), remaining.states.len());
+        assert!(superfluous(&remaining, &keep, now).is_empty(), "a second run deletes nothing");
+    }
+
+    fn names_of(catalog: &Catalog) -> impl Iterator<Item = Name> {
+        let states = catalog.states.iter().map(|&(state, marker)| Name::End(state, marker));
+        let pieces = catalog.pieces.iter().map(|&(state, after)| Name::Piece(state, after));
+        states.chain(pieces).chain(catalog.changes.iter().map(|&name| Name::Changes(name)))
+    }
+}
