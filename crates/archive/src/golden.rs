@@ -3,7 +3,7 @@
 use api::Bytes;
 use api::history::{GrantedLease, HistoryRow, StoredAuth};
 
-use crate::name::{ChangesName, Ended, Name, StateName};
+use crate::name::{ChangesName, EndMarker, Name, StateName};
 use crate::object::{Key, NONCE_BYTES, open, seal};
 use crate::part::{Moment, Part, Unversioned};
 
@@ -54,11 +54,11 @@ fn name_format_is_stable() {
         (Name::Changes(ChangesName { after: 12, number: 3 }), "changes/0000000000000000012-000003"),
         (Name::Piece(state, 4), "states/0000000000000000012-000000ab/0000000000000000004"),
         (
-            Name::End(state, Ended { time_ms: 99, after_gap: false }),
+            Name::End(state, EndMarker { time_ms: 99, after_gap: false }),
             "states/0000000000000000012-000000ab/end-99",
         ),
         (
-            Name::End(state, Ended { time_ms: 99, after_gap: true }),
+            Name::End(state, EndMarker { time_ms: 99, after_gap: true }),
             "states/0000000000000000012-000000ab/end-99-after-gap",
         ),
     ] {

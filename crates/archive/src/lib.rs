@@ -19,7 +19,7 @@ mod part;
 mod rebuild;
 mod retention;
 
-pub use name::{Catalog, ChangesName, Ended, Name, StateName};
+pub use name::{Catalog, ChangesName, EndMarker, Name, StateName};
 pub use object::{Invalid, Key, NONCE_BYTES, open, seal};
 pub use part::{Moment, Part, PartSplitter, Unversioned};
 pub use rebuild::{Gap, Rebuild, Rebuilt, RestorePoint};

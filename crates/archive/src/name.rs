@@ -12,7 +12,7 @@ pub enum Name {
     /// The piece of a full state that begins after the given revision.
     Piece(StateName, i64),
     /// The end marker of a full state. It is written last, completes the state, and has no rows.
-    End(StateName, Ended),
+    End(StateName, EndMarker),
 }
 
 /// The name of an object with changes.
@@ -47,7 +47,7 @@ pub struct StateName {
 
 /// The metadata in the name of a full state's end marker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Ended {
+pub struct EndMarker {
     /// When the state was read, in milliseconds since 1970.
     pub time_ms: u64,
     /// Whether changes before the state are missing from the archive.
@@ -70,10 +70,10 @@ impl Display for Name {
                 write!(f, "{CHANGES}/{after:019}-{number:06}")
             }
             Self::Piece(state, after) => write!(f, "{state}/{after:019}"),
-            Self::End(state, Ended { time_ms, after_gap: false }) => {
+            Self::End(state, EndMarker { time_ms, after_gap: false }) => {
                 write!(f, "{state}/end-{time_ms}")
             }
-            Self::End(state, Ended { time_ms, after_gap: true }) => {
+            Self::End(state, EndMarker { time_ms, after_gap: true }) => {
                 write!(f, "{state}/end-{time_ms}-after-gap")
             }
         }
@@ -101,7 +101,7 @@ impl Name {
                     Some(time) => {
                         let after_gap = time.ends_with("-after-gap");
                         let time_ms = time.trim_end_matches("-after-gap").parse().ok()?;
-                        Self::End(state, Ended { time_ms, after_gap })
+                        Self::End(state, EndMarker { time_ms, after_gap })
                     }
                 }
             }
@@ -116,7 +116,7 @@ impl Name {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Catalog {
     /// The complete full states, oldest first.
-    pub states: Vec<(StateName, Ended)>,
+    pub states: Vec<(StateName, EndMarker)>,
     /// The pieces of all states, complete or not.
     pub pieces: Vec<(StateName, i64)>,
     /// The objects with changes, oldest first.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use api::history::{GrantedLease, HistoryRow};
 use thiserror::Error;
 
-use crate::name::{Catalog, Ended, StateName};
+use crate::name::{Catalog, EndMarker, StateName};
 use crate::part::{Moment, Part, Unversioned};
 
 /// The point in history to restore.
@@ -22,8 +22,8 @@ pub enum RestorePoint {
 impl RestorePoint {
     /// The full state to restore from: the latest state that is not after this point.
     #[must_use]
-    pub fn state(self, catalog: &Catalog) -> Option<(StateName, Ended)> {
-        let before = |(state, marker): &&(StateName, Ended)| match self {
+    pub fn state(self, catalog: &Catalog) -> Option<(StateName, EndMarker)> {
+        let before = |(state, marker): &&(StateName, EndMarker)| match self {
             Self::Newest => true,
             Self::Revision(revision) => state.revision <= revision,
             Self::Time(time_ms) => marker.time_ms <= time_ms,

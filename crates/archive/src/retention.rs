@@ -52,7 +52,7 @@ pub fn superfluous(catalog: &Catalog, keep: &Retention, now_ms: u64) -> Vec<Name
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::name::{ChangesName, Ended, StateName};
+    use crate::name::{ChangesName, EndMarker, StateName};
 
     const HOUR_MS: u64 = 60 * 60 * 1000;
 
@@ -61,7 +61,7 @@ mod tests {
         // 30 days with a state every six hours, and one revision and changes object per hour.
         let state = |hour: u64| {
             let state = StateName { revision: hour as i64, random: 1 };
-            (state, Ended { time_ms: hour * HOUR_MS, after_gap: false })
+            (state, EndMarker { time_ms: hour * HOUR_MS, after_gap: false })
         };
         let hours = 30 * 24;
         let names = (0..hours).flat_map(|hour| {

@@ -4,7 +4,7 @@ use anyhow::{Context, Result, bail, ensure};
 use api::Message as _;
 use api::history::HistoryRow;
 use api::kv::KeyValue;
-use archive::{Catalog, Ended, Name, Rebuild, Rebuilt, RestorePoint, StateName};
+use archive::{Catalog, EndMarker, Name, Rebuild, Rebuilt, RestorePoint, StateName};
 use futures_util::{StreamExt as _, stream};
 
 use super::objects::{Archive, MAX_CONCURRENT};
@@ -108,7 +108,7 @@ impl Archive {
 }
 
 /// The objects of a full state, followed by the changes after it.
-fn objects_to_restore(catalog: &Catalog, state: StateName, marker: Ended) -> Vec<Name> {
+fn objects_to_restore(catalog: &Catalog, state: StateName, marker: EndMarker) -> Vec<Name> {
     let changes =
         catalog.changes_after(state.revision).iter().map(|&changes| Name::Changes(changes));
     catalog.pieces_of(state).chain([Name::End(state, marker)]).chain(changes).collect()

@@ -13,7 +13,7 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use api::history::{HistoryPartRequest, HistoryPartResponse, HistoryRow};
 use api::maintenance::{StatusRequest, StatusResponse};
 use archive::{
-    Catalog, ChangesName, Ended, Moment, Name, Part, PartSplitter, RestorePoint, Retention,
+    Catalog, ChangesName, EndMarker, Moment, Name, Part, PartSplitter, RestorePoint, Retention,
     StateName, Unversioned,
 };
 use mvcc::history::read_key;
@@ -54,7 +54,7 @@ pub(super) struct Series {
     /// The size of the changes archived since the last full state.
     changed_bytes: u64,
     /// Receives the result of the task that writes a full state. Dropping it cancels the task.
-    state_task: Option<oneshot::Receiver<Result<(Ended, Part)>>>,
+    state_task: Option<oneshot::Receiver<Result<(EndMarker, Part)>>>,
 }
 
 impl Series {
@@ -293,10 +293,10 @@ async fn write_state(
     member: &Member,
     cluster: &str,
     after_gap: bool,
-) -> Result<(Ended, Part)> {
+) -> Result<(EndMarker, Part)> {
     let mut splitter = PartSplitter::new(0);
     let random = u32::from_le_bytes(random()?);
-    let (mut state, mut marker) = (None, Ended { time_ms: 0, after_gap });
+    let (mut state, mut marker) = (None, EndMarker { time_ms: 0, after_gap });
     while let Some(request) = splitter.next_request() {
         let response = read_history(member, request).await?;
         let state = *state.get_or_insert_with(|| {
