@@ -23,4 +23,4 @@ pub use name::{Catalog, ChangesName, EndMarker, Name, StateName};
 pub use object::{Invalid, Key, NONCE_BYTES, open, seal};
 pub use part::{Moment, Part, PartSplitter, Unversioned};
 pub use rebuild::{Gap, Rebuild, Rebuilt, RestorePoint};
-pub use retention::{Retention, superfluous};
+pub use retention::{Retention, expired_objects};

@@ -20,7 +20,7 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 /// The objects that the policy no longer needs, in the order in which to delete them. End markers
 /// come first, so that a state never looks complete while pieces of it are missing.
 #[must_use]
-pub fn superfluous(catalog: &Catalog, keep: &Retention, now_ms: u64) -> Vec<Name> {
+pub fn expired_objects(catalog: &Catalog, keep: &Retention, now_ms: u64) -> Vec<Name> {
     let cutoff_ms = now_ms.saturating_sub(keep.all_ms);
     // Every moment after `cutoff_ms` can be restored from this state.
     let base = catalog.states.iter().rposition(|(_, marker)| marker.time_ms <= cutoff_ms);
@@ -74,7 +74,7 @@ mod tests {
         let catalog: Catalog = names.collect();
         let keep = Retention { all_ms: 48 * HOUR_MS, days_ms: 7 * DAY_MS, weeks_ms: 21 * DAY_MS };
         let now = hours * HOUR_MS;
-        let deleted: BTreeSet<Name> = superfluous(&catalog, &keep, now).into_iter().collect();
+        let deleted: BTreeSet<Name> = expired_objects(&catalog, &keep, now).into_iter().collect();
         let remaining: Catalog =
             names_of(&catalog).filter(|name| !deleted.contains(name)).collect();
 
@@ -89,7 +89,7 @@ mod tests {
             assert_eq!(remaining.pieces_of(*state).count(), 1, "{state}");
         }
         assert_eq!(remaining.pieces.len(), remaining.states.len());
-        assert!(superfluous(&remaining, &keep, now).is_empty(), "a second run deletes nothing");
+        assert!(expired_objects(&remaining, &keep, now).is_empty(), "a second run deletes nothing");
     }
 
     fn names_of(catalog: &Catalog) -> impl Iterator<Item = Name> {

@@ -102,7 +102,7 @@ impl Archive {
     /// Deletes the objects that the retention policy no longer needs.
     pub(super) async fn delete_expired(&self, cluster: &str, keep: &Retention) -> Result<()> {
         let catalog = self.catalog(cluster, RestorePoint::Revision(0)).await?;
-        let deleted = archive::superfluous(&catalog, keep, now_ms());
+        let deleted = archive::expired_objects(&catalog, keep, now_ms());
         // Delete end markers first, so that a partly deleted state never looks complete.
         let (ends, others): (Vec<Name>, Vec<Name>) =
             deleted.into_iter().partition(|name| matches!(name, Name::End(..)));
