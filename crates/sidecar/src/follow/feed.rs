@@ -12,7 +12,7 @@ use api::{Bytes, Code, Error, prefix_range};
 use futures_util::FutureExt as _;
 
 use super::local::Local;
-use super::parts::{ChangeBatch, Parts};
+use super::parts::{Batcher, ChangeBatch};
 use super::replica::Replica;
 use super::source::{Answers, Settings};
 use crate::runtime::sleep;
@@ -141,7 +141,7 @@ impl Replica {
 
     /// Replicates the events of a watch, until it fails or falls behind a compaction.
     async fn replicate_events(&self, cluster: u64, mut watch: Watch) -> Result<Gap, Error> {
-        let mut batcher = Parts::default();
+        let mut batcher = Batcher::default();
         // The watch has reported all changes up to this revision.
         let mut revision = 0;
         let mut next = self.next_response(&mut watch).await;

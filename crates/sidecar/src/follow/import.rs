@@ -20,7 +20,7 @@ use mvcc::history::{history_row, read_key};
 
 use super::load::Loaded;
 use super::local::Local;
-use super::parts::{ChangeBatch, Parts};
+use super::parts::{Batcher, ChangeBatch};
 use super::replica::Replica;
 use crate::USER_LOG;
 
@@ -47,7 +47,7 @@ impl Replica {
             incomplete: true,
             ..<_>::default()
         };
-        let (mut batcher, mut newest) = (Parts::default(), revision);
+        let (mut batcher, mut newest) = (Batcher::default(), revision);
         for row in rows {
             let at = read_key(&row.key)
                 .map_err(|error| Error::Invalid(format!("kvorum: {}", error.0)))?;

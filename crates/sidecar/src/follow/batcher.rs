@@ -13,7 +13,7 @@ const BATCH_ROWS: usize = 5000;
 
 /// A buffer of changes that are not proposed yet.
 #[derive(Default)]
-pub(super) struct Parts {
+pub(super) struct Batcher {
     rows: VecDeque<(Revision, HistoryRow)>,
     bytes: usize,
     /// The revision of the last change that was added.
@@ -31,7 +31,7 @@ pub(super) struct ChangeBatch {
     pub(super) before: u32,
 }
 
-impl Parts {
+impl Batcher {
     pub(super) fn add(&mut self, at: Revision, row: HistoryRow) {
         self.bytes += row.key.len() + row.value.len();
         self.last = at;
@@ -90,7 +90,7 @@ mod tests {
 
     #[test]
     fn a_revision_is_divided_only_if_it_is_large() {
-        let mut batcher = Parts::default();
+        let mut batcher = Batcher::default();
         batcher.add_events(events(2, 2));
         assert!(batcher.next_batch(false).is_none(), "the buffer is not full");
         batcher.add_events(events(3, BATCH_ROWS));
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn the_last_change_is_held_back_until_its_revision_is_complete() {
-        let mut batcher = Parts::default();
+        let mut batcher = Batcher::default();
         batcher.add_events(events(2, BATCH_ROWS));
         let batch = batcher.next_batch(false).expect("a full batch");
         assert_eq!((batch.rows.len(), batch.more, batch.before), (BATCH_ROWS - 1, true, 0));
