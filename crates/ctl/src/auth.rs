@@ -20,7 +20,7 @@ pub(crate) async fn status<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
     })
 }
 
-/// Enables authentication. If the user `root` lacks the role `root`, it gets that first.
+/// Enables authentication. Grants the role `root` to the user `root` first, if it is missing.
 pub(crate) async fn enable<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     expect_no_args(&shell, "auth enable command does not accept any arguments")?;
     let client = shell.connect().await?;
@@ -44,10 +44,10 @@ pub(crate) async fn disable<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure>
     Ok(())
 }
 
-/// The commands of `user`.
+/// Runs a subcommand of `user`.
 pub(crate) async fn user<H: Host>(shell: Shell<'_, H>, action: Action) -> Result<(), Failure> {
     let args: Vec<String> = shell.input.args.iter().map(text).collect();
-    let needs = match action {
+    let usage = match action {
         Action::UserAdd => "user add command requires user name as its argument",
         Action::UserDelete => "user delete command requires user name as its argument",
         Action::UserGet => "user get command requires user name as its argument",
@@ -58,28 +58,28 @@ pub(crate) async fn user<H: Host>(shell: Shell<'_, H>, action: Action) -> Result
         }
         _ => "user revoke-role requires user name and role name as its argument",
     };
-    let needs = || Failure::args(needs);
     if action == Action::UserList {
-        expect_no_args(&shell, "user list command requires no arguments")?;
+        expect_no_args(&shell, usage)?;
         let client = shell.connect().await?;
         let answer = client.ask::<methods::UserList>(AuthUserListRequest {}).await?;
         return client.show(&answer, || lines(&answer.users));
     }
     if matches!(action, Action::UserGrantRole | Action::UserRevokeRole) {
-        let [name, role] = <[String; 2]>::try_from(args).map_err(|_| needs())?;
+        let [name, role] = <[String; 2]>::try_from(args).map_err(|_| Failure::args(usage))?;
         let client = shell.connect().await?;
-        let (user, to) = (name.clone(), role.clone());
+        let (user, role_name) = (name.clone(), role.clone());
         return if action == Action::UserGrantRole {
             let request = AuthUserGrantRoleRequest { user: name, role };
             let answer = client.ask::<methods::UserGrantRole>(request).await?;
-            client.show(&answer, || format!("Role {to} is granted to user {user}\n").into())
+            client.show(&answer, || format!("Role {role_name} is granted to user {user}\n").into())
         } else {
             let request = AuthUserRevokeRoleRequest { name, role };
             let answer = client.ask::<methods::UserRevokeRole>(request).await?;
-            client.show(&answer, || format!("Role {to} is revoked from user {user}\n").into())
+            client
+                .show(&answer, || format!("Role {role_name} is revoked from user {user}\n").into())
         };
     }
-    let [name] = <[String; 1]>::try_from(args).map_err(|_| needs())?;
+    let [name] = <[String; 1]>::try_from(args).map_err(|_| Failure::args(usage))?;
     match action {
         Action::UserAdd => add(shell, name).await,
         Action::UserDelete => {
@@ -102,10 +102,10 @@ pub(crate) async fn user<H: Host>(shell: Shell<'_, H>, action: Action) -> Result
 
 async fn add<H: Host>(shell: Shell<'_, H>, name: String) -> Result<(), Failure> {
     let no_password = shell.input.is_on("no-password");
-    let given = shell.input.text("new-user-password").to_owned();
+    let flag_password = shell.input.text("new-user-password").to_owned();
     let (name, password) = match name.split_once(':') {
         _ if no_password => (name, String::new()),
-        _ if !given.is_empty() => (name, given),
+        _ if !flag_password.is_empty() => (name, flag_password),
         Some(("", _)) => return Err(Failure::args("empty user name is not allowed")),
         Some((name, password)) => (name.to_owned(), password.to_owned()),
         None => {
@@ -136,8 +136,8 @@ async fn password<H: Host>(shell: &Shell<'_, H>, name: &str) -> Result<String, F
     if first.is_empty() {
         return Err(Failure::args("empty password"));
     }
-    let again = format!("Type password of {name} again for confirmation: ");
-    match shell.host.password(&again).await.map_err(failed)? == first {
+    let prompt = format!("Type password of {name} again for confirmation: ");
+    match shell.host.password(&prompt).await.map_err(failed)? == first {
         true => Ok(first),
         false => Err(Failure::args("given passwords are different")),
     }
@@ -161,35 +161,35 @@ async fn get<H: Host>(shell: Shell<'_, H>, name: String) -> Result<(), Failure> 
     Ok(())
 }
 
-/// The commands of `role`.
+/// Runs a subcommand of `role`.
 pub(crate) async fn role<H: Host>(shell: Shell<'_, H>, action: Action) -> Result<(), Failure> {
     let args = shell.input.args.clone();
     let name = args.first().map(text).unwrap_or_default();
-    let needs = |count: usize, needs: &str| match args.len() == count {
+    let expect_args = |count: usize, usage: &str| match args.len() == count {
         true => Ok(()),
-        false => Err(Failure::args(needs)),
+        false => Err(Failure::args(usage)),
     };
     match action {
         Action::RoleAdd => {
-            needs(1, "role add command requires role name as its argument")?;
+            expect_args(1, "role add command requires role name as its argument")?;
             let client = shell.connect().await?;
             let request = AuthRoleAddRequest { name: name.clone() };
             let answer = client.ask::<methods::RoleAdd>(request).await?;
             client.show(&answer, || format!("Role {name} created\n").into())
         }
         Action::RoleDelete => {
-            needs(1, "role delete command requires role name as its argument")?;
+            expect_args(1, "role delete command requires role name as its argument")?;
             let client = shell.connect().await?;
             let request = AuthRoleDeleteRequest { role: name.clone() };
             let answer = client.ask::<methods::RoleDelete>(request).await?;
             client.show(&answer, || format!("Role {name} deleted\n").into())
         }
         Action::RoleGet => {
-            needs(1, "role get command requires role name as its argument")?;
+            expect_args(1, "role get command requires role name as its argument")?;
             show_role(&shell.connect().await?, name).await
         }
         Action::RoleList => {
-            needs(0, "role list command requires no arguments")?;
+            expect_args(0, "role list command requires no arguments")?;
             let client = shell.connect().await?;
             let answer = client.ask::<methods::RoleList>(AuthRoleListRequest {}).await?;
             client.show(&answer, || lines(&answer.roles))
@@ -200,16 +200,16 @@ pub(crate) async fn role<H: Host>(shell: Shell<'_, H>, action: Action) -> Result
 }
 
 async fn grant<H: Host>(shell: Shell<'_, H>, name: String, args: &[Bytes]) -> Result<(), Failure> {
-    let [_, what, keys @ ..] = args else { return Err(grant_needs()) };
+    let [_, permission, keys @ ..] = args else { return Err(grant_usage()) };
     if keys.is_empty() {
-        return Err(grant_needs());
+        return Err(grant_usage());
     }
-    let perm_type = match text(what).to_uppercase().as_str() {
+    let perm_type = match text(permission).to_uppercase().as_str() {
         "READ" => PermissionType::Read,
         "WRITE" => PermissionType::Write,
         "READWRITE" => PermissionType::ReadWrite,
         _ => {
-            return Err(Failure::args(format!("invalid permission type: {}", text(what))));
+            return Err(Failure::args(format!("invalid permission type: {}", text(permission))));
         }
     };
     let (key, range_end) = range(&shell.input, keys)?;
@@ -220,37 +220,38 @@ async fn grant<H: Host>(shell: Shell<'_, H>, name: String, args: &[Bytes]) -> Re
     client.show(&answer, || format!("Role {name} updated\n").into())
 }
 
-fn grant_needs() -> Failure {
+fn grant_usage() -> Failure {
     Failure::args(
         "role grant command requires role name, permission type, and key [endkey] as its argument",
     )
 }
 
 async fn revoke<H: Host>(shell: Shell<'_, H>, role: String, args: &[Bytes]) -> Result<(), Failure> {
-    let [_, keys @ ..] = args else { return Err(revoke_needs()) };
-    let named = keys.first().ok_or_else(revoke_needs)?;
+    let [_, keys @ ..] = args else { return Err(revoke_usage()) };
+    let first_key = keys.first().ok_or_else(revoke_usage)?;
     let (key, range_end) = range(&shell.input, keys)?;
     let client = shell.connect().await?;
     let request =
         AuthRoleRevokePermissionRequest { role: role.clone(), key, range_end: range_end.clone() };
     let answer = client.ask::<methods::RoleRevokePermission>(request).await?;
     client.show(&answer, || {
-        let of = match &*range_end {
-            [] => [b"key ", &**named].concat(),
-            [0] => [b"range [", &**named, b", <open ended>"].concat(),
-            end => [b"range [", &**named, b", ", end, b")"].concat(),
+        let range_text = match &*range_end {
+            [] => [b"key ", &**first_key].concat(),
+            [0] => [b"range [", &**first_key, b", <open ended>"].concat(),
+            end => [b"range [", &**first_key, b", ", end, b")"].concat(),
         };
-        [b"Permission of ", &*of, b" is revoked from role ", role.as_bytes(), b"\n"].concat()
+        [b"Permission of ", &*range_text, b" is revoked from role ", role.as_bytes(), b"\n"]
+            .concat()
     })
 }
 
-fn revoke_needs() -> Failure {
-    let needs =
+fn revoke_usage() -> Failure {
+    let usage =
         "role revoke-permission command requires role name and key [endkey] as its argument";
-    Failure::args(needs)
+    Failure::args(usage)
 }
 
-/// The key and the end of the range that arguments and flags name.
+/// Parses the key and the range end from the arguments, `--prefix` and `--from-key`.
 fn range(input: &Input, keys: &[Bytes]) -> Result<(Bytes, Bytes), Failure> {
     let (prefix, from_key) = (input.is_on("prefix"), input.is_on("from-key"));
     let key = keys[0].clone();
@@ -280,21 +281,21 @@ async fn show_role<H: Host>(client: &Client<'_, H>, role: String) -> Result<(), 
     let answer = client.ask::<methods::RoleGet>(request).await?;
     client.show(&answer, || {
         let mut out = format!("Role {role}\n").into_bytes();
-        let all = "\t[, <open ended>\n";
-        for (name, other) in [("Read", PermissionType::Write), ("Write", PermissionType::Read)] {
+        let open_range = "\t[, <open ended>\n";
+        for (name, excluded) in [("Read", PermissionType::Write), ("Write", PermissionType::Read)] {
             out.extend(format!("KV {name}:\n").into_bytes());
             if role == ROOT && answer.perm.is_empty() {
-                out.extend_from_slice(all.as_bytes());
+                out.extend_from_slice(open_range.as_bytes());
             }
-            let allowed = answer.perm.iter().filter(|perm| perm.perm_type() != other);
-            allowed.for_each(|perm| out.extend(keys_of(perm)));
+            let allowed = answer.perm.iter().filter(|perm| perm.perm_type() != excluded);
+            allowed.for_each(|perm| out.extend(format_permission(perm)));
         }
         out
     })
 }
 
-/// A line with the keys that a permission is for.
-fn keys_of(perm: &Permission) -> Vec<u8> {
+/// Formats the key range of a permission as one line.
+fn format_permission(perm: &Permission) -> Vec<u8> {
     let (key, end) = (&*perm.key, &*perm.range_end);
     let mut out = match end {
         [] => [b"\t", key].concat(),

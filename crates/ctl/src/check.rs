@@ -14,25 +14,26 @@ use crate::host::Host;
 use crate::methods;
 use crate::shell::{Client, Failure, Shell, error_text};
 
-const TIME: Duration = Duration::from_secs(60);
+const TEST_DURATION: Duration = Duration::from_secs(60);
 const KEY_BYTES: usize = 256;
 const VALUE_BYTES: usize = 1024;
-/// The most seconds that the slowest put may take.
-const SLOWEST: f64 = 0.5;
-/// The largest standard deviation of all puts, in seconds.
-const DEVIATION: f64 = 0.1;
+/// The test fails if any put takes longer than this.
+const MAX_LATENCY_SECS: f64 = 0.5;
+/// The test fails if the standard deviation of the latencies exceeds this.
+const MAX_STDDEV_SECS: f64 = 0.1;
 
 /// The results of all clients.
 #[derive(Default)]
 struct Results {
     puts: Cell<u32>,
-    seconds: RefCell<Vec<f64>>,
+    /// The latency of each successful put, in seconds.
+    latencies: RefCell<Vec<f64>>,
     errors: RefCell<BTreeMap<String, u32>>,
 }
 
 pub(crate) async fn perf<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let load = shell.input.text("load").to_owned();
-    let (limit, callers) = match load.as_str() {
+    let (target_rate, clients) = match load.as_str() {
         "s" | "small" => (150, 50),
         "m" | "medium" => (1000, 200),
         "l" | "large" => (8000, 500),
@@ -41,12 +42,14 @@ pub(crate) async fn perf<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     };
     let client = shell.connect().await?;
     let (prefix, range_end) = free_prefix(&client).await?;
-    client.host.print_error(format!("{limit} puts a second for {} s\n", TIME.as_secs()).as_bytes());
-    let (seen, since) = (Results::default(), client.host.now());
-    join_all((0..callers).map(|_| puts(&client, &prefix, f64::from(limit), &seen))).await;
-    let took = (client.host.now() - since).as_secs_f64();
+    client.host.print_error(
+        format!("{target_rate} puts a second for {} s\n", TEST_DURATION.as_secs()).as_bytes(),
+    );
+    let (results, started) = (Results::default(), client.host.now());
+    join_all((0..clients).map(|_| puts(&client, &prefix, f64::from(target_rate), &results))).await;
+    let elapsed = (client.host.now() - started).as_secs_f64();
     tidy(&client, prefix, range_end).await?;
-    judge(&client, &seen, took, f64::from(limit))
+    report(&client, &results, elapsed, f64::from(target_rate))
 }
 
 /// The range of `--prefix`. It must not contain keys, because the test deletes the whole range.
@@ -71,18 +74,23 @@ pub(crate) async fn free_prefix<H: Host>(
     }
 }
 
-/// Runs one client, which sends each put when it is due.
-async fn puts<H: Host>(client: &Client<'_, H>, prefix: &Bytes, limit: f64, seen: &Results) {
-    let since = client.host.now();
+/// Runs one client. The clients share a counter that paces their puts to `target_rate` per second.
+async fn puts<H: Host>(
+    client: &Client<'_, H>,
+    prefix: &Bytes,
+    target_rate: f64,
+    results: &Results,
+) {
+    let started = client.host.now();
     loop {
-        let number = seen.puts.replace(seen.puts.get() + 1);
-        let due = Duration::from_secs_f64(f64::from(number) / limit);
-        if due >= TIME {
+        let number = results.puts.replace(results.puts.get() + 1);
+        let due = Duration::from_secs_f64(f64::from(number) / target_rate);
+        if due >= TEST_DURATION {
             return;
         }
-        let early = (since + due).saturating_sub(client.host.now());
-        if !early.is_zero() {
-            client.host.sleep(early).await;
+        let delay = (started + due).saturating_sub(client.host.now());
+        if !delay.is_zero() {
+            client.host.sleep(delay).await;
         }
         let key = format!("{number:0KEY_BYTES$}");
         let put = PutRequest {
@@ -90,18 +98,18 @@ async fn puts<H: Host>(client: &Client<'_, H>, prefix: &Bytes, limit: f64, seen:
             value: vec![0; VALUE_BYTES].into(),
             ..PutRequest::default()
         };
-        let began = client.host.now();
+        let sent_at = client.host.now();
         match client.ask::<methods::Put>(put).await {
             Ok(_) => {
-                let took = (client.host.now() - began).as_secs_f64();
-                seen.seconds.borrow_mut().push(took);
+                let elapsed = (client.host.now() - sent_at).as_secs_f64();
+                results.latencies.borrow_mut().push(elapsed);
             }
-            Err(error) => *seen.errors.borrow_mut().entry(error_text(&error)).or_default() += 1,
+            Err(error) => *results.errors.borrow_mut().entry(error_text(&error)).or_default() += 1,
         }
     }
 }
 
-/// Deletes the keys of the test. With the corresponding flags, also compacts and defragments.
+/// Deletes the test's keys, then applies `--auto-compact` and `--auto-defrag`.
 pub(crate) async fn tidy<H: Host>(
     client: &Client<'_, H>,
     key: Bytes,
@@ -125,18 +133,19 @@ pub(crate) async fn tidy<H: Host>(
     Ok(())
 }
 
-fn judge<H: Host>(
+fn report<H: Host>(
     client: &Client<'_, H>,
-    seen: &Results,
-    took: f64,
-    limit: f64,
+    results: &Results,
+    elapsed: f64,
+    target_rate: f64,
 ) -> Result<(), Failure> {
-    let (seconds, errors) = (seen.seconds.borrow(), seen.errors.borrow());
-    let count = seconds.len() as f64;
-    let mean = seconds.iter().sum::<f64>() / count.max(1.0);
-    let deviation = seconds.iter().map(|one| (one - mean).powi(2)).sum::<f64>() / count.max(1.0);
-    let (rate, deviation) = (count / took, deviation.sqrt());
-    let slowest = seconds.iter().copied().fold(0.0, f64::max);
+    let (latencies, errors) = (results.latencies.borrow(), results.errors.borrow());
+    let count = latencies.len() as f64;
+    let mean = latencies.iter().sum::<f64>() / count.max(1.0);
+    let deviation =
+        latencies.iter().map(|latency| (latency - mean).powi(2)).sum::<f64>() / count.max(1.0);
+    let (rate, deviation) = (count / elapsed, deviation.sqrt());
+    let slowest = latencies.iter().copied().fold(0.0, f64::max);
     let mut lines = Vec::new();
     if !errors.is_empty() {
         lines.push((false, "FAIL: too many errors".to_owned()));
@@ -144,20 +153,20 @@ fn judge<H: Host>(
     for (error, count) in errors.iter() {
         lines.push((false, format!("FAIL: ERROR({error}) -> {count}")));
     }
-    let whole = rate as u64 + 1;
-    lines.push(match rate / limit > 0.9 {
-        true => (true, format!("PASS: Throughput is {whole} writes/s")),
-        false => (false, format!("FAIL: Throughput too low: {whole} writes/s")),
+    let throughput = rate as u64 + 1;
+    lines.push(match rate / target_rate > 0.9 {
+        true => (true, format!("PASS: Throughput is {throughput} writes/s")),
+        false => (false, format!("FAIL: Throughput too low: {throughput} writes/s")),
     });
-    lines.push(match slowest <= SLOWEST {
+    lines.push(match slowest <= MAX_LATENCY_SECS {
         true => (true, format!("PASS: Slowest request took {slowest:.6}s")),
         false => (false, format!("Slowest request took too long: {slowest:.6}s")),
     });
-    lines.push(match deviation <= DEVIATION {
+    lines.push(match deviation <= MAX_STDDEV_SECS {
         true => (true, format!("PASS: Stddev is {deviation:.6}s")),
         false => (false, format!("Stddev too high: {deviation:.6}s")),
     });
-    let passed = lines.iter().all(|(good, _)| *good);
+    let passed = lines.iter().all(|(ok, _)| *ok);
     lines.push((passed, if passed { "PASS" } else { "FAIL" }.to_owned()));
     let text: String = lines.into_iter().map(|(_, line)| line + "\n").collect();
     client.host.print(text.as_bytes());

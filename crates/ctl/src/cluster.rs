@@ -1,4 +1,4 @@
-//! Commands about the cluster as a whole: `member`, `alarm`, `move-leader` and `downgrade`.
+//! Cluster-wide commands: `member`, `alarm`, `follow`, `move-leader` and `downgrade`.
 
 use api::Bytes;
 use api::cluster::*;
@@ -43,12 +43,12 @@ fn row(member: &Member) -> Vec<String> {
     ]
 }
 
-/// The row of an invitation, for the members that may still join.
-fn invitation_row(open: &Invitation) -> Vec<String> {
-    let who = format!("{} may come", open.uses.max(1));
-    let nothing = String::new;
-    let learner = open.is_learner.to_string();
-    vec![format!("{:x}", open.id), "invited".into(), who, nothing(), nothing(), learner]
+/// The row of an open invitation. Its name column shows how many members may still join.
+fn invitation_row(invitation: &Invitation) -> Vec<String> {
+    let name = format!("{} may come", invitation.uses.max(1));
+    let empty = String::new;
+    let learner = invitation.is_learner.to_string();
+    vec![format!("{:x}", invitation.id), "invited".into(), name, empty(), empty(), learner]
 }
 
 /// Formats rows as lines with commas between the items.
@@ -62,8 +62,10 @@ pub(crate) async fn add<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         [name] => text(name),
         args => {
             let urls = args.iter().map(text).filter(|arg| arg.to_lowercase().starts_with("http"));
-            let mean = urls.map(|url| format!(", did you mean --peer-urls={url}"));
-            return Err(Failure::args("too many arguments".to_owned() + &mean.collect::<String>()));
+            let hints = urls.map(|url| format!(", did you mean --peer-urls={url}"));
+            return Err(Failure::args(
+                "too many arguments".to_owned() + &hints.collect::<String>(),
+            ));
         }
     };
     let peer_urls = peer_urls(&shell)?;
@@ -76,17 +78,17 @@ pub(crate) async fn add<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
             answer.member.as_ref().map(|m| (m.id, m.is_learner)).unwrap_or_default();
         let learner = if learner { " as learner " } else { " " };
         let cluster = answer.header.cluster_id;
-        let all = answer.members.iter().flat_map(|member| {
+        let initial_cluster = answer.members.iter().flat_map(|member| {
             let name = if member.id == id { &name } else { &member.name };
             member.peer_urls.iter().map(move |url| format!("{name}={url}"))
         });
-        let all = go::quoted(all.collect::<Vec<_>>().join(",").as_bytes());
+        let initial_cluster = go::quoted(initial_cluster.collect::<Vec<_>>().join(",").as_bytes());
         let (name, urls) = (&name, client.input.text("peer-urls"));
         let (name, urls) = (go::quoted(name.as_bytes()), go::quoted(urls.as_bytes()));
         format!(
             "Member {id:16x} added{learner}to cluster {cluster:16x}\n\n\
              ETCD_NAME={name}\n\
-             ETCD_INITIAL_CLUSTER={all}\n\
+             ETCD_INITIAL_CLUSTER={initial_cluster}\n\
              ETCD_INITIAL_ADVERTISE_PEER_URLS={urls}\n\
              ETCD_INITIAL_CLUSTER_STATE=\"existing\"\n"
         )
@@ -109,7 +111,7 @@ pub(crate) async fn invite<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
     let request = MemberAddRequest { invitation, ..MemberAddRequest::default() };
     let answer = client.call::<methods::MemberAdd>(request).await?;
     client.show(&answer, || {
-        let key = answer.invitation.as_ref().map(|it| Invitation::text(&it.key));
+        let key = answer.invitation.as_ref().map(|created| Invitation::text(&created.key));
         let endpoint = client.endpoints().first().cloned().unwrap_or_default();
         let scheme = if endpoint.contains("://") { "" } else { "http://" };
         let endpoint = endpoint.trim_end_matches('/');
@@ -186,7 +188,7 @@ pub(crate) async fn finish_following<H: Host>(shell: Shell<'_, H>) -> Result<(),
         return Err(Failure::args("follow finish command accepts no arguments"));
     }
     let client = shell.connect().await?;
-    // This takes as long as the last changes need.
+    // No timeout: this waits until the followed cluster's last changes have been copied.
     let answer = client.ask::<methods::FollowFinish>(FinishRequest {}).await?;
     let text = format!(
         "This cluster takes writes from now on, after revision {}.\n\
@@ -217,8 +219,8 @@ pub(crate) async fn move_leader<H: Host>(shell: Shell<'_, H>) -> Result<(), Fail
             format!("Leadership transferred from {leader:x} to {target_id:x}\n").into()
         });
     }
-    let all = client.endpoints().join(" ");
-    Err(Failure::args(format!("no leader endpoint given at [{all}]")))
+    let endpoints = client.endpoints().join(" ");
+    Err(Failure::args(format!("no leader endpoint given at [{endpoints}]")))
 }
 
 pub(crate) async fn downgrade<H: Host>(shell: Shell<'_, H>, action: Action) -> Result<(), Failure> {

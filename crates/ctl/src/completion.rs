@@ -1,6 +1,6 @@
 //! `completion`: prints scripts for completing commands and flags in shells.
 
-use crate::grammar::{Command, CommandKind, Input};
+use crate::grammar::{Command, Input};
 use crate::host::Host;
 use crate::shell::{Failure, text};
 
@@ -31,15 +31,12 @@ pub(crate) fn print<H: Host>(host: &H, name: &str, input: &Input) -> Result<(), 
     Ok(())
 }
 
-/// A path of commands, and the words that may follow it: commands and flags.
-type Line = (String, Vec<String>, Vec<String>);
+/// A command path such as `lease grant`, with the subcommands and flags that may follow it.
+type Candidates = (String, Vec<String>, Vec<String>);
 
-fn lines(root: &Command) -> Vec<Line> {
-    fn add(path: &str, command: &Command, out: &mut Vec<Line>) {
-        let commands = match command.does {
-            CommandKind::Group(commands) => commands,
-            CommandKind::This(_) => &[],
-        };
+fn lines(root: &Command) -> Vec<Candidates> {
+    fn add(path: &str, command: &Command, out: &mut Vec<Candidates>) {
+        let commands = command.commands();
         let flags = command.flags.iter().map(|flag| format!("--{}", flag.name)).collect();
         let names = commands.iter().map(|command| command.name.to_owned()).collect();
         out.push((path.to_owned(), names, flags));
@@ -59,7 +56,7 @@ fn program(name: &str) -> (&str, usize) {
     (words.next().unwrap_or_default(), 1 + words.count())
 }
 
-fn bash(name: &str, lines: &[Line]) -> String {
+fn bash(name: &str, lines: &[Candidates]) -> String {
     let (program, skip) = program(name);
     let cases: String = lines
         .iter()
@@ -88,28 +85,28 @@ complete -o default -F _{program}_complete {program}
     )
 }
 
-fn fish(name: &str, lines: &[Line]) -> String {
+fn fish(name: &str, lines: &[Candidates]) -> String {
     let (program, _) = program(name);
     let mut out = String::new();
     for (path, commands, flags) in lines {
-        let seen = if path.is_empty() {
+        let condition = if path.is_empty() {
             "__fish_use_subcommand".to_owned()
         } else {
             format!("__fish_seen_subcommand_from {}", path.rsplit(' ').next().unwrap_or_default())
         };
         for command in commands {
-            out += &format!("complete -c {program} -n '{seen}' -f -a {command}\n");
+            out += &format!("complete -c {program} -n '{condition}' -f -a {command}\n");
         }
-        let always = path.is_empty();
+        let is_global = path.is_empty();
         for flag in flags {
-            let when = if always { String::new() } else { format!(" -n '{seen}'") };
-            out += &format!("complete -c {program}{when} -l {}\n", flag.trim_start_matches('-'));
+            let guard = if is_global { String::new() } else { format!(" -n '{condition}'") };
+            out += &format!("complete -c {program}{guard} -l {}\n", flag.trim_start_matches('-'));
         }
     }
     out
 }
 
-fn powershell(name: &str, lines: &[Line]) -> String {
+fn powershell(name: &str, lines: &[Candidates]) -> String {
     let (program, skip) = program(name);
     let cases: String = lines
         .iter()

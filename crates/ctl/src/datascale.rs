@@ -14,10 +14,10 @@ use crate::shell::{Client, Failure, Shell, error_text};
 
 const KEY_BYTES: usize = 512;
 const VALUE_BYTES: usize = 512;
-const MEMORY: &str = "process_resident_memory_bytes";
+const MEMORY_METRIC: &str = "process_resident_memory_bytes";
 const MIB: f64 = 1024.0 * 1024.0;
 
-/// The common progress of all clients.
+/// Progress that all clients share.
 #[derive(Default)]
 struct Progress {
     puts: Cell<u32>,
@@ -26,7 +26,7 @@ struct Progress {
 
 pub(crate) async fn datascale<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let load = shell.input.text("load").to_owned();
-    let (count, callers) = match load.as_str() {
+    let (count, clients) = match load.as_str() {
         "s" | "small" => (10_000, 50),
         "m" | "medium" => (100_000, 200),
         "l" | "large" => (1_000_000, 500),
@@ -39,11 +39,11 @@ pub(crate) async fn datascale<H: Host>(shell: Shell<'_, H>) -> Result<(), Failur
     let size = KEY_BYTES + VALUE_BYTES;
     let start = format!(
         "Start data scale check for work load [{count} key-value pairs, {size} bytes per \
-         key-value, {callers} concurrent clients].\n"
+         key-value, {clients} concurrent clients].\n"
     );
     client.host.print(start.as_bytes());
     let progress = Progress::default();
-    join_all((0..callers).map(|_| puts(&client, &prefix, count, &progress))).await;
+    join_all((0..clients).map(|_| puts(&client, &prefix, count, &progress))).await;
     let after = memory(&client, "after").await;
     tidy(&client, prefix, range_end).await?;
     let used = (after? - before) / MIB;
@@ -59,7 +59,7 @@ pub(crate) async fn datascale<H: Host>(shell: Shell<'_, H>) -> Result<(), Failur
     Err(Failure::silent(1))
 }
 
-/// Runs one client, which puts keys until all exist.
+/// Runs one client, until the clients together have put `count` keys.
 async fn puts<H: Host>(client: &Client<'_, H>, prefix: &Bytes, count: u32, progress: &Progress) {
     loop {
         let number = progress.puts.get();
@@ -79,16 +79,16 @@ async fn puts<H: Host>(client: &Client<'_, H>, prefix: &Bytes, count: u32, progr
     }
 }
 
-/// The memory of the member at the first endpoint.
+/// The resident memory of the member at the first endpoint, in bytes.
 async fn memory<H: Host>(client: &Client<'_, H>, when: &str) -> Result<f64, Failure> {
     let metrics = client.host.metrics(client.first()).await;
-    if let Some(bytes) = metrics.as_ref().ok().and_then(|metrics| value(metrics, MEMORY)) {
+    if let Some(bytes) = metrics.as_ref().ok().and_then(|metrics| value(metrics, MEMORY_METRIC)) {
         return Ok(bytes);
     }
     if let Err(why) = metrics {
         client.host.print_error(format!("{why}\n").as_bytes());
     }
-    let line = format!("FAIL: Could not read {MEMORY} {when} the put operations.\n");
+    let line = format!("FAIL: Could not read {MEMORY_METRIC} {when} the put operations.\n");
     client.host.print(line.as_bytes());
     Err(Failure::silent(1))
 }
@@ -109,7 +109,7 @@ mod tests {
         let metrics = "# TYPE process_resident_memory_bytes gauge\n\
                        process_resident_memory_bytes_max 9\n\
                        process_resident_memory_bytes 2.097152e+07\n";
-        assert_eq!(value(metrics, MEMORY), Some(20.0 * MIB));
-        assert_eq!(value("process_resident_memory_bytes 0\n", MEMORY), None);
+        assert_eq!(value(metrics, MEMORY_METRIC), Some(20.0 * MIB));
+        assert_eq!(value("process_resident_memory_bytes 0\n", MEMORY_METRIC), None);
     }
 }

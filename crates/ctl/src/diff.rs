@@ -13,10 +13,10 @@ use crate::host::{Host, ReadRange};
 use crate::methods;
 use crate::shell::{Client, Failure, Shell};
 
-/// Pairs that are read at once.
-const PAGE: i64 = 1000;
+/// Key-value pairs per range request.
+const PAGE_SIZE: i64 = 1000;
 
-/// The pairs of a cluster at one revision.
+/// One side of the diff: a cursor over the key-value pairs at one revision.
 struct Side<'r, 'a> {
     read: &'r ReadRange<'a>,
     /// The request for the next page; `None` after the last one.
@@ -25,7 +25,7 @@ struct Side<'r, 'a> {
 }
 
 impl Side<'_, '_> {
-    /// Reads a page if none is left.
+    /// Reads the next page if the buffer is empty.
     async fn fill(&mut self) -> Result<(), Error> {
         let Some(range) = self.next.take_if(|_| self.pairs.is_empty()) else { return Ok(()) };
         let page = (self.read)(range.clone()).await?;
@@ -33,7 +33,7 @@ impl Side<'_, '_> {
             && let Some(last) = page.kvs.last()
         {
             let key = [&*last.key, &[0]].concat().into();
-            // All pages show the state at one revision.
+            // Pin the revision, so that all pages are consistent.
             let revision = if range.revision > 0 { range.revision } else { page.header.revision };
             self.next = Some(RangeRequest { key, revision, ..range });
         }
@@ -42,7 +42,7 @@ impl Side<'_, '_> {
     }
 }
 
-/// Prints the differences. As `diff` of Unix, it ends with 1 if there are any.
+/// Prints the differences. Exits with 1 if there are any, like Unix `diff`.
 pub(crate) async fn diff<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let prefix = match &*shell.input.args {
         [] => Bytes::new(),
@@ -72,7 +72,7 @@ pub(crate) async fn diff<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     };
     let range = |revision| {
         let (key, range_end) = prefix_range(&prefix);
-        Some(RangeRequest { key, range_end, revision, limit: PAGE, ..<_>::default() })
+        Some(RangeRequest { key, range_end, revision, limit: PAGE_SIZE, ..<_>::default() })
     };
     let side = |read, revision| Side { read, next: range(revision), pairs: VecDeque::new() };
     let (mut old, mut new) = (side(&first, from), side(second.as_ref().unwrap_or(&first), to));
@@ -86,10 +86,10 @@ pub(crate) async fn diff<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
             (None, Some(_)) => Ordering::Greater,
             (Some(old), Some(new)) => old.key.cmp(&new.key),
         };
-        let gone = if order.is_le() { old.pairs.pop_front() } else { None };
-        let come = if order.is_ge() { new.pairs.pop_front() } else { None };
-        if let (Some(gone), Some(come)) = (&gone, &come)
-            && gone.value == come.value
+        let before = if order.is_le() { old.pairs.pop_front() } else { None };
+        let after = if order.is_ge() { new.pairs.pop_front() } else { None };
+        if let (Some(before), Some(after)) = (&before, &after)
+            && before.value == after.value
         {
             continue;
         }
@@ -97,7 +97,7 @@ pub(crate) async fn diff<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         let line = |sign: char, pair: Option<KeyValue>| {
             pair.map(|pair| format!("{sign} {} {}\n", quoted(&pair.key), quoted(&pair.value)))
         };
-        let lines = [line('-', gone), line('+', come)].into_iter().flatten();
+        let lines = [line('-', before), line('+', after)].into_iter().flatten();
         client.host.print(lines.collect::<String>().as_bytes());
     }
     if differ { Err(Failure::silent(1)) } else { Ok(()) }

@@ -20,10 +20,10 @@ use crate::methods;
 use crate::shell::{Client, Failure, Shell, text};
 use crate::watch::Watches;
 
-/// The TTL of a candidate's lease, in seconds.
-const ELECTION_SECONDS: i64 = 60;
+/// The TTL of a candidate's lease.
+const ELECTION_TTL_SECS: i64 = 60;
 
-/// A key in the queue of a lock or an election. It belongs to a lease.
+/// A key in the wait queue of a lock or an election, attached to a lease.
 struct QueuedKey {
     key: Bytes,
     lease: i64,
@@ -33,8 +33,8 @@ struct QueuedKey {
 
 pub(crate) async fn lock<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let [name, command @ ..] = &*shell.input.args.clone() else {
-        let needs = "lock takes a lock name argument and an optional command to execute";
-        return Err(Failure::args(needs));
+        let usage = "lock takes a lock name argument and an optional command to execute";
+        return Err(Failure::args(usage));
     };
     let client = shell.connect().await?;
     let queued = enqueue(&client, name, Bytes::new(), client.input.number("ttl")).await?;
@@ -51,7 +51,7 @@ pub(crate) async fn lock<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         client.host.interrupted().await;
         Ok(())
     };
-    hold(&client, &queued, held, "session expired").await
+    with_lease(&client, &queued, held, "session expired").await
 }
 
 /// Runs a command while the lock is held.
@@ -64,7 +64,7 @@ async fn run<H: Host>(
         vec![("ETCD_LOCK_KEY", text(&queued.key)), ("ETCD_LOCK_REV", queued.revision.to_string())];
     match client.host.run(command, variables).await.map_err(Failure::error)? {
         0 => Ok(()),
-        code => Err(Failure { code, words: Some(format!("exit status {code}")) }),
+        code => Err(Failure { code, message: Some(format!("exit status {code}")) }),
     }
 }
 
@@ -82,7 +82,7 @@ pub(crate) async fn elect<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         }
     };
     let client = shell.connect().await?;
-    let queued = enqueue(&client, &name, proposal, ELECTION_SECONDS).await?;
+    let queued = enqueue(&client, &name, proposal, ELECTION_TTL_SECS).await?;
     let held = async {
         wait(&client, &name, &queued).await?;
         let held = read(&client, &queued.key).await?;
@@ -90,20 +90,20 @@ pub(crate) async fn elect<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         client.host.interrupted().await;
         Ok(())
     };
-    hold(&client, &queued, held, "elect: session expired").await
+    with_lease(&client, &queued, held, "elect: session expired").await
 }
 
 /// Prints the current leader, and each value that it proclaims.
 async fn observe<H: Host>(client: &Client<'_, H>, name: &Bytes) -> Result<(), Failure> {
-    let elected = async {
+    let observing = async {
         let prefix = prefix(name);
-        let mut since = 0;
+        let mut printed_revision = 0;
         loop {
             let first = RangeRequest {
                 sort_target: SortTarget::Create.into(),
                 sort_order: SortOrder::Ascend.into(),
                 limit: 1,
-                ..all(&prefix)
+                ..prefix_request(&prefix)
             };
             let answer = client.ask::<methods::Range>(first).await?;
             let mut watches = Watches::new(client);
@@ -111,31 +111,31 @@ async fn observe<H: Host>(client: &Client<'_, H>, name: &Bytes) -> Result<(), Fa
                 // There is no leader, so wait for the first candidate.
                 let (key, range_end) = (prefix.clone(), prefix_end(&prefix));
                 let start_revision = answer.header.revision + 1;
-                let create = WatchCreateRequest { key, range_end, start_revision, ..NEW };
+                let create =
+                    WatchCreateRequest { key, range_end, start_revision, ..WATCH_DEFAULTS };
                 watches.start(create);
                 watches.next().await;
                 continue;
             };
-            if first.mod_revision > since {
-                since = first.mod_revision;
+            if first.mod_revision > printed_revision {
+                printed_revision = first.mod_revision;
                 client.show(&answer, || client.format.pairs(&answer.kvs))?;
             }
             let (key, start_revision) = (first.key.clone(), answer.header.revision + 1);
-            watches.start(WatchCreateRequest { key, start_revision, ..NEW });
-            // The leader has resigned or proclaimed another value. In both cases, read the leader
-            // again.
+            watches.start(WatchCreateRequest { key, start_revision, ..WATCH_DEFAULTS });
+            // The next event means that the leader resigned or proclaimed a new value.
             if watches.next().await.canceled {
                 return Err(Failure::error("elect: observer lost"));
             }
         }
     };
-    match select(pin!(elected), pin!(client.host.interrupted())).await {
-        Either::Left((ended, _)) => ended,
+    match select(pin!(observing), pin!(client.host.interrupted())).await {
+        Either::Left((result, _)) => result,
         Either::Right(_) => Ok(()),
     }
 }
 
-const NEW: WatchCreateRequest = WatchCreateRequest {
+const WATCH_DEFAULTS: WatchCreateRequest = WatchCreateRequest {
     key: Bytes::new(),
     range_end: Bytes::new(),
     start_revision: 0,
@@ -146,7 +146,7 @@ const NEW: WatchCreateRequest = WatchCreateRequest {
     fragment: false,
 };
 
-/// Adds a key to the queue of a name.
+/// Grants a lease, and puts a key with that lease into the queue of the lock or election `name`.
 async fn enqueue<H: Host>(
     client: &Client<'_, H>,
     name: &Bytes,
@@ -164,7 +164,7 @@ fn prefix(name: &Bytes) -> Bytes {
     [&**name, b"/"].concat().into()
 }
 
-fn all(prefix: &Bytes) -> RangeRequest {
+fn prefix_request(prefix: &Bytes) -> RangeRequest {
     RangeRequest { key: prefix.clone(), range_end: prefix_end(prefix), ..RangeRequest::default() }
 }
 
@@ -180,22 +180,26 @@ async fn wait<H: Host>(
     queued: &QueuedKey,
 ) -> Result<(), Failure> {
     loop {
-        let before = RangeRequest {
+        let predecessor = RangeRequest {
             sort_target: SortTarget::Create.into(),
             sort_order: SortOrder::Descend.into(),
             max_create_revision: queued.revision - 1,
             limit: 1,
-            ..all(&prefix(name))
+            ..prefix_request(&prefix(name))
         };
-        let answer = client.ask::<methods::Range>(before).await?;
-        let Some(before) = answer.kvs.into_iter().next() else { return Ok(()) };
+        let answer = client.ask::<methods::Range>(predecessor).await?;
+        let Some(predecessor) = answer.kvs.into_iter().next() else { return Ok(()) };
         let mut watches = Watches::new(client);
         let start_revision = answer.header.revision + 1;
-        watches.start(WatchCreateRequest { key: before.key, start_revision, ..NEW });
+        watches.start(WatchCreateRequest {
+            key: predecessor.key,
+            start_revision,
+            ..WATCH_DEFAULTS
+        });
         loop {
             let response = watches.next().await;
-            let is_gone = response.events.iter().any(|event| event.kind() == EventType::Delete);
-            if is_gone || response.canceled {
+            let is_deleted = response.events.iter().any(|event| event.kind() == EventType::Delete);
+            if is_deleted || response.canceled {
                 break;
             }
         }
@@ -203,17 +207,17 @@ async fn wait<H: Host>(
 }
 
 /// Renews the lease of a key while `work` runs, and then revokes the lease.
-async fn hold<H: Host>(
+async fn with_lease<H: Host>(
     client: &Client<'_, H>,
     queued: &QueuedKey,
     work: impl Future<Output = Result<(), Failure>>,
     expired: &str,
 ) -> Result<(), Failure> {
-    let ended = match select(pin!(work), pin!(keep(client, queued.lease))).await {
-        Either::Left((ended, _)) => ended,
+    let result = match select(pin!(work), pin!(keep(client, queued.lease))).await {
+        Either::Left((result, _)) => result,
         Either::Right(_) => return Err(Failure::error(expired)),
     };
     // Revoking the lease also deletes the key.
     client.ask::<methods::LeaseRevoke>(LeaseRevokeRequest { id: queued.lease }).await?;
-    ended
+    result
 }

@@ -13,7 +13,7 @@ use crate::methods;
 use crate::print::{Fields, Format, Json, Object, table};
 use crate::shell::{Client, Failure, Shell, error_text};
 
-/// The endpoints: those of `--endpoints`, or with `--cluster` those of all members.
+/// The endpoints in `--endpoints`, or with `--cluster` the client URLs of all members.
 async fn endpoints<H: Host>(client: &Client<'_, H>) -> Result<Vec<String>, Failure> {
     if !client.input.is_on("cluster") {
         return Ok(client.endpoints().to_vec());
@@ -45,24 +45,25 @@ impl Json for Health {
 
 pub(crate) async fn health<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let client = shell.connect().await?;
-    let all = endpoints(&client).await?;
-    let all = join_all(all.into_iter().map(|endpoint| health_of(&client, endpoint))).await;
-    let all = all.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let results = endpoints(&client).await?;
+    let results =
+        join_all(results.into_iter().map(|endpoint| check_health(&client, endpoint))).await;
+    let results = results.into_iter().collect::<Result<Vec<_>, _>>()?;
     match client.format {
         Format::Simple { .. } => {
-            for Health { endpoint, took, error } in &all {
+            for Health { endpoint, took, error } in &results {
                 if error.is_empty() {
-                    let how = "is healthy: successfully committed proposal: took =";
-                    client.host.print(format!("{endpoint} {how} {took}\n").as_bytes());
+                    let verdict = "is healthy: successfully committed proposal: took =";
+                    client.host.print(format!("{endpoint} {verdict} {took}\n").as_bytes());
                 } else {
-                    let how = "is unhealthy: failed to commit proposal:";
-                    client.host.print_error(format!("{endpoint} {how} {error}\n").as_bytes());
+                    let verdict = "is unhealthy: failed to commit proposal:";
+                    client.host.print_error(format!("{endpoint} {verdict} {error}\n").as_bytes());
                 }
             }
         }
         Format::Fields { hex } => {
             let mut fields = Fields::new(hex);
-            for health in &all {
+            for health in &results {
                 fields.quoted("Endpoint", &health.endpoint);
                 fields.put("Health", health.error.is_empty());
                 fields.put("Took", &health.took);
@@ -71,19 +72,19 @@ pub(crate) async fn health<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
             }
             client.print(Some(fields.end().into()))?;
         }
-        Format::Json { .. } => client.print(Some(json(&all)))?,
+        Format::Json { .. } => client.print(Some(json(&results)))?,
         Format::Table => {
             let row = |health: &Health| {
                 let Health { endpoint, took, error } = health;
                 let is_healthy = error.is_empty().to_string();
                 vec![endpoint.clone(), is_healthy, took.clone(), error.clone()]
             };
-            let rows: Vec<_> = all.iter().map(row).collect();
+            let rows: Vec<_> = results.iter().map(row).collect();
             client.print(Some(table(&["endpoint", "health", "took", "error"], &rows).into()))?;
         }
         Format::Protobuf => client.print(None)?,
     }
-    match all.iter().all(|health| health.error.is_empty()) {
+    match results.iter().all(|health| health.error.is_empty()) {
         true => Ok(()),
         false => Err(Failure::error("unhealthy cluster")),
     }
@@ -91,12 +92,15 @@ pub(crate) async fn health<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
 
 /// Checks the health of a member. It is healthy if it reports no alarm and answers a linearizable
 /// read, or refuses the read only because of permissions.
-async fn health_of<H: Host>(client: &Client<'_, H>, endpoint: String) -> Result<Health, Failure> {
+async fn check_health<H: Host>(
+    client: &Client<'_, H>,
+    endpoint: String,
+) -> Result<Health, Failure> {
     let member = client.only(&endpoint)?;
-    let since = client.host.now();
+    let started = client.host.now();
     let read = RangeRequest { key: "health".into(), ..RangeRequest::default() };
     let read = client.call_at::<methods::Range>(&member, read).await;
-    let took = go::shown(client.host.now() - since);
+    let took = go::shown(client.host.now() - started);
     let error = match read {
         Err(error) if error.code() != api::Code::PermissionDenied => error_text(&error),
         _ => match client.call_at::<methods::Alarm>(&member, AlarmRequest::default()).await {
@@ -111,14 +115,14 @@ async fn health_of<H: Host>(client: &Client<'_, H>, endpoint: String) -> Result<
     Ok(Health { endpoint, took, error })
 }
 
-fn json<T: Json>(all: &[T]) -> Vec<u8> {
-    if all.is_empty() {
+fn json<T: Json>(results: &[T]) -> Vec<u8> {
+    if results.is_empty() {
         return b"null\n".into();
     }
     let mut out = String::new();
-    for one in all {
+    for item in results {
         out.push(if out.is_empty() { '[' } else { ',' });
-        one.write(false, &mut out);
+        item.write(false, &mut out);
     }
     (out + "]\n").into()
 }
@@ -139,51 +143,53 @@ impl<A: Json> Json for EndpointAnswer<A> {
     }
 }
 
-/// Sends a request to each endpoint, and reports the failed ones.
-async fn ask_each<H: Host, M: crate::Method>(
+/// Sends a request to each endpoint, and prints any failures. Returns the answers and the last
+/// error. `name` is the answer's key in JSON, and `description` its name in error messages.
+async fn call_each<H: Host, M: crate::Method>(
     client: &Client<'_, H>,
     request: M::Request,
-    (name, called): (&'static str, &str),
+    (name, description): (&'static str, &str),
 ) -> Result<(Vec<EndpointAnswer<M::Response>>, Option<Error>), Failure>
 where
     M::Request: Clone,
 {
-    let (mut all, mut failed) = (Vec::new(), None);
+    let (mut results, mut failed) = (Vec::new(), None);
     for endpoint in endpoints(client).await? {
         let member = client.only(&endpoint)?;
         match client.call_at::<M>(&member, request.clone()).await {
-            Ok(answer) => all.push(EndpointAnswer { endpoint, name, answer }),
+            Ok(answer) => results.push(EndpointAnswer { endpoint, name, answer }),
             Err(error) => {
                 let why = error_text(&error);
-                let line = format!("Failed to get the {called} of endpoint {endpoint} ({why})\n");
+                let line =
+                    format!("Failed to get the {description} of endpoint {endpoint} ({why})\n");
                 client.host.print_error(line.as_bytes());
                 failed = Some(error);
             }
         }
     }
-    Ok((all, failed))
+    Ok((results, failed))
 }
 
 /// Prints the answers. `fields` prints an answer as lines, and `row` as the row of a table.
 fn show<H: Host, A: Json>(
     client: &Client<'_, H>,
-    all: &[EndpointAnswer<A>],
+    results: &[EndpointAnswer<A>],
     names: &[&str],
     fields: impl Fn(&mut Fields, &EndpointAnswer<A>),
     row: impl Fn(&EndpointAnswer<A>) -> Vec<String>,
 ) -> Result<(), Failure> {
-    let rows = || all.iter().map(&row).collect::<Vec<_>>();
+    let rows = || results.iter().map(&row).collect::<Vec<_>>();
     client.print(match client.format {
         Format::Simple { .. } => Some(lines(&rows()).into()),
         Format::Fields { hex } => {
             let mut out = Fields::new(hex);
-            for one in all {
-                fields(&mut out, one);
+            for item in results {
+                fields(&mut out, item);
                 out.line();
             }
             Some(out.end().into())
         }
-        Format::Json { .. } => Some(json(all)),
+        Format::Json { .. } => Some(json(results)),
         Format::Table => Some(table(names, &rows()).into()),
         Format::Protobuf => None,
     })
@@ -191,8 +197,9 @@ fn show<H: Host, A: Json>(
 
 pub(crate) async fn status<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let client = shell.connect().await?;
-    let named = ("Status", "status");
-    let (all, failed) = ask_each::<H, methods::Status>(&client, StatusRequest {}, named).await?;
+    let labels = ("Status", "status");
+    let (results, failed) =
+        call_each::<H, methods::Status>(&client, StatusRequest {}, labels).await?;
     let names = [
         "endpoint",
         "ID",
@@ -230,7 +237,7 @@ pub(crate) async fn status<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
             out.quoted("DowngradeTargetVersion", &downgrade.target_version);
             out.put("DowngradeEnabled", downgrade.enabled);
         };
-    show(&client, &all, &names, fields, |of| status_row(&of.endpoint, &of.answer))?;
+    show(&client, &results, &names, fields, |item| status_row(&item.endpoint, &item.answer))?;
     match failed {
         Some(_) => Err(Failure::silent(1)),
         None => Ok(()),
@@ -264,8 +271,8 @@ fn status_row(endpoint: &str, answer: &StatusResponse) -> Vec<String> {
 pub(crate) async fn hash_kv<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let client = shell.connect().await?;
     let request = HashKvRequest { revision: client.input.number("rev") };
-    let (all, failed) =
-        ask_each::<H, methods::HashKv>(&client, request, ("HashKV", "hash")).await?;
+    let (results, failed) =
+        call_each::<H, methods::HashKv>(&client, request, ("HashKV", "hash")).await?;
     let fields =
         |out: &mut Fields,
          EndpointAnswer { endpoint, answer, .. }: &EndpointAnswer<HashKvResponse>| {
@@ -274,11 +281,11 @@ pub(crate) async fn hash_kv<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure>
             out.put("Hash", answer.hash);
             out.put("HashRevision", answer.hash_revision);
         };
-    let row = |of: &EndpointAnswer<HashKvResponse>| {
-        let (hash, revision) = (of.answer.hash, of.answer.hash_revision);
-        vec![of.endpoint.clone(), hash.to_string(), revision.to_string()]
+    let row = |item: &EndpointAnswer<HashKvResponse>| {
+        let (hash, revision) = (item.answer.hash, item.answer.hash_revision);
+        vec![item.endpoint.clone(), hash.to_string(), revision.to_string()]
     };
-    show(&client, &all, &["endpoint", "hash", "hash_revision"], fields, row)?;
+    show(&client, &results, &["endpoint", "hash", "hash_revision"], fields, row)?;
     failed.map_or(Ok(()), |error| Err(error.into()))
 }
 
@@ -287,17 +294,17 @@ pub(crate) async fn defrag<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
     let mut failed = false;
     for endpoint in endpoints(&client).await? {
         let member = client.only(&endpoint)?;
-        let since = client.host.now();
+        let started = client.host.now();
         let answer = client.call_at::<methods::Defragment>(&member, DefragmentRequest {}).await;
-        let took = go::shown(client.host.now() - since);
+        let took = go::shown(client.host.now() - started);
         match answer {
             Ok(_) => {
-                let done = "Finished defragmenting etcd member";
-                client.host.print(format!("{done}[{endpoint}]. took {took}\n").as_bytes());
+                let outcome = "Finished defragmenting etcd member";
+                client.host.print(format!("{outcome}[{endpoint}]. took {took}\n").as_bytes());
             }
             Err(error) => {
-                let (done, why) = ("Failed to defragment etcd member", error_text(&error));
-                let line = format!("{done}[{endpoint}]. took {took}. ({why})\n");
+                let (outcome, why) = ("Failed to defragment etcd member", error_text(&error));
+                let line = format!("{outcome}[{endpoint}]. took {took}. ({why})\n");
                 client.host.print_error(line.as_bytes());
                 failed = true;
             }

@@ -35,7 +35,7 @@ pub(crate) fn quoted(bytes: &[u8]) -> String {
 }
 
 fn push(out: &mut String, piece: std::fmt::Arguments<'_>) {
-    out.write_fmt(piece).expect("a String takes everything");
+    out.write_fmt(piece).expect("write to a String");
 }
 
 /// Whether Go prints a character without escaping it: letters, marks, numbers, symbols and the
@@ -46,7 +46,7 @@ fn is_printable(c: char) -> bool {
     text.escape_debug().count() == 2
 }
 
-/// Parses a quoted text at the beginning of `text`. Returns its bytes, and the rest of `text`.
+/// Parses a Go string literal at the start of `text`. Returns its bytes and the rest of `text`.
 pub(crate) fn unquoted(text: &str) -> Option<(Vec<u8>, &str)> {
     if let Some(raw) = text.strip_prefix('`') {
         let (raw, rest) = raw.split_once('`')?;
@@ -83,8 +83,8 @@ pub(crate) fn unquoted(text: &str) -> Option<(Vec<u8>, &str)> {
 }
 
 fn digits(rest: &mut std::str::Chars<'_>, count: usize, radix: u32) -> Option<u32> {
-    let (digits, behind) = rest.as_str().split_at_checked(count)?;
-    *rest = behind.chars();
+    let (digits, tail) = rest.as_str().split_at_checked(count)?;
+    *rest = tail.chars();
     let all_digits = digits.chars().all(|c| c.is_digit(radix));
     u32::from_str_radix(digits, radix).ok().filter(|_| all_digits)
 }
@@ -119,7 +119,7 @@ fn sign(text: &str) -> (i64, &str) {
     }
 }
 
-fn unsigned(what: &str, whole: &str, number: &str, base: u32) -> Result<u64, String> {
+fn unsigned(function: &str, input: &str, number: &str, base: u32) -> Result<u64, String> {
     let lower = number.to_ascii_lowercase();
     let (base, digits) = match (base, lower.get(..2)) {
         (0, Some("0x")) => (16, &number[2..]),
@@ -130,14 +130,14 @@ fn unsigned(what: &str, whole: &str, number: &str, base: u32) -> Result<u64, Str
         (base, _) => (base, number),
     };
     if digits.is_empty() || !digits.chars().all(|c| c.is_digit(base)) {
-        let whole = quoted(whole.as_bytes());
-        return Err(format!("strconv.{what}: parsing {whole}: invalid syntax"));
+        let input = quoted(input.as_bytes());
+        return Err(format!("strconv.{function}: parsing {input}: invalid syntax"));
     }
-    u64::from_str_radix(digits, base).map_err(|_| out_of_range(what, whole))
+    u64::from_str_radix(digits, base).map_err(|_| out_of_range(function, input))
 }
 
-fn out_of_range(what: &str, text: &str) -> String {
-    format!("strconv.{what}: parsing {}: value out of range", quoted(text.as_bytes()))
+fn out_of_range(function: &str, text: &str) -> String {
+    format!("strconv.{function}: parsing {}: value out of range", quoted(text.as_bytes()))
 }
 
 /// Units of time, in nanoseconds.
@@ -154,28 +154,28 @@ const UNITS: [(&str, f64); 8] = [
 
 /// Parses a duration such as `1h15m`, `2.5s` or `300ms`. A negative one counts as zero.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let wrong = |why: &str| format!("time: {why} {}", quoted(text.as_bytes()));
+    let error = |why: &str| format!("time: {why} {}", quoted(text.as_bytes()));
     let (sign, mut rest) = sign(text);
     if rest == "0" {
         return Ok(Duration::ZERO);
     }
     if rest.is_empty() {
-        return Err(wrong("invalid duration"));
+        return Err(error("invalid duration"));
     }
     let mut nanos = 0.0;
     while !rest.is_empty() {
         let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
-        let (number, behind) = rest.split_at(end);
-        let number: f64 = number.parse().map_err(|_| wrong("invalid duration"))?;
-        let end = behind.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(behind.len());
-        let (unit, behind) = behind.split_at(end);
+        let (number, tail) = rest.split_at(end);
+        let number: f64 = number.parse().map_err(|_| error("invalid duration"))?;
+        let end = tail.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(tail.len());
+        let (unit, tail) = tail.split_at(end);
         if unit.is_empty() {
-            return Err(wrong("missing unit in duration"));
+            return Err(error("missing unit in duration"));
         }
         let known = UNITS.iter().find(|(name, _)| *name == unit);
-        let unknown = || wrong(&format!("unknown unit {} in duration", quoted(unit.as_bytes())));
+        let unknown = || error(&format!("unknown unit {} in duration", quoted(unit.as_bytes())));
         nanos += number * known.ok_or_else(unknown)?.1;
-        rest = behind;
+        rest = tail;
     }
     Ok(if sign < 0 { Duration::ZERO } else { Duration::from_nanos(nanos as u64) })
 }

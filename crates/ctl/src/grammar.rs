@@ -12,25 +12,23 @@ use crate::go;
 #[derive(Debug)]
 pub(crate) struct Command {
     pub(crate) name: &'static str,
-    /// The arguments that follow its name, for the usage.
+    /// The positional arguments, as shown in the usage line.
     pub(crate) takes: &'static str,
     /// A one-line description.
     pub(crate) about: &'static str,
-    /// The command's flags, which all commands of a group accept.
+    /// The command's flags. Subcommands inherit them.
     pub(crate) flags: &'static [Flag],
     pub(crate) does: CommandKind,
 }
 
-/// The kinds of commands.
 #[derive(Debug)]
 pub(crate) enum CommandKind {
-    /// A group of these commands.
+    /// A group of subcommands.
     Group(&'static [Command]),
     /// A command that runs this action.
     This(crate::Action),
 }
 
-/// A flag.
 #[derive(Debug)]
 pub(crate) struct Flag {
     pub(crate) name: &'static str,
@@ -41,7 +39,7 @@ pub(crate) struct Flag {
     pub(crate) about: &'static str,
 }
 
-/// The kinds of values.
+/// The type of a flag's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// No value, or `=false`.
@@ -49,12 +47,12 @@ pub(crate) enum Kind {
     Int,
     Text,
     Duration,
-    /// Several texts with commas between them.
+    /// Comma-separated strings. Repeating the flag appends to the list.
     List,
 }
 
 impl Command {
-    /// The commands of a group; none if this is a single command.
+    /// The subcommands; empty unless this is a group.
     pub(crate) fn commands(&self) -> &'static [Self] {
         match self.does {
             CommandKind::Group(commands) => commands,
@@ -66,7 +64,7 @@ impl Command {
 /// A parsed command line.
 #[derive(Debug)]
 pub(crate) struct Input {
-    /// The path: root, groups and command.
+    /// The commands from the root down to the selected command.
     pub(crate) path: Vec<&'static Command>,
     /// The values of the given flags, by name.
     pub(crate) set: BTreeMap<&'static str, String>,
@@ -78,7 +76,7 @@ pub(crate) struct Input {
 /// An error in a command line, and the command whose usage to show.
 #[derive(Debug)]
 pub(crate) struct Misused {
-    pub(crate) words: String,
+    pub(crate) message: String,
     pub(crate) path: Vec<&'static Command>,
 }
 
@@ -87,18 +85,18 @@ impl Input {
     pub(crate) fn read(root: &'static Command, words: &[Bytes]) -> Result<Self, Misused> {
         let (path, words) = find(root, words)?;
         let mut input = Self { path, set: BTreeMap::new(), args: Vec::new(), before_dashes: None };
-        match input.take(words) {
+        match input.parse_words(words) {
             Ok(()) => Ok(input),
-            Err(words) => Err(Misused { words, path: input.path }),
+            Err(message) => Err(Misused { message, path: input.path }),
         }
     }
 
-    /// The command.
+    /// The selected command.
     pub(crate) fn command(&self) -> &'static Command {
         self.path.last().expect("a path begins with the root")
     }
 
-    fn take(&mut self, words: Vec<Bytes>) -> Result<(), String> {
+    fn parse_words(&mut self, words: Vec<Bytes>) -> Result<(), String> {
         let mut words = words.into_iter();
         while let Some(word) = words.next() {
             let text = String::from_utf8_lossy(&word);
@@ -133,7 +131,7 @@ impl Input {
             None => text(rest.next()).ok_or_else(|| format!("flag needs an argument: --{name}"))?,
             Some(value) => value,
         };
-        self.put(flag, value)
+        self.set_flag(flag, value)
     }
 
     /// Parses `-n`, `-nvalue`, `-n=value`, `-n value`, or several such flags at once.
@@ -142,35 +140,35 @@ impl Input {
         letters: &str,
         rest: &mut impl Iterator<Item = Bytes>,
     ) -> Result<(), String> {
-        let mut left = letters.chars();
-        while let Some(letter) = left.next() {
+        let mut remaining = letters.chars();
+        while let Some(letter) = remaining.next() {
             let flag = flags(&self.path).find(|flag| flag.short == Some(letter));
             let flag =
                 flag.ok_or_else(|| format!("unknown shorthand flag: {letter:?} in -{letters}"))?;
-            let behind = left.as_str();
-            let value = match behind.strip_prefix('=') {
+            let tail = remaining.as_str();
+            let value = match tail.strip_prefix('=') {
                 Some(value) => value.to_owned(),
                 None if flag.kind == Kind::Bool => {
-                    self.put(flag, "true".into())?;
+                    self.set_flag(flag, "true".into())?;
                     continue;
                 }
-                None if behind.is_empty() => text(rest.next())
+                None if tail.is_empty() => text(rest.next())
                     .ok_or_else(|| format!("flag needs an argument: {letter:?} in -{letters}"))?,
-                None => behind.to_owned(),
+                None => tail.to_owned(),
             };
-            return self.put(flag, value);
+            return self.set_flag(flag, value);
         }
         Ok(())
     }
 
-    fn put(&mut self, flag: &'static Flag, value: String) -> Result<(), String> {
+    fn set_flag(&mut self, flag: &'static Flag, value: String) -> Result<(), String> {
         if let Err(why) = flag.kind.check(&value) {
             let short = flag.short.map(|letter| format!("-{letter}, ")).unwrap_or_default();
             let name = flag.name;
             return Err(format!("invalid argument {value:?} for \"{short}--{name}\" flag: {why}"));
         }
-        let before = self.set.get(flag.name).filter(|_| flag.kind == Kind::List);
-        let value = before.map_or(value.clone(), |before| format!("{before},{value}"));
+        let previous = self.set.get(flag.name).filter(|_| flag.kind == Kind::List);
+        let value = previous.map_or(value.clone(), |previous| format!("{previous},{value}"));
         self.set.insert(flag.name, value);
         Ok(())
     }
@@ -183,7 +181,7 @@ impl Input {
     pub(crate) fn set_if_unset(&mut self, name: &str, value: &str) {
         let flag = self.flag(name).filter(|flag| !self.set.contains_key(flag.name));
         if let Some(flag) = flag {
-            let _ = self.put(flag, value.to_owned());
+            let _ = self.set_flag(flag, value.to_owned());
         }
     }
 
@@ -192,23 +190,20 @@ impl Input {
         self.set.contains_key(name)
     }
 
-    /// The value of a flag, as text.
+    /// The value of a flag, or its default.
     pub(crate) fn text(&self, name: &str) -> &str {
         let default = || self.flag(name).map(|flag| flag.default).unwrap_or_default();
         self.set.get(name).map_or_else(default, String::as_str)
     }
 
-    /// Whether a boolean flag is on.
     pub(crate) fn is_on(&self, name: &str) -> bool {
         go::boolean(self.text(name)).unwrap_or_default()
     }
 
-    /// The value of a flag, as a number.
     pub(crate) fn number(&self, name: &str) -> i64 {
         go::integer(self.text(name), 0).unwrap_or_default()
     }
 
-    /// The value of a flag, as a duration.
     pub(crate) fn duration(&self, name: &str) -> Duration {
         go::duration(self.text(name)).unwrap_or_default()
     }
@@ -259,9 +254,11 @@ pub(crate) fn find(
             continue;
         }
         let commands = path.last().expect("the root").commands();
-        match named(commands, &text) {
+        match match_command(commands, &text) {
             Some(command) => path.push(command),
-            None if path.len() == 1 => return Err(Misused { words: unknown(root, &text), path }),
+            None if path.len() == 1 => {
+                return Err(Misused { message: unknown_command(root, &text), path });
+            }
             None => {
                 rest.push(word);
                 break;
@@ -289,36 +286,37 @@ pub(crate) fn takes_next(path: &[&'static Command], word: &str) -> bool {
     }
 }
 
-/// The command with this name, or the only one whose name begins with it.
-fn named(commands: &'static [Command], name: &str) -> Option<&'static Command> {
+/// Finds a command by its name, or by an unambiguous prefix of it.
+fn match_command(commands: &'static [Command], name: &str) -> Option<&'static Command> {
     let exact = commands.iter().find(|command| command.name == name);
     exact.or_else(|| {
-        let mut like = commands.iter().filter(|command| command.name.starts_with(name));
-        like.next().filter(|_| like.next().is_none() && !name.is_empty())
+        let mut similar = commands.iter().filter(|command| command.name.starts_with(name));
+        similar.next().filter(|_| similar.next().is_none() && !name.is_empty())
     })
 }
 
-fn unknown(root: &'static Command, name: &str) -> String {
-    let mut words = format!("unknown command {} for {:?}", go::quoted(name.as_bytes()), root.name);
-    let mut like: Vec<&str> = root.commands().iter().map(|command| command.name).collect();
-    like.sort_unstable();
-    like.retain(|other| distance(name, other) <= 2 || other.starts_with(&name.to_lowercase()));
-    if !like.is_empty() {
-        words += "\n\nDid you mean this?\n";
-        like.iter().for_each(|name| words += &format!("\t{name}\n"));
+fn unknown_command(root: &'static Command, name: &str) -> String {
+    let mut message =
+        format!("unknown command {} for {:?}", go::quoted(name.as_bytes()), root.name);
+    let mut similar: Vec<&str> = root.commands().iter().map(|command| command.name).collect();
+    similar.sort_unstable();
+    similar.retain(|other| distance(name, other) <= 2 || other.starts_with(&name.to_lowercase()));
+    if !similar.is_empty() {
+        message += "\n\nDid you mean this?\n";
+        similar.iter().for_each(|name| message += &format!("\t{name}\n"));
     }
-    words
+    message
 }
 
 /// The edit distance of two words: the number of letters to add, remove or replace.
 fn distance(a: &str, b: &str) -> usize {
     let mut row: Vec<usize> = (0..=b.chars().count()).collect();
     for (i, x) in a.chars().enumerate() {
-        let mut corner = std::mem::replace(&mut row[0], i + 1);
+        let mut diagonal = std::mem::replace(&mut row[0], i + 1);
         for (j, y) in b.chars().enumerate() {
-            let replaced = corner + usize::from(!x.eq_ignore_ascii_case(&y));
-            corner = row[j + 1];
-            row[j + 1] = replaced.min(row[j] + 1).min(corner + 1);
+            let replaced = diagonal + usize::from(!x.eq_ignore_ascii_case(&y));
+            diagonal = row[j + 1];
+            row[j + 1] = replaced.min(row[j] + 1).min(diagonal + 1);
         }
     }
     row.last().copied().unwrap_or_default()
@@ -331,7 +329,7 @@ mod tests {
 
     fn read(line: &str) -> Result<Input, String> {
         let words: Vec<Bytes> = line.split(' ').map(|word| word.to_owned().into()).collect();
-        Input::read(&ROOT, &words).map_err(|misused| misused.words)
+        Input::read(&ROOT, &words).map_err(|misused| misused.message)
     }
 
     #[test]
@@ -362,7 +360,7 @@ mod tests {
 
     #[test]
     fn invalid_command_lines_get_etcdctls_errors() {
-        for (line, words) in [
+        for (line, message) in [
             ("get --foo", "unknown flag: --foo"),
             ("get a -w", "flag needs an argument: 'w' in -w"),
             ("get a -x", "unknown shorthand flag: 'x' in -x"),
@@ -373,7 +371,7 @@ mod tests {
                  invalid syntax",
             ),
         ] {
-            assert_eq!(read(line).unwrap_err(), words);
+            assert_eq!(read(line).unwrap_err(), message);
         }
     }
 }

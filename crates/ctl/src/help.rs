@@ -36,11 +36,13 @@ pub(crate) fn usage(name: &str, path: &[&'static Command]) -> String {
     let mut out = format!("Usage: {}\n", format!("{called} [FLAGS] {takes}").trim_end());
     if let CommandKind::Group(commands) = command.does {
         out += "\nCommands:\n";
-        out += &columns(commands.iter().map(|one| (one.name.to_owned(), one.about.to_owned())));
+        out += &columns(
+            commands.iter().map(|command| (command.name.to_owned(), command.about.to_owned())),
+        );
     }
     // Global flags are omitted, because there are many. `options` shows them.
     let own = path.iter().skip(1).flat_map(|command| command.flags);
-    let own: Vec<_> = own.map(described).collect();
+    let own: Vec<_> = own.map(flag_row).collect();
     if !own.is_empty() {
         out += "\nFlags:\n";
         out += &columns(own.into_iter());
@@ -48,7 +50,7 @@ pub(crate) fn usage(name: &str, path: &[&'static Command]) -> String {
     out + &format!("\n`{name} options` shows the flags that all commands take.\n")
 }
 
-/// The global flags.
+/// The help text for the global flags.
 pub(crate) fn options(root: &Command) -> String {
     let variables = match root.name {
         "etcdctl" => "\nA variable ETCDCTL_NAME sets the flag --name, unless it is given.\n",
@@ -56,13 +58,13 @@ pub(crate) fn options(root: &Command) -> String {
     };
     format!(
         "All commands take these flags:\n\n{}{variables}",
-        columns(root.flags.iter().map(described))
+        columns(root.flags.iter().map(flag_row))
     )
 }
 
-fn described(flag: &Flag) -> (String, String) {
+fn flag_row(flag: &Flag) -> (String, String) {
     let short = flag.short.map_or("    ".to_owned(), |letter| format!("-{letter}, "));
-    let (takes, default) = match (flag.kind, flag.default) {
+    let (placeholder, default) = match (flag.kind, flag.default) {
         (Kind::Bool, "true") => ("[=false]", ""),
         (Kind::Bool, _) => ("", ""),
         (Kind::Int, "0") => (" N", ""),
@@ -71,7 +73,7 @@ fn described(flag: &Flag) -> (String, String) {
         (Kind::Text | Kind::List, default) => (" TEXT", default),
     };
     let default = if default.is_empty() { String::new() } else { format!(" [{default}]") };
-    (format!("{short}--{}{takes}", flag.name), format!("{}{default}", flag.about))
+    (format!("{short}--{}{placeholder}", flag.name), format!("{}{default}", flag.about))
 }
 
 fn columns(rows: impl Iterator<Item = (String, String)> + Clone) -> String {

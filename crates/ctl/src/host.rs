@@ -13,7 +13,7 @@ pub type ReadRange<'a> = Box<
     dyn Fn(RangeRequest) -> Pin<Box<dyn Future<Output = Result<RangeResponse, Error>> + 'a>> + 'a,
 >;
 
-/// The environment in which commands run: a process or a page.
+/// The environment in which commands run: a native process or a browser page.
 pub trait Host {
     /// A connection to members.
     type Cluster: Cluster;
@@ -50,12 +50,12 @@ pub trait Host {
     fn rest(&self) -> impl Future<Output = Vec<u8>>;
 
     /// Asks for a password without showing the input.
-    fn password(&self, question: &str) -> impl Future<Output = Result<String, String>>;
+    fn password(&self, prompt: &str) -> impl Future<Output = Result<String, String>>;
 
-    /// The time since a fixed moment.
+    /// The monotonic time since an arbitrary origin.
     fn now(&self) -> Duration;
 
-    /// Waits.
+    /// Sleeps for the given time.
     fn sleep(&self, time: Duration) -> impl Future<Output = ()>;
 
     /// Waits until the user interrupts the command.
@@ -90,32 +90,32 @@ pub trait File {
 /// The addresses of a cluster, with the settings for connecting to it.
 #[derive(Clone, Debug, Default)]
 pub struct Target {
-    /// Addresses of members; any of them may answer.
+    /// Addresses of members. A call may be sent to any of them.
     pub endpoints: Vec<String>,
-    /// The time limit for a new connection.
+    /// The timeout for establishing a connection.
     pub dial_timeout: Duration,
     /// The idle time after which a ping checks a connection.
     pub keepalive_time: Duration,
-    /// The time limit for the answer to the ping.
+    /// The timeout for the reply to a keepalive ping.
     pub keepalive_timeout: Duration,
     /// The token for all calls, if the user has logged in.
     pub token: Option<String>,
     /// Whether to use TLS for members whose address has no scheme.
     pub tls: bool,
-    /// The file with the authorities that sign the members' certificates, in PEM.
+    /// The PEM file with the CA certificates that verify the members.
     pub authority: Option<String>,
     /// The files with the client's certificate and its key, in PEM.
     pub certificate: Option<(String, String)>,
-    /// Whether to accept any certificate.
+    /// Whether to skip the verification of the members' certificates.
     pub takes_any: bool,
 }
 
 /// A connection to the members of a cluster.
 pub trait Cluster {
-    /// A stream of a call's messages.
+    /// The stream type of a streaming call.
     type Stream<M: Method>: Stream<M>;
 
-    /// Sends a request and waits for its answer, without a time limit.
+    /// Sends a request and waits for its answer, without a timeout.
     fn call<M: Method>(
         &self,
         request: M::Request,
@@ -124,15 +124,15 @@ pub trait Cluster {
     /// Opens a stream with its first request.
     fn open<M: Method>(&self, first: M::Request) -> Self::Stream<M>;
 
-    /// The reason why no member can be reached now.
+    /// The reason why no member can be reached, if that is the case.
     fn connection_error(&self) -> Option<String>;
 }
 
-/// A call with any number of requests and answers.
+/// A streaming call.
 pub trait Stream<M: Method> {
     /// Sends another request.
     fn send(&mut self, request: M::Request);
 
-    /// The next answer; `None` at the end. If the future is dropped, no answer is lost.
+    /// Receives the next answer; `None` at the end of the stream. Cancel safe.
     fn next(&mut self) -> impl Future<Output = Option<Result<M::Response, Error>>>;
 }

@@ -13,8 +13,8 @@ use crate::methods;
 use crate::print::Format;
 use crate::shell::{Client, Failure, Shell, text};
 
-/// The number of pairs in a page of a long list. Each page is printed before the next is read.
-const PAGE: i64 = 1000;
+/// Key-value pairs per page of a large range. Each page is printed before the next is read.
+const PAGE_SIZE: i64 = 1000;
 
 pub(crate) async fn get<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let mut request = range_request(&shell.input)?;
@@ -40,18 +40,18 @@ pub(crate) async fn get<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         return client.show(&answer, || simple(&answer));
     }
     // Only the simple format can be printed in pages.
-    let in_pages = client.format.is_simple()
+    let paginate = client.format.is_simple()
         && !request.range_end.is_empty()
         && request.limit == 0
         && request.sort_order() == SortOrder::None
         && request.sort_target() == SortTarget::Key;
-    if in_pages {
-        request.limit = PAGE;
+    if paginate {
+        request.limit = PAGE_SIZE;
     }
     loop {
         let answer = client.call::<methods::Range>(request.clone()).await?;
         client.show(&answer, || simple(&answer))?;
-        let Some(last) = answer.kvs.last().filter(|_| answer.more && in_pages) else {
+        let Some(last) = answer.kvs.last().filter(|_| answer.more && paginate) else {
             return Ok(());
         };
         request.key = [&*last.key, &*ZERO].concat().into();
@@ -68,14 +68,14 @@ async fn streamed<H: Host>(
 ) -> Result<RangeResponse, Failure> {
     let mut stream = client.cluster.open::<methods::RangeStream>(request);
     let all = async {
-        let mut whole = RangeResponse::default();
+        let mut joined = RangeResponse::default();
         while let Some(part) = stream.next().await {
             let Some(part) = part?.range_response else { continue };
-            let mut kvs = std::mem::take(&mut whole.kvs);
+            let mut kvs = std::mem::take(&mut joined.kvs);
             kvs.extend_from_slice(&part.kvs);
-            whole = RangeResponse { kvs, ..part };
+            joined = RangeResponse { kvs, ..part };
         }
-        Ok(whole)
+        Ok(joined)
     };
     client.in_time(&client.cluster, all).await.map_err(Failure::from)
 }
@@ -89,7 +89,7 @@ pub(crate) async fn put<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     client.show(&answer, || written(client.format, &answer))
 }
 
-/// The answer to a put, in the simple format.
+/// Formats the answer to a put in the simple format.
 pub(crate) fn written(format: Format, answer: &PutResponse) -> Vec<u8> {
     [b"OK\n".to_vec(), format.pairs(&answer.prev_kv)].concat()
 }
@@ -112,7 +112,7 @@ pub(crate) async fn del<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     client.show(&answer, || deleted(client.format, &answer))
 }
 
-/// The answer to a deletion, in the simple format.
+/// Formats the answer to a delete in the simple format.
 pub(crate) fn deleted(format: Format, answer: &DeleteRangeResponse) -> Vec<u8> {
     [format!("{}\n", answer.deleted).into_bytes(), format.pairs(&answer.prev_kvs)].concat()
 }
@@ -129,7 +129,7 @@ pub(crate) async fn compaction<H: Host>(shell: Shell<'_, H>) -> Result<(), Failu
     Ok(())
 }
 
-/// The request of a `get`.
+/// Builds the request for `get`.
 pub(crate) fn range_request(input: &Input) -> Result<RangeRequest, Failure> {
     if input.args.is_empty() {
         return Err(Failure::args(
@@ -139,7 +139,7 @@ pub(crate) fn range_request(input: &Input) -> Result<RangeRequest, Failure> {
     let [keys_only, count_only] = ["keys-only", "count-only"].map(|name| input.is_on(name));
     let (key, range_end) = range(input)?;
     if keys_only && count_only {
-        return Err(both("--keys-only", "--count-only"));
+        return Err(conflicting_flags("--keys-only", "--count-only"));
     }
     let serializable = is_serializable(input)?;
     let sort_order = match input.text("order").to_uppercase().as_str() {
@@ -159,13 +159,13 @@ pub(crate) fn range_request(input: &Input) -> Result<RangeRequest, Failure> {
     // Keys are in ascending order by default, and a request without an order is faster.
     let is_default = sort_target == SortTarget::Key && sort_order == SortOrder::Ascend;
     let bound = |name: &str| input.number(name).max(0);
-    for (min, max, what) in [
+    for (min, max, field) in [
         ("min-create-rev", "max-create-rev", "CreateRev"),
         ("min-mod-rev", "max-mod-rev", "ModRev"),
     ] {
         let (min, max) = (bound(min), bound(max));
         if max > 0 && min > max {
-            let message = format!("getMin{what}(={min}) > getMax{what}(={max})");
+            let message = format!("getMin{field}(={min}) > getMax{field}(={max})");
             return Err(Failure::feature(message));
         }
     }
@@ -186,18 +186,18 @@ pub(crate) fn range_request(input: &Input) -> Result<RangeRequest, Failure> {
     })
 }
 
-/// The request of a `put`. `read` is the value from standard input.
+/// Builds the request for `put`. `read` is the value that was read from standard input.
 pub(crate) fn put_request(input: &Input, read: Bytes) -> Result<PutRequest, Failure> {
-    let needs = "put command needs 1 argument and input from stdin or 2 arguments";
+    let usage = "put command needs 1 argument and input from stdin or 2 arguments";
     let [ignore_value, ignore_lease, prev_kv] =
         ["ignore-value", "ignore-lease", "prev-kv"].map(|name| input.is_on(name));
     let (key, value) = match &*input.args {
-        [] => return Err(Failure::args(needs)),
+        [] => return Err(Failure::args(usage)),
         [_, _, ..] if ignore_value => {
             let message = "put command needs only 1 argument when 'ignore-value' is set";
             return Err(Failure::args(message));
         }
-        [_] if !ignore_value && read.is_empty() => return Err(Failure::args(needs)),
+        [_] if !ignore_value && read.is_empty() => return Err(Failure::args(usage)),
         [key] => (key.clone(), read),
         [key, value, ..] => (key.clone(), value.clone()),
     };
@@ -206,7 +206,7 @@ pub(crate) fn put_request(input: &Input, read: Bytes) -> Result<PutRequest, Fail
     Ok(PutRequest { key, value, lease, prev_kv, ignore_value, ignore_lease })
 }
 
-/// The request of a `del`.
+/// Builds the request for `del`.
 pub(crate) fn delete_request(input: &Input) -> Result<DeleteRangeRequest, Failure> {
     if !(1..=2).contains(&input.args.len()) {
         return Err(Failure::args(
@@ -217,11 +217,11 @@ pub(crate) fn delete_request(input: &Input) -> Result<DeleteRangeRequest, Failur
     Ok(DeleteRangeRequest { key, range_end, prev_kv: input.is_on("prev-kv") })
 }
 
-/// The key and the end of the range that arguments, `--prefix` and `--from-key` name.
+/// Parses the key and the range end from the arguments, `--prefix` and `--from-key`.
 fn range(input: &Input) -> Result<(Bytes, Bytes), Failure> {
     let (prefix, from_key) = (input.is_on("prefix"), input.is_on("from-key"));
     if prefix && from_key {
-        return Err(both("--prefix", "--from-key"));
+        return Err(conflicting_flags("--prefix", "--from-key"));
     }
     let key = input.args[0].clone();
     match input.args.get(1) {
@@ -242,7 +242,7 @@ fn range(input: &Input) -> Result<(Bytes, Bytes), Failure> {
 /// The smallest key. As the end of a range it means that the range has no end.
 pub(crate) const ZERO: Bytes = Bytes::from_static(&[0]);
 
-fn both(one: &str, other: &str) -> Failure {
+fn conflicting_flags(one: &str, other: &str) -> Failure {
     let message = format!("`{one}` and `{other}` cannot be set at the same time, choose one");
     Failure::args(message)
 }

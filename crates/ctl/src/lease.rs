@@ -37,8 +37,8 @@ pub(crate) async fn revoke<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
 }
 
 pub(crate) async fn time_to_live<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
-    let needs = "lease timetolive command needs lease ID as argument";
-    let id = lease(&shell.input.args, needs)?;
+    let usage = "lease timetolive command needs lease ID as argument";
+    let id = lease(&shell.input.args, usage)?;
     let client = shell.connect().await?;
     let keys = client.input.is_on("keys");
     let answer = client.ask::<methods::LeaseTimeToLive>(LeaseTimeToLiveRequest { id, keys }).await;
@@ -93,29 +93,29 @@ pub(crate) async fn keep_alive<H: Host>(shell: Shell<'_, H>) -> Result<(), Failu
         if once {
             return Ok(());
         }
-        client.host.sleep(renewal(answer.ttl)).await;
+        client.host.sleep(renewal_interval(answer.ttl)).await;
     }
 }
 
-/// The interval for renewing a lease with this TTL, in seconds.
-pub(crate) fn renewal(ttl: i64) -> Duration {
+/// How often to renew a lease whose TTL is `ttl` seconds.
+pub(crate) fn renewal_interval(ttl: i64) -> Duration {
     Duration::from_secs(ttl.max(1).unsigned_abs()) / 3
 }
 
-/// Renews a lease until it no longer exists, and returns the reason.
+/// Renews a lease, and returns only when it has expired or was revoked.
 pub(crate) async fn keep<H: Host>(client: &Client<'_, H>, id: i64) -> Failure {
     loop {
         match client.ask::<methods::LeaseKeepAlive>(LeaseKeepAliveRequest { id }).await {
             Ok(answer) if answer.ttl <= 0 => return Failure::error("session expired"),
-            Ok(answer) => client.host.sleep(renewal(answer.ttl)).await,
+            Ok(answer) => client.host.sleep(renewal_interval(answer.ttl)).await,
             // The lease may still exist, and another member may be able to renew it.
             Err(_) => client.host.sleep(Duration::from_millis(500)).await,
         }
     }
 }
 
-fn lease(args: &[Bytes], needs: &str) -> Result<i64, Failure> {
-    let [id] = args else { return Err(Failure::args(needs)) };
+fn lease(args: &[Bytes], usage: &str) -> Result<i64, Failure> {
+    let [id] = args else { return Err(Failure::args(usage)) };
     go::integer(&text(id), 16)
         .map_err(|why| Failure::args(format!("bad lease ID arg ({why}), expecting ID in Hex")))
 }

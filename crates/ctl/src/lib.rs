@@ -1,12 +1,11 @@
 //! etcdctl: its commands, flags, output, errors and exit codes, independent of the kind of
 //! connection.
 //!
-//! [`run`] runs one command line. It uses the terminal, time and the cluster only through [`Host`],
-//! so the same code runs in a process and in a page.
+//! [`run`] runs one command line. It reaches the terminal, the clock and the cluster only through
+//! [`Host`], so the same code runs in a native process and in a browser.
 //!
-//! ```text
-//!  words ─► grammar (table) ─► command ─► Cluster::call, open ─► print ─► Host::print
-//! ```
+//! `grammar` parses the line against the commands in `table`. The command's handler then calls the
+//! cluster through `shell::Client`, and `print` formats the response.
 
 mod auth;
 mod check;
@@ -43,7 +42,7 @@ use api::Bytes;
 use crate::grammar::{Command, CommandKind, Input, Misused};
 use crate::shell::{Failure, Shell};
 
-/// All commands that are not groups.
+/// The runnable commands: the leaves of the command tree in `table`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
     Get,
@@ -115,20 +114,20 @@ pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
     let root = if name == table::UTL.name { &table::UTL } else { &table::ROOT };
     let input = match Input::read(root, words) {
         Ok(input) => input,
-        Err(Misused { words, path }) => {
+        Err(Misused { message, path }) => {
             let usage = if path.len() == 1 {
                 format!("Run '{name} --help' for usage.\n")
             } else {
                 help::usage(name, &path)
             };
-            host.print_error(format!("Error: {words}\n{usage}").as_bytes());
+            host.print_error(format!("Error: {message}\n{usage}").as_bytes());
             return 1;
         }
     };
     let action = match input.command().does {
         CommandKind::This(action) if !input.is_on("help") => action,
         _ => {
-            // As in etcdctl, this succeeds. The message helps if a command is misspelled.
+            // etcdctl prints the help and exits with 0 here. The extra message points out a typo.
             if let (CommandKind::Group(_), Some(word)) = (&input.command().does, input.args.first())
             {
                 let (word, group) = (go::quoted(word), called(root.name, &input.path));
@@ -140,18 +139,23 @@ pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
             return 0;
         }
     };
-    match act(host, name, input, action).await {
+    match dispatch(host, name, input, action).await {
         Ok(()) => 0,
-        Err(Failure { code, words }) => {
-            if let Some(words) = words {
-                host.print_error(format!("Error: {words}\n").as_bytes());
+        Err(Failure { code, message }) => {
+            if let Some(message) = message {
+                host.print_error(format!("Error: {message}\n").as_bytes());
             }
             code
         }
     }
 }
 
-async fn act<H: Host>(host: &H, name: &str, input: Input, action: Action) -> Result<(), Failure> {
+async fn dispatch<H: Host>(
+    host: &H,
+    name: &str,
+    input: Input,
+    action: Action,
+) -> Result<(), Failure> {
     match action {
         Action::Version => {
             let version = api::ETCD_VERSION;
@@ -230,7 +234,7 @@ async fn act<H: Host>(host: &H, name: &str, input: Input, action: Action) -> Res
     }
 }
 
-/// The names of a path of commands, with a space between them.
+/// The full name of a command as it is typed, such as `etcdctl lease grant`.
 fn called(name: &str, path: &[&Command]) -> String {
     let names = path.iter().skip(1).map(|command| command.name);
     std::iter::once(name).chain(names).collect::<Vec<_>>().join(" ")

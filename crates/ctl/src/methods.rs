@@ -1,13 +1,21 @@
-//! etcd's gRPC methods, with their paths, messages, and names in sessions.
+//! One marker type for each of etcd's gRPC methods, with its path and message types. A browser has
+//! no gRPC, so most methods also map to the messages of Kvorum's own protocol, `api::session`.
 
 use api::Message;
+use api::auth::*;
+use api::cluster::*;
+use api::follow::{FinishRequest, FinishResponse};
+use api::kv::*;
+use api::lease::*;
+use api::maintenance::*;
 use api::session::{Request, Response};
+use api::watch::*;
 
 /// A gRPC method of etcd.
 pub trait Method: 'static {
-    /// The message of a request.
+    /// The request message.
     type Request: Message + Default + Clone + 'static;
-    /// The message of an answer. A stream has several answers.
+    /// The response message. A streaming method returns several.
     type Response: Message + Default + 'static;
     /// The path of the method in gRPC.
     const PATH: &'static str;
@@ -60,15 +68,7 @@ impl Method for FollowFinish {
     const PATH: &'static str = "/kvorumpb.Follow/Finish";
 }
 
-use api::auth::*;
-use api::cluster::*;
-use api::follow::{FinishRequest, FinishResponse};
-use api::kv::*;
-use api::lease::*;
-use api::maintenance::*;
-use api::watch::*;
-
-// The last word is the method's name in sessions, if they support it.
+// The identifier after the path is the variant of `session::Request`, if there is one.
 methods! {
     Range(RangeRequest) -> RangeResponse = "KV/Range", Range;
     RangeStream(RangeRequest) -> RangeStreamResponse = "KV/RangeStream";

@@ -14,10 +14,10 @@ use crate::methods;
 use crate::shell::{Client, Failure, Shell, text};
 use crate::watch::Watches;
 
-/// The number of pairs that are read at once.
-const PAGE: i64 = 1000;
+/// Key-value pairs per range request.
+const PAGE_SIZE: i64 = 1000;
 /// The interval at which the number of copied keys is printed.
-const REPORT: Duration = Duration::from_secs(30);
+const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 
 pub(crate) async fn make_mirror<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let [to] = &*shell.input.args.clone() else {
@@ -33,12 +33,12 @@ pub(crate) async fn make_mirror<H: Host>(shell: Shell<'_, H>) -> Result<(), Fail
     let copied = Cell::new(0u64);
     let reports = async {
         loop {
-            client.host.sleep(REPORT).await;
+            client.host.sleep(REPORT_INTERVAL).await;
             client.host.print(format!("{}\n", copied.get()).as_bytes());
         }
     };
     match select(pin!(copy(&client, &to, &copied)), pin!(reports)).await {
-        Either::Left((ended, _)) => ended,
+        Either::Left((result, _)) => result,
         Either::Right((never, _)) => never,
     }
 }
@@ -51,10 +51,10 @@ async fn copy<H: Host>(
     let prefix: Bytes = client.input.text("prefix").to_owned().into();
     let (key, range_end) = prefix_range(&prefix);
     let renamed = |key: &Bytes| -> Bytes {
-        let own = client.input.text("dest-prefix");
+        let dest_prefix = client.input.text("dest-prefix");
         let new = match client.input.is_on("no-dest-prefix") {
-            false if own.is_empty() => &*prefix,
-            _ => own.as_bytes(),
+            false if dest_prefix.is_empty() => &*prefix,
+            _ => dest_prefix.as_bytes(),
         };
         [new, &key[prefix.len()..]].concat().into()
     };
@@ -65,7 +65,7 @@ async fn copy<H: Host>(
     while let Some(key) = next.take() {
         let range_end = range_end.clone();
         let page =
-            RangeRequest { key, range_end, revision, limit: PAGE, ..RangeRequest::default() };
+            RangeRequest { key, range_end, revision, limit: PAGE_SIZE, ..RangeRequest::default() };
         let page = client.ask::<methods::Range>(page).await?;
         if revision == 0 {
             revision = page.header.revision;
@@ -86,19 +86,18 @@ async fn copy<H: Host>(
         start_revision,
         ..WatchCreateRequest::default()
     });
-    let most = usize::try_from(client.input.number("max-txn-ops")).unwrap_or_default().max(1);
+    let max_ops = usize::try_from(client.input.number("max-txn-ops")).unwrap_or_default().max(1);
     loop {
-        let seen = watches.next().await;
-        if seen.canceled {
-            return Err(match seen.compact_revision {
-                0 => Failure::error(seen.cancel_reason),
+        let response = watches.next().await;
+        if response.canceled {
+            return Err(match response.compact_revision {
+                0 => Failure::error(response.cancel_reason),
                 _ => Error::Compacted.into(),
             });
         }
-        // Changes with the same revision are copied in one transaction, if `--max-txn-ops` allows
-        // it.
-        for changes in seen.events.chunk_by(|a, b| a.kv.mod_revision == b.kv.mod_revision) {
-            for changes in changes.chunks(most) {
+        // Copy each revision as one transaction, split only if it exceeds `--max-txn-ops`.
+        for changes in response.events.chunk_by(|a, b| a.kv.mod_revision == b.kv.mod_revision) {
+            for changes in changes.chunks(max_ops) {
                 let change = |event: &api::watch::Event| {
                     let key = renamed(&event.kv.key);
                     match event.kind() {

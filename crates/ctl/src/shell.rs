@@ -1,12 +1,11 @@
-//! The common parts of all commands: the connection to the cluster, time limits, errors and exit
-//! codes.
+//! Code that all commands share: connecting and logging in, timeouts, errors and exit codes.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use api::auth::AuthenticateRequest;
 use api::{Bytes, Code, Error, Message};
 use futures_util::future::{Either, select};
-use std::pin::pin;
 
 use crate::go;
 use crate::grammar::{Input, flags};
@@ -14,57 +13,57 @@ use crate::host::{Cluster, Host, Target};
 use crate::methods::{self, Method};
 use crate::print::{Answer, Format};
 
-/// The default size of the largest request.
-const REQUEST_BYTES: i64 = 2 * 1024 * 1024;
-/// The default size of the largest answer.
-const RESPONSE_BYTES: i64 = i32::MAX as i64;
+/// The default of `--max-request-bytes`.
+const MAX_REQUEST_BYTES: i64 = 2 * 1024 * 1024;
+/// The default of `--max-recv-bytes`.
+const MAX_RESPONSE_BYTES: i64 = i32::MAX as i64;
 
-/// The exit code and the message of a command that failed.
+/// The exit code and the message of a failed command. Each constructor is an exit code of etcdctl.
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) code: u8,
     /// The message; `None` if it was already printed.
-    pub(crate) words: Option<String>,
+    pub(crate) message: Option<String>,
 }
 
 impl Failure {
-    const fn new(code: u8, words: String) -> Self {
-        Self { code, words: Some(words) }
+    const fn new(code: u8, message: String) -> Self {
+        Self { code, message: Some(message) }
     }
 
-    /// For errors of the cluster, and calls that time out.
-    pub(crate) fn error(words: impl Into<String>) -> Self {
-        Self::new(1, words.into())
+    /// The cluster returned an error, or a call timed out.
+    pub(crate) fn error(message: impl Into<String>) -> Self {
+        Self::new(1, message.into())
     }
 
-    /// For a missing endpoint, and for failed logins and commands on leases.
-    pub(crate) fn connection(words: impl Into<String>) -> Self {
-        Self::new(2, words.into())
+    /// There is no endpoint, or the login failed. etcdctl also uses this code for lease commands.
+    pub(crate) fn connection(message: impl Into<String>) -> Self {
+        Self::new(2, message.into())
     }
 
-    /// For invalid text on standard input.
-    pub(crate) fn input(words: impl Into<String>) -> Self {
-        Self::new(3, words.into())
+    /// Standard input is invalid.
+    pub(crate) fn input(message: impl Into<String>) -> Self {
+        Self::new(3, message.into())
     }
 
-    /// For an invalid value of a flag.
-    pub(crate) fn feature(words: impl Into<String>) -> Self {
-        Self::new(4, words.into())
+    /// A flag has an unsupported value (etcdctl's `ExitBadFeature`).
+    pub(crate) fn feature(message: impl Into<String>) -> Self {
+        Self::new(4, message.into())
     }
 
-    /// For an unexpected end.
-    pub(crate) fn interrupted(words: impl Into<String>) -> Self {
-        Self::new(5, words.into())
+    /// A watch or a snapshot ended early.
+    pub(crate) fn interrupted(message: impl Into<String>) -> Self {
+        Self::new(5, message.into())
     }
 
-    /// For invalid arguments.
-    pub(crate) fn args(words: impl Into<String>) -> Self {
-        Self::new(128, words.into())
+    /// The arguments are invalid.
+    pub(crate) fn args(message: impl Into<String>) -> Self {
+        Self::new(128, message.into())
     }
 
-    /// For a message that was already printed.
+    /// Exits with `code` and prints nothing more.
     pub(crate) const fn silent(code: u8) -> Self {
-        Self { code, words: None }
+        Self { code, message: None }
     }
 }
 
@@ -74,7 +73,7 @@ impl From<Error> for Failure {
     }
 }
 
-/// The text of an error as in etcdctl. For etcd's own errors this is only their text.
+/// Formats an error as etcdctl does: etcd's own errors bare, all others as a gRPC status.
 pub(crate) fn error_text(error: &Error) -> String {
     let text = error.text();
     match text.starts_with("etcdserver: ") || *error == timed_out() {
@@ -87,13 +86,13 @@ fn timed_out() -> Error {
     Error::Other(Code::DeadlineExceeded, "context deadline exceeded".into())
 }
 
-/// A command without a connection to the cluster.
+/// The context of a command before it connects to the cluster.
 pub(crate) struct Shell<'h, H> {
     pub(crate) host: &'h H,
     pub(crate) input: Input,
 }
 
-/// A command with a connection to the cluster.
+/// The context of a command that is connected to the cluster.
 pub(crate) struct Client<'h, H: Host> {
     pub(crate) host: &'h H,
     pub(crate) input: Input,
@@ -103,13 +102,13 @@ pub(crate) struct Client<'h, H: Host> {
 }
 
 impl<'h, H: Host> Shell<'h, H> {
-    /// Connects to the cluster in the flags and environment variables.
+    /// Connects and logs in, as the flags and environment variables specify.
     pub(crate) async fn connect(mut self) -> Result<Client<'h, H>, Failure> {
-        take_variables(self.host, &mut self.input)?;
+        apply_env(self.host, &mut self.input)?;
         let input = &self.input;
         if input.is_on("debug") {
             for flag in flags(&input.path[..1]) {
-                let line = format!("{}={}\n", variable(flag.name), input.text(flag.name));
+                let line = format!("{}={}\n", env_name(flag.name), input.text(flag.name));
                 self.host.print_error(line.as_bytes());
             }
         }
@@ -121,7 +120,7 @@ impl<'h, H: Host> Shell<'h, H> {
         let Self { host, input } = self;
         let mut client = Client { host, input, format, cluster, target };
         match login {
-            Login::Nobody => {}
+            Login::Anonymous => {}
             Login::Token(token) => client.set_token(token)?,
             Login::User(request) => match client.call::<methods::Authenticate>(request).await {
                 Ok(answer) => client.set_token(answer.token)?,
@@ -133,18 +132,18 @@ impl<'h, H: Host> Shell<'h, H> {
     }
 }
 
-/// The cluster in the flags, and the settings for connecting to it.
+/// Builds the connection settings from the flags.
 fn target(input: &Input) -> Result<Target, Failure> {
     if !input.text("discovery-srv").is_empty() {
-        let words = "--discovery-srv is not in this version: name the members in --endpoints";
-        return Err(Failure::feature(words));
+        let message = "--discovery-srv is not in this version: name the members in --endpoints";
+        return Err(Failure::feature(message));
     }
     let file = |flag: &str| Some(input.text(flag).to_owned()).filter(|path| !path.is_empty());
     let (authority, certificate) = (file("cacert"), file("cert").zip(file("key")));
     if certificate.is_none() && (input.is_set("cert") || input.is_set("key")) {
         return Err(Failure::error("KeyFile and CertFile must both be present"));
     }
-    let is_named = authority.is_some() || certificate.is_some();
+    let has_tls_files = authority.is_some() || certificate.is_some();
     let endpoints = input.list("endpoints");
     if endpoints.is_empty() {
         return Err(Failure::connection("etcdclient: no available endpoints"));
@@ -155,7 +154,7 @@ fn target(input: &Input) -> Result<Target, Failure> {
         keepalive_time: input.duration("keepalive-time"),
         keepalive_timeout: input.duration("keepalive-timeout"),
         token: None,
-        tls: is_named || !input.is_on("insecure-transport"),
+        tls: has_tls_files || !input.is_on("insecure-transport"),
         authority,
         certificate,
         takes_any: input.is_on("insecure-skip-tls-verify"),
@@ -164,16 +163,16 @@ fn target(input: &Input) -> Result<Target, Failure> {
 
 /// How the user logs in.
 enum Login {
-    Nobody,
+    Anonymous,
     User(AuthenticateRequest),
-    /// With a token of an earlier login.
+    /// A token from an earlier login.
     Token(String),
 }
 
 async fn login<H: Host>(host: &H, input: &Input) -> Result<Login, Failure> {
     let (user, password) = (input.text("user"), input.text("password"));
     let (name, password) = match (input.text("auth-jwt-token"), user.split_once(':')) {
-        ("", _) if user.is_empty() => return Ok(Login::Nobody),
+        ("", _) if user.is_empty() => return Ok(Login::Anonymous),
         ("", _) if !password.is_empty() => (user, password.to_owned()),
         ("", Some((name, password))) => (name, password.to_owned()),
         ("", None) => (user, host.password("Password: ").await.map_err(Failure::error)?),
@@ -196,7 +195,7 @@ impl<H: Host> Client<'_, H> {
         self.call_at::<M>(&self.cluster, request).await
     }
 
-    /// Like [`call`](Self::call), for the members of this connection.
+    /// Like [`call`](Self::call), but on the given connection.
     pub(crate) async fn call_at<M: Method>(
         &self,
         cluster: &H::Cluster,
@@ -205,15 +204,14 @@ impl<H: Host> Client<'_, H> {
         self.in_time(cluster, self.ask_at::<M>(cluster, request)).await
     }
 
-    /// Runs `work` within `--command-timeout`. If it takes longer, prints why `cluster` may not
-    /// have answered.
+    /// Runs `work` within `--command-timeout`. On a timeout, prints the connection error, if any.
     pub(crate) async fn in_time<T>(
         &self,
         cluster: &H::Cluster,
         work: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Error> {
         match self.within(self.input.duration("command-timeout"), work).await {
-            Some(done) => done,
+            Some(result) => result,
             None => {
                 if let Some(why) = cluster.connection_error() {
                     self.host.print_error(format!("{why}\n").as_bytes());
@@ -223,34 +221,34 @@ impl<H: Host> Client<'_, H> {
         }
     }
 
-    /// Sends a request, and waits for its answer without a time limit.
+    /// Sends a request, and waits for its answer without a timeout.
     pub(crate) async fn ask<M: Method>(&self, request: M::Request) -> Result<M::Response, Error> {
         self.ask_at::<M>(&self.cluster, request).await
     }
 
-    /// Like [`ask`](Self::ask), for the members of this connection.
+    /// Like [`call_untimed`](Self::call_untimed), but on the given connection.
     pub(crate) async fn ask_at<M: Method>(
         &self,
         cluster: &H::Cluster,
         request: M::Request,
     ) -> Result<M::Response, Error> {
-        let too_large = |what: &str, bytes: usize, limit: i64| {
-            let words = format!("{what} message larger than max ({bytes} vs. {limit})");
-            Error::Other(Code::ResourceExhausted, words)
+        let too_large = |action: &str, bytes: usize, limit: i64| {
+            let message = format!("{action} message larger than max ({bytes} vs. {limit})");
+            Error::Other(Code::ResourceExhausted, message)
         };
-        let limit = self.bytes("max-request-bytes", REQUEST_BYTES);
+        let limit = self.size_limit("max-request-bytes", MAX_REQUEST_BYTES);
         if request.encoded_len() as i64 > limit {
             return Err(too_large("trying to send", request.encoded_len(), limit));
         }
         let answer = cluster.call::<M>(request).await?;
-        let limit = self.bytes("max-recv-bytes", RESPONSE_BYTES);
+        let limit = self.size_limit("max-recv-bytes", MAX_RESPONSE_BYTES);
         match answer.encoded_len() as i64 > limit {
             true => Err(too_large("grpc: received", answer.encoded_len(), limit)),
             false => Ok(answer),
         }
     }
 
-    fn bytes(&self, flag: &str, default: i64) -> i64 {
+    fn size_limit(&self, flag: &str, default: i64) -> i64 {
         match self.input.number(flag) {
             0 => default,
             bytes => bytes,
@@ -264,12 +262,12 @@ impl<H: Host> Client<'_, H> {
         work: impl Future<Output = T>,
     ) -> Option<T> {
         match select(pin!(work), pin!(self.host.sleep(time))).await {
-            Either::Left((done, _)) => Some(done),
+            Either::Left((result, _)) => Some(result),
             Either::Right(_) => None,
         }
     }
 
-    /// A connection to a single endpoint.
+    /// Opens a connection to a single endpoint, with the same settings.
     pub(crate) fn only(&self, endpoint: &str) -> Result<H::Cluster, Failure> {
         let endpoints = vec![endpoint.to_owned()];
         let target = Target { endpoints, ..self.target.clone() };
@@ -303,8 +301,7 @@ impl<H: Host> Client<'_, H> {
         self.print(text)
     }
 
-    /// Prints an answer. If `text` is `None`, the output format does not support the answer, and
-    /// there is an error.
+    /// Prints formatted output. `None` means that the format is not supported, which is an error.
     pub(crate) fn print(&self, text: Option<Vec<u8>>) -> Result<(), Failure> {
         let unsupported = || format!("{} not supported as output format", self.format.name());
         self.host.print(&text.ok_or_else(|| Failure::feature(unsupported()))?);
@@ -313,20 +310,20 @@ impl<H: Host> Client<'_, H> {
 }
 
 /// Sets global flags from the environment variables `ETCDCTL_…`.
-fn take_variables<H: Host>(host: &H, input: &mut Input) -> Result<(), Failure> {
+fn apply_env<H: Host>(host: &H, input: &mut Input) -> Result<(), Failure> {
     let names: Vec<&'static str> = flags(&input.path[..1]).map(|flag| flag.name).collect();
     for (name, value) in host.variables() {
         if !name.starts_with("ETCDCTL_") || value.is_empty() {
             continue;
         }
-        match names.iter().find(|flag| variable(flag) == name) {
+        match names.iter().find(|flag| env_name(flag) == name) {
             Some(flag) if input.is_set(flag) => {
                 return Err(Failure::error(format!(
                     "both --{flag} and {name} are set: leave one of them out"
                 )));
             }
             Some(flag) => input.set_if_unset(flag, &value),
-            // Old versions needed the first variable, and the others are for `watch`.
+            // Only old versions of etcdctl need `ETCDCTL_API`; `watch` reads its own variables.
             None if name == "ETCDCTL_API" || name.starts_with("ETCDCTL_WATCH_") => {}
             None => {
                 let line = format!("Warning: no flag of all commands is called {name}\n");
@@ -337,16 +334,16 @@ fn take_variables<H: Host>(host: &H, input: &mut Input) -> Result<(), Failure> {
     Ok(())
 }
 
-fn variable(flag: &str) -> String {
+fn env_name(flag: &str) -> String {
     format!("ETCDCTL_{}", flag.to_uppercase().replace('-', "_"))
 }
 
-/// The text of an argument.
+/// Converts an argument to a string, replacing invalid UTF-8.
 pub(crate) fn text(word: &Bytes) -> String {
     String::from_utf8_lossy(word).into_owned()
 }
 
-/// The id of a member.
+/// Parses a hexadecimal member id.
 pub(crate) fn member_id(word: &Bytes) -> Result<u64, String> {
     go::hexadecimal(&text(word))
 }

@@ -1,4 +1,4 @@
-//! `snapshot save`: a member's backup, in a file.
+//! `snapshot save`: streams a member's backup to a file.
 
 use api::maintenance::SnapshotRequest;
 
@@ -34,7 +34,7 @@ async fn receive<H: Host>(client: &Client<'_, H>, path: &str) -> Result<String, 
     let (mut file, mut version, mut remaining) = (None, String::new(), u64::MAX);
     while let Some(part) = stream.next().await {
         let part = part.map_err(|error| Failure::interrupted(error_text(&error)))?;
-        // The file is created only with the first bytes.
+        // Create the file only once the first chunk has arrived.
         let file = match &mut file {
             Some(file) => file,
             none => none.insert(client.host.create(path).map_err(Failure::interrupted)?),

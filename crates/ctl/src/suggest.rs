@@ -1,4 +1,4 @@
-//! Suggests the next word of a command line, for hosts with their own completion.
+//! Tab completion for terminals that have no shell to do it, such as the one in the browser.
 
 use api::Bytes;
 
@@ -15,12 +15,13 @@ pub enum Suggestion {
     Key,
 }
 
-/// Suggests the next word after `words`, which begins with `begun`.
-pub fn suggest(words: &[Bytes], begun: &str) -> Suggestion {
-    let words_of = |all: &mut dyn Iterator<Item = String>| {
-        let mut all: Vec<String> = all.filter(|word| word.starts_with(begun)).collect();
-        all.sort_unstable();
-        Suggestion::Words(all)
+/// Suggests completions for `prefix`, the partly typed word that follows `words`.
+pub fn suggest(words: &[Bytes], prefix: &str) -> Suggestion {
+    let matching = |candidates: &mut dyn Iterator<Item = String>| {
+        let mut candidates: Vec<String> =
+            candidates.filter(|word| word.starts_with(prefix)).collect();
+        candidates.sort_unstable();
+        Suggestion::Words(candidates)
     };
     let Ok((path, rest)) = find(&ROOT, words) else { return Suggestion::Words(Vec::new()) };
     let command = path.last().expect("a path begins with the root");
@@ -28,28 +29,28 @@ pub fn suggest(words: &[Bytes], begun: &str) -> Suggestion {
     if last.starts_with('-') && last.len() > 1 && last != "--" && takes_next(&path, &last) {
         let formats = ["fields", "json", "protobuf", "simple", "table"];
         return match last.trim_start_matches('-') {
-            "w" | "write-out" => words_of(&mut formats.into_iter().map(String::from)),
-            "order" => words_of(&mut ["ASCEND", "DESCEND"].into_iter().map(String::from)),
+            "w" | "write-out" => matching(&mut formats.into_iter().map(String::from)),
+            "order" => matching(&mut ["ASCEND", "DESCEND"].into_iter().map(String::from)),
             "sort-by" => {
-                let all = ["CREATE", "KEY", "MODIFY", "VALUE", "VERSION"];
-                words_of(&mut all.into_iter().map(String::from))
+                let candidates = ["CREATE", "KEY", "MODIFY", "VALUE", "VERSION"];
+                matching(&mut candidates.into_iter().map(String::from))
             }
             _ => Suggestion::Words(Vec::new()),
         };
     }
-    if begun.starts_with('-') {
+    if prefix.starts_with('-') {
         let name = |flag: &Flag| match flag.kind {
             Kind::Bool if flag.default == "true" => format!("--{}=false", flag.name),
             _ => format!("--{}", flag.name),
         };
-        return words_of(&mut flags(&path).map(name));
+        return matching(&mut flags(&path).map(name));
     }
     match command.does {
         CommandKind::Group(commands) => {
-            words_of(&mut commands.iter().map(|one| one.name.to_owned()))
+            matching(&mut commands.iter().map(|command| command.name.to_owned()))
         }
         CommandKind::This(Action::Help) if rest.is_empty() => {
-            words_of(&mut ROOT.commands().iter().map(|one| one.name.to_owned()))
+            matching(&mut ROOT.commands().iter().map(|command| command.name.to_owned()))
         }
         CommandKind::This(action) if takes_key(action, words) => Suggestion::Key,
         CommandKind::This(_) => Suggestion::Words(Vec::new()),
@@ -90,11 +91,11 @@ mod tests {
 
     #[test]
     fn suggestions_depend_on_the_text_before_them() {
-        let of = |line, begun| match suggest(&words(line), begun) {
+        let suggested = |line, prefix| match suggest(&words(line), prefix) {
             Suggestion::Words(words) => words.join(" "),
             Suggestion::Key => "KEY".into(),
         };
-        for (line, begun, next) in [
+        for (line, prefix, next) in [
             ("", "le", "lease"),
             ("-w json", "mem", "member"),
             ("lease", "re", "revoke"),
@@ -109,7 +110,7 @@ mod tests {
             ("help", "sn", "snapshot"),
             ("nonsense", "", ""),
         ] {
-            assert_eq!(of(line, begun), next, "{line} {begun}");
+            assert_eq!(suggested(line, prefix), next, "{line} {prefix}");
         }
     }
 

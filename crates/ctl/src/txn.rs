@@ -17,9 +17,9 @@ pub(crate) async fn txn<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         return Err(Failure::args("txn command does not accept argument"));
     }
     let client = shell.connect().await?;
-    let prompt = |what: &str| {
+    let prompt = |text: &str| {
         if client.input.is_on("interactive") {
-            client.host.print(format!("{what}:\n").as_bytes());
+            client.host.print(format!("{text}:\n").as_bytes());
         }
     };
     prompt("compares");
@@ -69,19 +69,19 @@ fn compare(line: &str) -> Result<Compare, String> {
     let malformed = || format!("malformed comparison: {line}");
     let (target, rest) = line.split_once('(').ok_or_else(malformed)?;
     let (mut key, mut result, mut value) = (Vec::new(), "", None);
-    if let Some((read, rest)) = go::unquoted(rest) {
-        key = read;
+    if let Some((parsed, rest)) = go::unquoted(rest) {
+        key = parsed;
         if let Some(rest) = rest.strip_prefix(") ") {
             let rest = rest.trim_start();
             result = rest.split(' ').next().unwrap_or_default();
             value = go::unquoted(rest[result.len()..].trim_start()).map(|(value, _)| value);
         }
     }
-    let got = || {
+    let mismatch = || {
         let (key, value) = (go::quoted(&key), go::quoted(value.as_deref().unwrap_or_default()));
         format!("{}; got {target}({key}) {result} {value}", malformed())
     };
-    let value = value.clone().ok_or_else(got)?;
+    let value = value.clone().ok_or_else(mismatch)?;
     let number = |base| {
         let number = go::integer(&String::from_utf8_lossy(&value), base);
         number.map_err(|_| format!("invalid txn compare request: {line}"))
@@ -110,29 +110,28 @@ fn operation(line: &str) -> Result<RequestOp, Failure> {
     if words.len() < 2 {
         return Err(Failure::input(format!("invalid txn compare request: {line}")));
     }
-    let wrong = || Failure::input(format!("invalid txn request: {line}"));
-    let input = Input::read(&ROOT, &words).map_err(|_| wrong())?;
+    let invalid = || Failure::input(format!("invalid txn request: {line}"));
+    let input = Input::read(&ROOT, &words).map_err(|_| invalid())?;
     match input.command().name {
         "get" => range_request(&input).map(RequestOp::Range),
         "put" => put_request(&input, Bytes::new()).map(RequestOp::Put),
         "del" => delete_request(&input).map(RequestOp::DeleteRange),
-        _ => Err(wrong()),
+        _ => Err(invalid()),
     }
 }
 
-/// Splits a line into words: `'literal'`, `"with escapes such as
-/// "`, or up to the next space.
+/// Splits a line into words. A word is `'literal'`, `"quoted with Go's escapes"`, or unquoted.
 pub(crate) fn split(line: &str) -> Result<Vec<Bytes>, String> {
     let mut words = Vec::new();
     let mut rest = line.trim_start();
     while let Some(first) = rest.chars().next() {
-        let (word, behind) = match first {
+        let (word, tail) = match first {
             '"' => {
                 let end = || format!("the quotes of {rest} do not end");
                 go::unquoted(rest).map(|(word, rest)| (word.into(), rest)).ok_or_else(end)?
             }
             '\'' => match rest[1..].split_once('\'') {
-                Some((word, behind)) => (word.to_owned().into(), behind),
+                Some((word, tail)) => (word.to_owned().into(), tail),
                 None => return Err(format!("the quotes of {rest} do not end")),
             },
             _ => {
@@ -141,7 +140,7 @@ pub(crate) fn split(line: &str) -> Result<Vec<Bytes>, String> {
             }
         };
         words.push(word);
-        rest = behind.trim_start();
+        rest = tail.trim_start();
     }
     Ok(words)
 }
@@ -159,17 +158,17 @@ mod tests {
 
     #[test]
     fn conditions_are_parsed() {
-        let read = compare(r#"mod("a") > "3""#).unwrap();
-        let same = Compare::new("a", CompareResult::Greater, TargetUnion::ModRevision(3));
-        assert_eq!(read, same);
-        for (line, words) in [
+        let parsed = compare(r#"mod("a") > "3""#).unwrap();
+        let expected = Compare::new("a", CompareResult::Greater, TargetUnion::ModRevision(3));
+        assert_eq!(parsed, expected);
+        for (line, message) in [
             ("x", "malformed comparison: x"),
             (r#"mod("a") > 3"#, r#"malformed comparison: mod("a") > 3; got mod("a") > """#),
             (r#"mod("a")>"3""#, r#"malformed comparison: mod("a")>"3"; got mod("a")  """#),
             (r#"foo("a") > "3""#, r#"malformed comparison: foo("a") > "3" (unknown target foo)"#),
             (r#"mod("a") > "b""#, r#"invalid txn compare request: mod("a") > "b""#),
         ] {
-            assert_eq!(compare(line).unwrap_err(), words);
+            assert_eq!(compare(line).unwrap_err(), message);
         }
     }
 }

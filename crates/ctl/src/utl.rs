@@ -11,18 +11,20 @@ use crate::shell::{Failure, Shell, text};
 /// The path of a member's database in its data directory.
 const DATABASE_DIR: &str = "member/snap";
 
-/// The highest result of `--bump-revision`. The other half of all revisions is left for writes.
+/// The highest revision that `--bump-revision` may produce. It leaves half of the range for writes.
 const BUMPED_REVISION_MAX: i64 = 1 << 62;
 
 /// Adds the value of `--bump-revision` to a revision.
 ///
 /// # Errors
 ///
-/// A message for the user, if the sum leaves too few revisions for later writes.
+/// Fails with a message for the user if the sum leaves too few revisions for later writes.
 pub fn bump_revision(revision: i64, bump: i64) -> Result<i64, String> {
-    let most = BUMPED_REVISION_MAX.saturating_sub(revision).max(0);
-    if bump > most {
-        return Err(format!("--bump-revision is too large: the maximum for this data is {most}"));
+    let max_bump = BUMPED_REVISION_MAX.saturating_sub(revision).max(0);
+    if bump > max_bump {
+        return Err(format!(
+            "--bump-revision is too large: the maximum for this data is {max_bump}"
+        ));
     }
     Ok(revision + bump)
 }
@@ -34,21 +36,21 @@ impl From<Invalid> for Failure {
 }
 
 /// Reads the file that is the only argument.
-fn file<H: Host>(shell: &Shell<'_, H>, needs: &str) -> Result<(String, Bytes), Failure> {
-    let [path] = &*shell.input.args else { return Err(Failure::args(needs)) };
+fn file<H: Host>(shell: &Shell<'_, H>, usage: &str) -> Result<(String, Bytes), Failure> {
+    let [path] = &*shell.input.args else { return Err(Failure::args(usage)) };
     let path = text(path);
     let bytes = shell.host.read(&path).map_err(Failure::error)?;
     Ok((path, bytes))
 }
 
-/// A property of a file.
-struct Fact {
-    /// The fact's heading in a table, its name in JSON, and its label among fields.
+/// A property of a backup file, such as its hash or size.
+struct Property {
+    /// The property's name in the formats `table`, `json` and `fields`.
     names: [&'static str; 3],
     value: String,
 }
 
-impl Fact {
+impl Property {
     fn new(names: [&'static str; 3], value: impl ToString) -> Self {
         Self { names, value: value.to_string() }
     }
@@ -57,27 +59,29 @@ impl Fact {
 /// Prints properties in the format of `--write-out`.
 fn show<H: Host>(
     shell: &Shell<'_, H>,
-    facts: &[Fact],
-    shown: impl Fn(&Fact) -> String,
+    properties: &[Property],
+    display: impl Fn(&Property) -> String,
 ) -> Result<(), Failure> {
     let format = Format::of(shell.input.text("write-out"), false)
         .ok_or_else(|| Failure::feature("unsupported output format"))?;
-    let row = || facts.iter().map(&shown).collect::<Vec<_>>();
+    let row = || properties.iter().map(&display).collect::<Vec<_>>();
     let out = match format {
         Format::Simple { .. } => row().join(", ") + "\n",
-        Format::Table => {
-            table(&facts.iter().map(|fact| fact.names[0]).collect::<Vec<_>>(), &[row()])
-        }
+        Format::Table => table(
+            &properties.iter().map(|property| property.names[0]).collect::<Vec<_>>(),
+            &[row()],
+        ),
         Format::Fields { .. } => {
-            let line = |Fact { names, value }: &Fact| format!("\"{}\" : {value}\n", names[2]);
-            facts.iter().map(line).collect()
+            let line =
+                |Property { names, value }: &Property| format!("\"{}\" : {value}\n", names[2]);
+            properties.iter().map(line).collect()
         }
         Format::Json { .. } => {
-            let field = |Fact { names, value }: &Fact| match value.parse::<i64>() {
+            let field = |Property { names, value }: &Property| match value.parse::<i64>() {
                 Ok(_) => format!("\"{}\":{value}", names[1]),
                 Err(_) => format!("\"{}\":{}", names[1], go::quoted(value.as_bytes())),
             };
-            format!("{{{}}}\n", facts.iter().map(field).collect::<Vec<_>>().join(","))
+            format!("{{{}}}\n", properties.iter().map(field).collect::<Vec<_>>().join(","))
         }
         Format::Protobuf => {
             return Err(Failure::feature("protobuf not supported as output format"));
@@ -90,36 +94,36 @@ fn show<H: Host>(
 pub(crate) fn status<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     let (_, bytes) = file(shell, "snapshot status requires exactly one argument")?;
     let status = Import::open(bytes)?.status()?;
-    let facts = [
-        Fact::new(["hash", "hash", "Hash"], status.hash),
-        Fact::new(["revision", "revision", "Revision"], status.revision),
-        Fact::new(["total keys", "totalKey", "Keys"], status.keys),
-        Fact::new(["total size", "totalSize", "Size"], status.size),
-        Fact::new(["version", "version", "Version"], &status.version),
+    let properties = [
+        Property::new(["hash", "hash", "Hash"], status.hash),
+        Property::new(["revision", "revision", "Revision"], status.revision),
+        Property::new(["total keys", "totalKey", "Keys"], status.keys),
+        Property::new(["total size", "totalSize", "Size"], status.size),
+        Property::new(["version", "version", "Version"], &status.version),
     ];
-    show(shell, &facts, |fact| match fact.names[2] {
+    show(shell, &properties, |property| match property.names[2] {
         "Hash" => format!("{:x}", status.hash),
         "Size" => go::size(status.size),
-        _ => fact.value.clone(),
+        _ => property.value.clone(),
     })
 }
 
 pub(crate) fn hash_kv<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
-    let needs = format!("accepts 1 arg(s), received {}", shell.input.args.len());
-    let (_, bytes) = file(shell, &needs)?;
+    let usage = format!("accepts 1 arg(s), received {}", shell.input.args.len());
+    let (_, bytes) = file(shell, &usage)?;
     let hash = Import::open(bytes)?.hash_kv(shell.input.number("rev"))?;
     let hash = hash.ok_or_else(|| {
         Failure::error("the backup has no such revision: it is compacted, or was not written yet")
     })?;
-    let facts = [
-        Fact::new(["hash", "hash", "Hash"], hash.hash),
-        Fact::new(["hash revision", "hashRevision", "Hash revision"], hash.revision),
-        Fact::new(
+    let properties = [
+        Property::new(["hash", "hash", "Hash"], hash.hash),
+        Property::new(["hash revision", "hashRevision", "Hash revision"], hash.revision),
+        Property::new(
             ["compact revision", "compactRevision", "Compact revision"],
             hash.compact_revision,
         ),
     ];
-    show(shell, &facts, |fact| fact.value.clone())
+    show(shell, &properties, |property| property.value.clone())
 }
 
 pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
@@ -149,18 +153,18 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     let compacted = compacted.transpose().map_err(Failure::args)?;
 
     host.create_dir(&dir).map_err(Failure::error)?;
-    let inner = format!("{dir}/{DATABASE_DIR}");
-    host.create_dir(&inner).map_err(Failure::error)?;
-    let file = format!("{inner}/db");
+    let database_dir = format!("{dir}/{DATABASE_DIR}");
+    host.create_dir(&database_dir).map_err(Failure::error)?;
+    let file = format!("{database_dir}/db");
     let mut database = host.create(&file).map_err(Failure::error)?;
     let write =
         |bytes: &[u8]| database.append(bytes).map_err(|why| Error::Other(api::Code::Internal, why));
     backup::restore(&backup, compacted, write).map_err(|error| Failure::error(error.text()))?;
     database.finish().map_err(Failure::error)?;
     let (keys, revision) = (status.keys, compacted.unwrap_or(status.revision));
-    let done = format!("restored {keys} keys of {path} at revision {revision}");
+    let summary = format!("restored {keys} keys of {path} at revision {revision}");
     host.print_error(
-        format!("{done}: `kvorum server --data-dir {dir}` begins with them\n").as_bytes(),
+        format!("{summary}: `kvorum server --data-dir {dir}` begins with them\n").as_bytes(),
     );
     Ok(())
 }
@@ -181,13 +185,13 @@ fn check_name<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
             format!("couldn't find local name {name} in the initial cluster configuration");
         return Err(Failure::error(message));
     }
-    let own = input.list("initial-advertise-peer-urls");
-    match urls.iter().find(|url| !own.iter().any(|own| own == *url)) {
+    let advertised = input.list("initial-advertise-peer-urls");
+    match urls.iter().find(|url| !advertised.iter().any(|advertised| advertised == *url)) {
         None => Ok(()),
         Some(url) => Err(Failure::error(format!(
             "--initial-cluster has {name}={url} but missing from \
              --initial-advertise-peer-urls={}",
-            own.join(",")
+            advertised.join(",")
         ))),
     }
 }

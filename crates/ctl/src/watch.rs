@@ -19,8 +19,8 @@ use crate::shell::{Client, Failure, Shell, error_text};
 use crate::table::ROOT;
 use crate::txn::split;
 
-/// The pause before watches are resumed at another member.
-const PAUSE: Duration = Duration::from_millis(100);
+/// The delay before watches are resumed on a new stream.
+const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 
 const BAD_ARG_COUNT: &str = "bad number of arguments";
 
@@ -61,8 +61,7 @@ async fn interactive<H: Host>(client: Client<'_, H>, env_args: &[Bytes]) -> Resu
         let read = match select(&mut line, pin!(watches.next())).await {
             Either::Left((read, _)) => read,
             Either::Right((response, _)) => {
-                // A progress report for the whole stream has the id -1, and is printed for each
-                // watch.
+                // A progress notification for the whole stream has id -1. Print it for each watch.
                 for (id, command) in &commands {
                     if response.watch_id == -1 || response.watch_id == *id {
                         show(&client, &response, command).await?;
@@ -76,26 +75,26 @@ async fn interactive<H: Host>(client: Client<'_, H>, env_args: &[Bytes]) -> Resu
             return Err(Failure::input("error reading watch request line: EOF"));
         };
         let read = String::from_utf8_lossy(read);
-        let complain = |why: String| client.host.print_error(format!("{why}\n").as_bytes());
+        let warn = |why: String| client.host.print_error(format!("{why}\n").as_bytes());
         let words = split(&read).map_err(Failure::input)?;
         match words.first().map(|word| &**word) {
-            None => complain(format!("Invalid command: {read} (watch and progress supported)")),
-            Some(b"progress") => watches.ask_progress(),
+            None => warn(format!("Invalid command: {read} (watch and progress supported)")),
+            Some(b"progress") => watches.request_progress(),
             Some(b"watch") if words.len() < 2 && env_args.is_empty() => {
-                complain(format!("Invalid command {read} (command type or key is not provided)"));
+                warn(format!("Invalid command {read} (command type or key is not provided)"));
             }
             Some(b"watch") => {
                 let input = Input::read(&ROOT, &words);
-                let input = input.map_err(|Misused { words, .. }| Failure::args(words))?;
+                let input = input.map_err(|Misused { message, .. }| Failure::args(message))?;
                 match watch_spec(&input, env_args) {
                     Ok(WatchSpec { create, command }) => {
                         commands.insert(watches.start(create), command);
                     }
                     Err(why) if why.starts_with(BAD_ARG_COUNT) => return Err(Failure::args(why)),
-                    Err(why) => complain(format!("Invalid command {read} ({why})")),
+                    Err(why) => warn(format!("Invalid command {read} ({why})")),
                 }
             }
-            Some(_) => complain(format!("Invalid command {read} (only support watch)")),
+            Some(_) => warn(format!("Invalid command {read} (only support watch)")),
         }
     }
 }
@@ -106,8 +105,7 @@ struct WatchSpec {
     command: Vec<Bytes>,
 }
 
-/// The watch in a command line. `env_args` are the key and the end of the range from the
-/// environment.
+/// Parses a `watch` command. `env_args` are the key and the range end from the environment.
 fn watch_spec(input: &Input, env_args: &[Bytes]) -> Result<WatchSpec, String> {
     let (args, command) = input.args.split_at(input.before_dashes.unwrap_or(input.args.len()));
     if input.before_dashes.is_some() && command.is_empty() {
@@ -183,7 +181,7 @@ async fn show<H: Host>(
     Ok(())
 }
 
-/// The watches of a stream. If their member disconnects, they are resumed at another one.
+/// Watches that share one stream. If the stream breaks, they resume on a new one.
 pub(crate) struct Watches<'c, H: Host> {
     client: &'c Client<'c, H>,
     stream: Option<<H::Cluster as Cluster>::Stream<methods::Watch>>,
@@ -207,7 +205,7 @@ impl<'c, H: Host> Watches<'c, H> {
     }
 
     /// Asks for the progress of all watches, if there is a stream.
-    fn ask_progress(&mut self) {
+    fn request_progress(&mut self) {
         if self.stream.is_some() {
             self.send(WatchRequest::Progress(WatchProgressRequest {}));
         }
@@ -236,7 +234,7 @@ impl<'c, H: Host> Watches<'c, H> {
                     return canceled(error_text(&error));
                 }
                 Some(Err(_)) | None => {
-                    self.client.host.sleep(PAUSE).await;
+                    self.client.host.sleep(RECONNECT_DELAY).await;
                     self.stream = None;
                     for create in self.open.clone().into_values() {
                         self.send(WatchRequest::Create(create));
@@ -250,7 +248,7 @@ impl<'c, H: Host> Watches<'c, H> {
     fn handle_response(&mut self, response: WatchResponse) -> Option<WatchResponse> {
         let id = response.watch_id;
         if response.canceled {
-            // A watch that could not be created has no id. It is the newest one.
+            // A watch that could not be created has id -1. It is the most recently requested watch.
             self.open.remove(&if id == -1 { self.last_id } else { id });
             return Some(match response.created {
                 true => canceled(response.cancel_reason),
@@ -264,8 +262,7 @@ impl<'c, H: Host> Watches<'c, H> {
     }
 }
 
-/// The revision at which a watch resumes after this response if its stream is lost. `start` is the
-/// one before this response.
+/// The revision to resume from after `response`, given the previous resume revision `start`.
 fn resume_at(start: i64, response: &WatchResponse) -> i64 {
     match response.events.last() {
         Some(event) => start.max(event.kv.mod_revision + 1),

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::Bytes;
 
-/// The most bytes of all files together. A larger file is only downloaded.
+/// The limit on the total size of stored files. A file that does not fit is only downloaded.
 const BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// Files and directories, by their paths.
@@ -17,13 +17,12 @@ pub(crate) struct Files {
 }
 
 thread_local! {
-    /// The files of this page.
-    static HERE: RefCell<Files> = RefCell::default();
+    static FILES: RefCell<Files> = RefCell::default();
 }
 
-/// Runs `work` on the files of this page.
+/// Runs `work` with access to the stored files.
 pub(crate) fn with<T>(work: impl FnOnce(&mut Files) -> T) -> T {
-    HERE.with_borrow_mut(work)
+    FILES.with_borrow_mut(work)
 }
 
 impl Files {
@@ -53,7 +52,7 @@ impl Files {
         self.dirs.iter().any(|dir| path.starts_with(&format!("{dir}/")))
     }
 
-    /// Stores a file if there is space, and replaces an existing one.
+    /// Replaces a file. The new contents are dropped if they would exceed [`BYTES_MAX`].
     pub(crate) fn write(&mut self, path: &str, bytes: Vec<u8>) {
         self.files.remove(path);
         let used: usize = self.files.values().map(Bytes::len).sum();
@@ -62,7 +61,7 @@ impl Files {
         }
     }
 
-    /// Whether there is space for a file of this size.
+    /// Whether a file of this size would fit if no other were stored.
     pub(crate) fn has_space(bytes: usize) -> bool {
         bytes <= BYTES_MAX
     }

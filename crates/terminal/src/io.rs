@@ -15,7 +15,7 @@ use crate::session::Session;
 
 #[wasm_bindgen]
 extern "C" {
-    /// The connection of one command to its terminal.
+    /// The input and output of one command, implemented in `web/assets/terminal.js`.
     #[derive(Clone)]
     pub type Io;
 
@@ -26,6 +26,7 @@ extern "C" {
     #[wasm_bindgen(method)]
     pub(crate) fn print(this: &Io, text: &str);
 
+    /// Prints an error message.
     #[wasm_bindgen(method)]
     pub(crate) fn complain(this: &Io, text: &str);
 
@@ -35,18 +36,18 @@ extern "C" {
 
     /// Asks for a password. Resolves to the line of input, which is not shown.
     #[wasm_bindgen(method)]
-    fn password(this: &Io, question: &str) -> Promise;
+    fn password(this: &Io, prompt: &str) -> Promise;
 
     /// Resolves when the user interrupts the command.
     #[wasm_bindgen(method)]
     fn interrupted(this: &Io) -> Promise;
 
-    /// Lets the browser save a file.
+    /// Offers a file for download.
     #[wasm_bindgen(method)]
     fn save(this: &Io, name: &str, parts: &Array);
 
     #[wasm_bindgen(js_name = setTimeout)]
-    fn set_timeout(then: &js_sys::Function, milliseconds: i32);
+    fn set_timeout(callback: &js_sys::Function, milliseconds: i32);
 
     #[wasm_bindgen(js_namespace = performance, js_name = now)]
     fn now() -> f64;
@@ -65,8 +66,8 @@ impl Terminal {
         Self { io, variables, handles_interrupt: Cell::default() }
     }
 
-    /// Waits until the command has to be ended from outside: at the first interruption, or at the
-    /// second if the command handles the first.
+    /// Resolves when the command must be aborted: at the first interrupt, or at the second if the
+    /// command handles the first itself.
     pub(crate) async fn killed(&self) {
         self.interruption().await;
         if self.handles_interrupt.get() {
@@ -114,8 +115,8 @@ impl Host for Terminal {
         }
     }
 
-    async fn password(&self, question: &str) -> Result<String, String> {
-        let typed = JsFuture::from(self.io.password(question)).await.ok();
+    async fn password(&self, prompt: &str) -> Result<String, String> {
+        let typed = JsFuture::from(self.io.password(prompt)).await.ok();
         typed.and_then(|typed| typed.as_string()).ok_or_else(|| "nothing was typed".into())
     }
 
@@ -125,9 +126,9 @@ impl Host for Terminal {
 
     async fn sleep(&self, time: Duration) {
         let milliseconds = i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
-        let after = Promise::new(&mut |resolve, _| set_timeout(&resolve, milliseconds));
+        let timer = Promise::new(&mut |resolve, _| set_timeout(&resolve, milliseconds));
         // The promise is never rejected.
-        let _ = JsFuture::from(after).await;
+        let _ = JsFuture::from(timer).await;
     }
 
     async fn interrupted(&self) {
@@ -150,7 +151,7 @@ impl Host for Terminal {
 
     fn create(&self, path: &str) -> Result<impl File, String> {
         let (io, name) = (&self.io, path.to_owned());
-        Ok(OutputFile { io, name, parts: Array::new(), kept: Some(Vec::new()) })
+        Ok(OutputFile { io, name, parts: Array::new(), contents: Some(Vec::new()) })
     }
 }
 
@@ -159,10 +160,10 @@ impl Host for Terminal {
 struct OutputFile<'t> {
     io: &'t Io,
     name: String,
-    /// The parts of the file, for the browser.
+    /// The chunks of the download, as blobs.
     parts: Array,
     /// The contents for other commands; `None` if they are too large.
-    kept: Option<Vec<u8>>,
+    contents: Option<Vec<u8>>,
 }
 
 impl File for OutputFile<'_> {
@@ -170,10 +171,10 @@ impl File for OutputFile<'_> {
         // With a blob, the browser can move the data from memory to disk.
         let part = Blob::new_with_u8_slice_sequence(&Array::of1(&js_sys::Uint8Array::from(bytes)));
         self.parts.push(part.map_err(|_| "the browser has no room for the file")?.as_ref());
-        let fits = |kept: &Vec<u8>| Files::has_space(kept.len() + bytes.len());
-        self.kept = self.kept.take().filter(fits);
-        if let Some(kept) = &mut self.kept {
-            kept.extend_from_slice(bytes);
+        let fits = |contents: &Vec<u8>| Files::has_space(contents.len() + bytes.len());
+        self.contents = self.contents.take().filter(fits);
+        if let Some(contents) = &mut self.contents {
+            contents.extend_from_slice(bytes);
         }
         Ok(())
     }
@@ -184,8 +185,8 @@ impl File for OutputFile<'_> {
                 let name = self.name.rsplit('/').next().unwrap_or(&self.name);
                 self.io.save(name, &self.parts);
             }
-            if let Some(kept) = self.kept {
-                files.write(&self.name, kept);
+            if let Some(contents) = self.contents {
+                files.write(&self.name, contents);
             }
         });
         Ok(())

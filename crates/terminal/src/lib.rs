@@ -1,12 +1,12 @@
-//! etcdctl for a page, as a wasm module. JavaScript draws the terminal.
+//! etcdctl in the browser, as a wasm module. `web/assets/terminal.js` draws the terminal, passes
+//! each typed line to [`run`], and provides its input and output (`Io`).
 //!
 //! ```text
-//!  web/assets/terminal.js                  this module                        the page
-//!  the typed line        ─► run ─► ctl::run ─► Session ══ MessagePort ══► its client ─► a member
-//!  text, questions       ◄─ Io ◄───┘
+//!  terminal.js ─► run ─► ctl::run ─► Session ══ MessagePort ══► the page's client ─► a member
 //! ```
 //!
-//! A port carries a session, with the same messages as between any client and member.
+//! The port carries the same session messages as any other connection of a client to a member.
+//! The module also parses backups and formats YAML for the page.
 
 mod files;
 mod io;
@@ -29,27 +29,26 @@ use crate::io::{Io, Terminal};
 use crate::line::Line;
 use crate::session::Session;
 
-/// The most keys that are read to complete a word.
-const KEYS: i64 = 200;
+const MAX_COMPLETION_KEYS: i64 = 200;
 /// The exit code of an interrupted command in shells.
-const INTERRUPTED: u8 = 130;
-const MISUSED: u8 = 2;
+const EXIT_INTERRUPTED: u8 = 130;
+const EXIT_USAGE: u8 = 2;
 
 /// Runs a command line. Returns the exit code.
 #[wasm_bindgen]
 pub async fn run(line: String, io: Io) -> u8 {
-    let line = match Line::read(&line) {
+    let line = match Line::parse(&line) {
         Ok(line) => line,
         Err(why) => {
             io.complain(&format!("{why}\n"));
-            return MISUSED;
+            return EXIT_USAGE;
         }
     };
     let terminal = Terminal::new(io, line.variables);
     let work = pin!(ctl::run(&terminal, line.program, &line.words));
     match select(work, pin!(terminal.killed())).await {
         Either::Left((code, _)) => code,
-        Either::Right(_) => INTERRUPTED,
+        Either::Right(_) => EXIT_INTERRUPTED,
     }
 }
 
@@ -57,21 +56,21 @@ pub async fn run(line: String, io: Io) -> u8 {
 #[wasm_bindgen(js_name = runsOn)]
 #[must_use]
 pub fn runs_on(line: &str) -> bool {
-    Line::read(line).is_ok_and(|line| ctl::runs_on(&line.words))
+    Line::parse(line).is_ok_and(|line| ctl::runs_on(&line.words))
 }
 
-/// Suggests words that can replace the last one of a line.
+/// Returns the completions for the last word of a line.
 #[wasm_bindgen]
 pub async fn complete(line: String, io: Io) -> Vec<String> {
-    let Some((before, begun)) = line::split_last(&line) else { return Vec::new() };
-    match ctl::suggest(&before.words, &begun) {
+    let Some((before, partial)) = line::split_last(&line) else { return Vec::new() };
+    match ctl::suggest(&before.words, &partial) {
         Suggestion::Words(words) => words,
-        Suggestion::Key => keys(&Session::open(&io, None), begun).await,
+        Suggestion::Key => keys(&Session::open(&io, None), partial).await,
     }
 }
 
 /// Checks a backup of etcd. Returns its contents as one `HistoryPartResponse`, from which a new
-/// cluster can start. Throws an error if the file is not a backup or was changed.
+/// cluster can start. Throws an error if the file is not a backup or its checksum is wrong.
 #[wasm_bindgen(js_name = readBackup)]
 pub fn read_backup(file: Vec<u8>) -> Result<Vec<u8>, JsError> {
     let file = Bytes::from(file);
@@ -94,21 +93,21 @@ pub fn format_yaml(text: &str) -> Result<String, JsError> {
     Ok(yaml::formatted(text)?)
 }
 
-/// The keys that begin with `begun`. If there are many, each is cut after its next `/`, and
+/// The keys that begin with `partial`. If there are many, each is cut after its next `/`, and
 /// duplicates are removed.
-async fn keys(session: &Session, begun: String) -> Vec<String> {
-    let prefix = Bytes::from(begun.clone());
+async fn keys(session: &Session, partial: String) -> Vec<String> {
+    let prefix = Bytes::from(partial.clone());
     let range = RangeRequest {
         range_end: api::prefix_end(&prefix),
-        key: if begun.is_empty() { Bytes::from_static(b"\0") } else { prefix },
-        limit: KEYS,
+        key: if partial.is_empty() { Bytes::from_static(b"\0") } else { prefix },
+        limit: MAX_COMPLETION_KEYS,
         keys_only: true,
         serializable: true,
         ..RangeRequest::default()
     };
-    let Ok(Response::Range(answer)) = session.ask(Request::Range(range)).await else {
+    let Ok(Response::Range(answer)) = session.send_request(Request::Range(range)).await else {
         return Vec::new();
     };
     let names = answer.kvs.iter().filter_map(|pair| str::from_utf8(&pair.key).ok());
-    line::offer(names.map(str::to_owned).collect(), begun.len())
+    line::completions(names.map(str::to_owned).collect(), partial.len())
 }

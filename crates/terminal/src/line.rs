@@ -8,8 +8,8 @@ const PROGRAMS: [&str; 2] = ["etcdctl", "etcdutl"];
 /// Shell operators, which this terminal does not support.
 const OPERATORS: [&str; 7] = ["|", ">", ">>", "<", "&", "&&", ";"];
 
-/// The number of names above which they are grouped up to the next `/`.
-const NAMES: usize = 20;
+/// With more completions than this, keys are grouped by their next path segment.
+const GROUP_THRESHOLD: usize = 20;
 
 /// A command line.
 #[derive(Debug, PartialEq, Eq)]
@@ -21,9 +21,9 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    /// Parses a line. Lines from a manual may begin with variables and the program's name, and end
-    /// with a comment.
-    pub(crate) fn read(line: &str) -> Result<Self, String> {
+    /// Parses a line. So that examples from etcd's manual can be pasted, it may begin with
+    /// environment variables and the program's name, and end with a comment.
+    pub(crate) fn parse(line: &str) -> Result<Self, String> {
         let words = shlex::split(line).ok_or("a quote is not closed")?;
         let mut unquoted = line.split_whitespace().filter(|word| OPERATORS.contains(word));
         if let Some(operator) = unquoted.find(|operator| words.iter().any(|word| word == operator))
@@ -38,7 +38,7 @@ impl Line {
             variables.push((name.to_owned(), value.to_owned()));
             words.next();
         }
-        let named = words.peek().and_then(|word| PROGRAMS.into_iter().find(|it| it == word));
+        let named = words.peek().and_then(|word| PROGRAMS.into_iter().find(|name| name == word));
         if named.is_some() {
             words.next();
         }
@@ -56,15 +56,15 @@ pub(crate) fn split_last(line: &str) -> Option<(Line, String)> {
     let start = line.rfind(char::is_whitespace).map_or(0, |index| index + 1);
     let (before, last) = line.split_at(start);
     // Words in quotes are not completed.
-    Some((Line::read(before).ok()?, shlex::split(last)?.pop().unwrap_or_default()))
+    Some((Line::parse(before).ok()?, shlex::split(last)?.pop().unwrap_or_default()))
 }
 
-/// The names to suggest after `typed` bytes. If there are many, they are cut after the next `/`.
-pub(crate) fn offer(mut names: Vec<String>, typed: usize) -> Vec<String> {
-    if names.len() > NAMES {
+/// Quotes keys for completion. Many keys are cut after the first `/` past the typed prefix.
+pub(crate) fn completions(mut names: Vec<String>, prefix_len: usize) -> Vec<String> {
+    if names.len() > GROUP_THRESHOLD {
         for name in &mut names {
-            if let Some(slash) = name[typed..].find('/') {
-                name.truncate(typed + slash + 1);
+            if let Some(slash) = name[prefix_len..].find('/') {
+                name.truncate(prefix_len + slash + 1);
             }
         }
         names.dedup();
@@ -78,16 +78,16 @@ mod tests {
 
     #[test]
     fn lines_are_split_as_by_a_shell() {
-        let line = Line::read("ETCDCTL_API=3 etcdctl put a 'x  y' # why").unwrap();
+        let line = Line::parse("ETCDCTL_API=3 etcdctl put a 'x  y' # why").unwrap();
         assert_eq!(line.variables, [("ETCDCTL_API".into(), "3".into())]);
         assert_eq!(line.words, ["put", "a", "x  y"]);
-        assert_eq!(Line::read("put a=b c").unwrap().words, ["put", "a=b", "c"]);
-        assert_eq!(Line::read("").unwrap().words, [""; 0]);
-        let line = Line::read("etcdutl snapshot status a.db").unwrap();
+        assert_eq!(Line::parse("put a=b c").unwrap().words, ["put", "a=b", "c"]);
+        assert_eq!(Line::parse("").unwrap().words, [""; 0]);
+        let line = Line::parse("etcdutl snapshot status a.db").unwrap();
         assert_eq!((line.program, line.words.len()), ("etcdutl", 3));
-        assert_eq!(Line::read("put 'a").unwrap_err(), "a quote is not closed");
-        assert!(Line::read("get a | head").unwrap_err().contains("`|`"));
-        assert_eq!(Line::read("put 'a | b' c").unwrap().words, ["put", "a | b", "c"]);
+        assert_eq!(Line::parse("put 'a").unwrap_err(), "a quote is not closed");
+        assert!(Line::parse("get a | head").unwrap_err().contains("`|`"));
+        assert_eq!(Line::parse("put 'a | b' c").unwrap().words, ["put", "a | b", "c"]);
     }
 
     #[test]
@@ -102,11 +102,11 @@ mod tests {
     #[test]
     fn many_names_are_grouped() {
         let names = |count| (0..count).map(|n| format!("a/{}/{n}", n % 2)).collect::<Vec<_>>();
-        assert_eq!(offer(names(2), 1), ["a/0/0", "a/1/1"]);
-        let mut many = names(NAMES + 1);
+        assert_eq!(completions(names(2), 1), ["a/0/0", "a/1/1"]);
+        let mut many = names(GROUP_THRESHOLD + 1);
         many.sort_unstable();
-        assert_eq!(offer(many.clone(), 2), ["a/0/", "a/1/"]);
-        assert_eq!(offer(many, 1), ["a/"]);
-        assert_eq!(offer(vec!["a b".into()], 1), ["'a b'"]);
+        assert_eq!(completions(many.clone(), 2), ["a/0/", "a/1/"]);
+        assert_eq!(completions(many, 1), ["a/"]);
+        assert_eq!(completions(vec!["a b".into()], 1), ["'a b'"]);
     }
 }

@@ -23,7 +23,7 @@ use web_sys::{MessageEvent, MessagePort};
 
 use crate::io::Io;
 
-/// A session. It ends when the last of its copies is dropped.
+/// A session with a member. It ends when its last clone is dropped.
 #[derive(Clone)]
 pub(crate) struct Session {
     connection: Rc<Connection>,
@@ -34,7 +34,7 @@ pub(crate) struct Session {
 /// A port, and the callers that wait for its messages.
 struct Connection {
     port: MessagePort,
-    waiting: Rc<RefCell<Waiting>>,
+    pending: Rc<RefCell<Pending>>,
     _on_message: Closure<dyn FnMut(MessageEvent)>,
 }
 
@@ -42,8 +42,8 @@ type CallResult = Result<Response, Error>;
 type WatchResult = Result<WatchResponse, Error>;
 
 #[derive(Default)]
-struct Waiting {
-    last_call: u64,
+struct Pending {
+    last_call_id: u64,
     calls: BTreeMap<u64, oneshot::Sender<CallResult>>,
     watcher: Option<mpsc::UnboundedSender<WatchResult>>,
 }
@@ -51,26 +51,26 @@ struct Waiting {
 impl Connection {
     fn open(io: &Io) -> Self {
         let port = io.connect();
-        let waiting = Rc::new(RefCell::new(Waiting::default()));
-        let shared = waiting.clone();
+        let pending = Rc::new(RefCell::new(Pending::default()));
+        let shared = pending.clone();
         let on_message = Closure::new(move |event: MessageEvent| {
             let body = Uint8Array::new(&event.data()).to_vec();
-            let waiting = &mut *shared.borrow_mut();
+            let pending = &mut *shared.borrow_mut();
             // The caller may have stopped waiting.
             match ServerMessage::decode(&*body) {
                 Ok(ServerMessage::Response(answer)) => {
-                    if let Some(reply) = waiting.calls.remove(&answer.id) {
+                    if let Some(reply) = pending.calls.remove(&answer.id) {
                         drop(reply.send(answer.result));
                     }
                 }
-                Ok(ServerMessage::Watch(response)) => waiting.notify(Ok(response)),
-                Ok(ServerMessage::Lost(error)) => waiting.notify(Err(error)),
-                // A message of a page with another build.
+                Ok(ServerMessage::Watch(response)) => pending.notify(Ok(response)),
+                Ok(ServerMessage::Lost(error)) => pending.notify(Err(error)),
+                // An unknown message: the page runs a different build.
                 Ok(ServerMessage::Nothing) | Err(_) => {}
             }
         });
         port.set_onmessage(Some(on_message.as_ref().unchecked_ref()));
-        Self { port, waiting, _on_message: on_message }
+        Self { port, pending, _on_message: on_message }
     }
 
     fn send(&self, message: &ClientMessage) {
@@ -79,9 +79,9 @@ impl Connection {
     }
 }
 
-impl Waiting {
-    fn notify(&self, watched: WatchResult) {
-        drop(self.watcher.as_ref().map(|watcher| watcher.unbounded_send(watched)));
+impl Pending {
+    fn notify(&self, result: WatchResult) {
+        drop(self.watcher.as_ref().map(|watcher| watcher.unbounded_send(result)));
     }
 }
 
@@ -94,25 +94,24 @@ impl Drop for Connection {
 }
 
 impl Session {
-    /// Begins a session for the user who has this token.
+    /// Opens a session. `token` authenticates its requests.
     pub(crate) fn open(io: &Io, token: Option<String>) -> Self {
         let credentials = token.map(Credentials::token);
         Self { connection: Rc::new(Connection::open(io)), io: io.clone(), credentials }
     }
 
-    /// Sends a request, and waits for the answer.
-    pub(crate) async fn ask(&self, request: Request) -> CallResult {
-        let (answer, answered) = oneshot::channel();
+    pub(crate) async fn send_request(&self, request: Request) -> CallResult {
+        let (sender, receiver) = oneshot::channel();
         let id = {
-            let mut waiting = self.connection.waiting.borrow_mut();
-            waiting.last_call += 1;
-            let id = waiting.last_call;
-            waiting.calls.insert(id, answer);
+            let mut pending = self.connection.pending.borrow_mut();
+            pending.last_call_id += 1;
+            let id = pending.last_call_id;
+            pending.calls.insert(id, sender);
             id
         };
         let credentials = self.credentials.clone();
         self.connection.send(&ClientMessage::Request(Call { id, request, credentials }));
-        answered.await.unwrap_or_else(|_| Err(Error::Unavailable("the page is gone".into())))
+        receiver.await.unwrap_or_else(|_| Err(Error::Unavailable("the page is gone".into())))
     }
 }
 
@@ -121,7 +120,7 @@ impl Cluster for Session {
 
     async fn call<M: Method>(&self, request: M::Request) -> Result<M::Response, Error> {
         let request = M::to_session(request).ok_or_else(unsupported::<M>)?;
-        M::from_session(self.ask(request).await?).ok_or_else(unsupported::<M>)
+        M::from_session(self.send_request(request).await?).ok_or_else(unsupported::<M>)
     }
 
     fn open<M: Method>(&self, first: M::Request) -> CallStream<M> {
@@ -130,13 +129,13 @@ impl Cluster for Session {
             methods::Watch::PATH => {
                 // Each watch stream opens its own session.
                 let connection = Connection::open(&self.io);
-                let (watcher, watched) = mpsc::unbounded();
-                connection.waiting.borrow_mut().watcher = Some(watcher);
-                Kind::Watch(connection, watched)
+                let (watcher, responses) = mpsc::unbounded();
+                connection.pending.borrow_mut().watcher = Some(watcher);
+                StreamKind::Watch(connection, responses)
             }
-            methods::RangeStream::PATH => Kind::Range(downcast(first.clone())),
-            methods::Snapshot::PATH => Kind::Backup(Box::new(Export::new()), 0),
-            _ => Kind::Unsupported,
+            methods::RangeStream::PATH => StreamKind::Range(downcast(first.clone())),
+            methods::Snapshot::PATH => StreamKind::Backup(Box::new(Export::new()), 0),
+            _ => StreamKind::Unsupported,
         };
         let mut stream = CallStream { session, kind, method: std::marker::PhantomData };
         stream.send(first);
@@ -158,14 +157,14 @@ fn downcast<A: 'static, B: 'static>(value: A) -> Option<B> {
     (&mut Some(value) as &mut dyn Any).downcast_mut::<Option<B>>().and_then(Option::take)
 }
 
-/// A call with several answers.
+/// A streaming call, emulated on top of a session.
 pub(crate) struct CallStream<M: Method> {
     session: Session,
-    kind: Kind,
+    kind: StreamKind,
     method: std::marker::PhantomData<M>,
 }
 
-enum Kind {
+enum StreamKind {
     Watch(Connection, mpsc::UnboundedReceiver<WatchResult>),
     /// The range request; `None` once it has been sent.
     Range(Option<RangeRequest>),
@@ -176,7 +175,7 @@ enum Kind {
 
 impl<M: Method> Stream<M> for CallStream<M> {
     fn send(&mut self, request: M::Request) {
-        if let (Kind::Watch(connection, _), Some(request)) =
+        if let (StreamKind::Watch(connection, _), Some(request)) =
             (&self.kind, downcast::<_, WatchRequest>(request))
         {
             let credentials = self.session.credentials.clone();
@@ -187,33 +186,35 @@ impl<M: Method> Stream<M> for CallStream<M> {
     async fn next(&mut self) -> Option<Result<M::Response, Error>> {
         let session = &self.session;
         match &mut self.kind {
-            Kind::Watch(_, watched) => {
-                Some(watched.next().await?.and_then(|r| downcast(r).ok_or_else(unsupported::<M>)))
+            StreamKind::Watch(_, responses) => {
+                Some(responses.next().await?.and_then(|r| downcast(r).ok_or_else(unsupported::<M>)))
             }
-            Kind::Range(range) => {
+            StreamKind::Range(range) => {
                 let answer = session.call::<methods::Range>(range.take()?).await;
                 Some(answer.and_then(|range| {
                     let range_response = Some(range);
                     downcast(RangeStreamResponse { range_response }).ok_or_else(unsupported::<M>)
                 }))
             }
-            Kind::Backup(export, sent) => {
+            StreamKind::Backup(export, sent) => {
                 let part = next_backup_chunk(session, export, sent).await.transpose()?;
                 Some(part.and_then(|part| downcast(part).ok_or_else(unsupported::<M>)))
             }
-            Kind::Unsupported => Some(Err(unsupported::<M>())),
+            StreamKind::Unsupported => Some(Err(unsupported::<M>())),
         }
     }
 }
 
-/// The next bytes of a backup's file.
+/// Reads the history until it yields the next chunk of the backup file; `None` at the end.
 async fn next_backup_chunk(
     session: &Session,
     export: &mut Export,
     sent: &mut u64,
 ) -> Result<Option<SnapshotResponse>, Error> {
-    while let Some(ask) = export.next() {
-        let Response::HistoryPart(part) = session.ask(Request::HistoryPart(ask)).await? else {
+    while let Some(request) = export.next() {
+        let Response::HistoryPart(part) =
+            session.send_request(Request::HistoryPart(request)).await?
+        else {
             return Err(unsupported::<methods::Snapshot>());
         };
         let blob = export.take(part)?;

@@ -11,14 +11,14 @@ const INDENT: usize = 2;
 /// returned unchanged.
 ///
 /// # Errors
-/// If the text is not valid YAML. The error contains the reason and the position.
+/// Fails if the text is not valid YAML. The error contains the reason and the position.
 pub(crate) fn formatted(text: &str) -> Result<String, Error> {
-    let before = read(text)?;
+    let before = parse(text)?;
     let formatted = indented(text);
-    Ok(if read(&formatted).is_ok_and(|now| now == before) { formatted } else { text.into() })
+    Ok(if parse(&formatted).is_ok_and(|after| after == before) { formatted } else { text.into() })
 }
 
-fn read(text: &str) -> Result<Vec<Value>, Error> {
+fn parse(text: &str) -> Result<Vec<Value>, Error> {
     Deserializer::from_str(text).map(Value::deserialize).collect()
 }
 
@@ -26,7 +26,7 @@ fn indented(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     // The indentations of the surrounding levels, beginning with the outermost.
     let mut levels: Vec<usize> = Vec::new();
-    // The text of a `|` or `>` that follows this line. It moves as a whole.
+    // The block scalar (`|` or `>`) that is being copied. Its lines all shift by the same amount.
     let mut block: Option<Block> = None;
     for line in text.lines() {
         let (content, spaces) = (line.trim(), line.len() - line.trim_start().len());
@@ -34,10 +34,10 @@ fn indented(text: &str) -> String {
             out.push('\n');
             continue;
         }
-        if let Some(block) = block.as_mut().filter(|block| spaces > block.above) {
-            let first = *block.first.get_or_insert(spaces);
-            let to = block.to + spaces.saturating_sub(first);
-            out += &format!("{:to$}{}\n", "", &line[spaces..]);
+        if let Some(block) = block.as_mut().filter(|block| spaces > block.parent_indent) {
+            let old_indent = *block.old_indent.get_or_insert(spaces);
+            let new_indent = block.new_indent + spaces.saturating_sub(old_indent);
+            out += &format!("{:new_indent$}{}\n", "", &line[spaces..]);
             continue;
         }
         block = None;
@@ -47,20 +47,24 @@ fn indented(text: &str) -> String {
         if levels.last() != Some(&spaces) {
             levels.push(spaces);
         }
-        let mut to = (levels.len() - 1) * INDENT;
-        out += &" ".repeat(to);
-        let (mut rest, mut at) = (content, spaces);
+        let mut new_indent = (levels.len() - 1) * INDENT;
+        out += &" ".repeat(new_indent);
+        let (mut rest, mut column) = (content, spaces);
         while let Some(item) = rest.strip_prefix("- ") {
             out += "- ";
-            at += rest.len() - item.trim_start().len();
+            column += rest.len() - item.trim_start().len();
             rest = item.trim_start();
-            levels.push(at);
-            to += INDENT;
+            levels.push(column);
+            new_indent += INDENT;
         }
         out += rest;
         out.push('\n');
         if opens_block(rest) {
-            block = Some(Block { above: spaces, to: to + INDENT, first: None });
+            block = Some(Block {
+                parent_indent: spaces,
+                new_indent: new_indent + INDENT,
+                old_indent: None,
+            });
         }
     }
     if !text.ends_with('\n') {
@@ -70,15 +74,15 @@ fn indented(text: &str) -> String {
 }
 
 struct Block {
-    /// How far the line that opens it is indented.
-    above: usize,
+    /// The indentation of the line that opens the block scalar.
+    parent_indent: usize,
     /// The new indentation of its first line.
-    to: usize,
+    new_indent: usize,
     /// The old indentation of its first line.
-    first: Option<usize>,
+    old_indent: Option<usize>,
 }
 
-/// Whether a line ends in `|` or `>`, perhaps with marks that say how to read the text after it.
+/// Whether a line opens a block scalar: `|` or `>`, with optional chomping and indentation marks.
 fn opens_block(line: &str) -> bool {
     let last = line.rsplit(' ').next().unwrap_or_default();
     last.starts_with(['|', '>']) && last[1..].chars().all(|c| "+-0123456789".contains(c))
@@ -109,7 +113,7 @@ mod tests {
             "a:   {b: 1}",
             "",
         ];
-        let lines = [
+        let expected = [
             "# a pod",
             "kind: Pod",
             "spec:",
@@ -128,16 +132,19 @@ mod tests {
             "a:   {b: 1}",
             "",
         ];
-        let formatted = formatted(&text.join("\n")).expect("it is good");
-        assert_eq!(formatted, lines.join("\n"));
-        assert_eq!(super::formatted(&formatted).expect("it still is"), formatted);
-        assert_eq!(super::formatted("a: 1\nb: 2").expect("good"), "a: 1\nb: 2", "no line is added");
+        let formatted = formatted(&text.join("\n")).expect("valid YAML");
+        assert_eq!(formatted, expected.join("\n"));
+        assert_eq!(super::formatted(&formatted).expect("valid YAML"), formatted);
+        assert_eq!(super::formatted("a: 1\nb: 2").expect("valid YAML"), "a: 1\nb: 2");
     }
 
     #[test]
     fn ambiguous_texts_are_left_alone() {
         let text = "a: \"one\n     two\"\nb:\n        - |2\n            x\n";
-        assert_eq!(super::read(&formatted(text).expect("good")).ok(), super::read(text).ok());
+        assert_eq!(
+            super::parse(&formatted(text).expect("valid YAML")).ok(),
+            super::parse(text).ok()
+        );
     }
 
     #[test]

@@ -1,5 +1,6 @@
-//! Formats answers for programs: as lines `"Name" : value`, as JSON, and as protobuf.
+//! The machine-readable formats of each response: `fields` (`"Name" : value`), JSON and protobuf.
 
+use api::Message as _;
 use api::auth::*;
 use api::cluster::*;
 use api::kv::*;
@@ -10,21 +11,20 @@ use api::watch::{EventType, WatchResponse};
 use super::json::{Json, flat};
 use crate::go::quoted;
 
-/// An answer that can be formatted.
+/// A response that can be printed in the machine-readable formats.
 pub(crate) trait Answer {
-    /// The answer as lines of fields; `None` if etcdctl does not support this.
+    /// Formats the response as fields; `None` if etcdctl does not support that for this type.
     fn fields(&self, _hex: bool) -> Option<String> {
         None
     }
 
-    /// As JSON.
     fn json(&self, hex: bool) -> String;
 
-    /// As protobuf.
+    /// Encodes the response as protobuf; `None` if etcdctl does not support that for this type.
     fn protobuf(&self) -> Option<Vec<u8>>;
 }
 
-/// Lines of fields in progress.
+/// A builder for output in the `fields` format.
 #[derive(Default)]
 pub(crate) struct Fields {
     out: String,
@@ -75,40 +75,41 @@ impl Fields {
         self.put("RaftTerm", header.raft_term);
     }
 
-    fn pair(&mut self, before: &str, pair: &KeyValue) {
-        self.quoted(&format!("{before}Key"), &pair.key);
-        self.put(&format!("{before}CreateRevision"), pair.create_revision);
-        self.put(&format!("{before}ModRevision"), pair.mod_revision);
-        self.put(&format!("{before}Version"), pair.version);
-        self.quoted(&format!("{before}Value"), &pair.value);
-        self.lease(&format!("{before}Lease"), pair.lease);
+    fn pair(&mut self, prefix: &str, pair: &KeyValue) {
+        self.quoted(&format!("{prefix}Key"), &pair.key);
+        self.put(&format!("{prefix}CreateRevision"), pair.create_revision);
+        self.put(&format!("{prefix}ModRevision"), pair.mod_revision);
+        self.put(&format!("{prefix}Version"), pair.version);
+        self.quoted(&format!("{prefix}Value"), &pair.value);
+        self.lease(&format!("{prefix}Lease"), pair.lease);
     }
 
-    fn range(&mut self, answer: &RangeResponse) {
+    fn range_response(&mut self, answer: &RangeResponse) {
         self.header(&answer.header);
         answer.kvs.iter().for_each(|pair| self.pair("", pair));
         self.put("More", answer.more);
         self.put("Count", answer.count);
     }
 
-    fn written(&mut self, answer: &PutResponse) {
+    fn put_response(&mut self, answer: &PutResponse) {
         self.header(&answer.header);
         answer.prev_kv.iter().for_each(|pair| self.pair("Prev", pair));
     }
 
-    fn deleted(&mut self, answer: &DeleteRangeResponse) {
+    fn delete_response(&mut self, answer: &DeleteRangeResponse) {
         self.header(&answer.header);
         self.put("Deleted", answer.deleted);
         answer.prev_kvs.iter().for_each(|pair| self.pair("Prev", pair));
     }
 }
 
+/// Implements [`Answer`] for each type. The optional block writes its `fields` format.
 macro_rules! answers {
-    ($($answer:ident $(($fields:ident, $this:ident) $does:block)?)*) => {$(
+    ($($answer:ident $(($fields:ident, $response:ident) $body:block)?)*) => {$(
         impl Answer for $answer {
             $(fn fields(&self, hex: bool) -> Option<String> {
-                let ($this, mut $fields) = (self, Fields::new(hex));
-                $does
+                let ($response, mut $fields) = (self, Fields::new(hex));
+                $body
                 Some($fields.end())
             })?
 
@@ -120,7 +121,7 @@ macro_rules! answers {
             }
 
             fn protobuf(&self) -> Option<Vec<u8>> {
-                let all = super::bytes(self);
+                let all = self.encode_to_vec();
                 // An empty header is omitted.
                 Some(all.strip_prefix(&[0x0a, 0]).unwrap_or(&all).to_vec())
             }
@@ -129,25 +130,25 @@ macro_rules! answers {
 }
 
 answers! {
-    RangeResponse(fields, this) { fields.range(this); }
-    PutResponse(fields, this) { fields.written(this); }
-    DeleteRangeResponse(fields, this) { fields.deleted(this); }
-    TxnResponse(fields, this) {
-        fields.header(&this.header);
-        fields.put("Succeeded", this.succeeded);
-        for answer in &this.responses {
+    RangeResponse(fields, response) { fields.range_response(response); }
+    PutResponse(fields, response) { fields.put_response(response); }
+    DeleteRangeResponse(fields, response) { fields.delete_response(response); }
+    TxnResponse(fields, response) {
+        fields.header(&response.header);
+        fields.put("Succeeded", response.succeeded);
+        for answer in &response.responses {
             match answer {
-                ResponseOp::Range(answer) => fields.range(answer),
-                ResponseOp::Put(answer) => fields.written(answer),
-                ResponseOp::DeleteRange(answer) => fields.deleted(answer),
+                ResponseOp::Range(answer) => fields.range_response(answer),
+                ResponseOp::Put(answer) => fields.put_response(answer),
+                ResponseOp::DeleteRange(answer) => fields.delete_response(answer),
                 // etcdctl cannot create nested transactions.
                 ResponseOp::Txn(_) | ResponseOp::Nothing => {}
             }
         }
     }
-    MemberListResponse(fields, this) {
-        fields.header(&this.header);
-        for member in &this.members {
+    MemberListResponse(fields, response) {
+        fields.header(&response.header);
+        for member in &response.members {
             fields.id("ID", member.id);
             fields.quoted("Name", &member.name);
             member.peer_urls.iter().for_each(|url| fields.quoted("PeerURL", url));
@@ -160,9 +161,9 @@ answers! {
     MemberRemoveResponse
     MemberUpdateResponse
     MemberPromoteResponse
-    AlarmResponse(fields, this) {
-        fields.header(&this.header);
-        for alarm in &this.alarms {
+    AlarmResponse(fields, response) {
+        fields.header(&response.header);
+        for alarm in &response.alarms {
             fields.id("MemberID", alarm.member_id);
             fields.put("AlarmType", alarm.alarm().name());
             fields.line();
@@ -173,45 +174,46 @@ answers! {
     AuthStatusResponse
     AuthUserGetResponse
     AuthUserListResponse
-    AuthRoleGetResponse(fields, this) {
-        fields.header(&this.header);
-        for perm in &this.perm {
-            let what = match perm.perm_type() {
+    AuthRoleGetResponse(fields, response) {
+        fields.header(&response.header);
+        for perm in &response.perm {
+            let perm_name = match perm.perm_type() {
                 PermissionType::Read => "READ",
                 PermissionType::Write => "WRITE",
                 PermissionType::ReadWrite => "READWRITE",
             };
-            fields.put("PermType", format_args!(" {what}"));
+            fields.put("PermType", format_args!(" {perm_name}"));
             fields.quoted("Key", &perm.key);
             fields.quoted("RangeEnd", &perm.range_end);
         }
     }
-    AuthRoleListResponse(fields, this) {
-        fields.header(&this.header);
-        let roles = this.roles.iter().map(|role| format!(" {}", quoted(role.as_bytes())));
+    AuthRoleListResponse(fields, response) {
+        fields.header(&response.header);
+        let roles = response.roles.iter().map(|role| format!(" {}", quoted(role.as_bytes())));
         fields.out += &format!("\"Roles\" :{}\n", roles.collect::<String>());
     }
-    AuthUserAddResponse(fields, this) { fields.header(&this.header); }
-    AuthUserDeleteResponse(fields, this) { fields.header(&this.header); }
-    AuthUserChangePasswordResponse(fields, this) { fields.header(&this.header); }
-    AuthUserGrantRoleResponse(fields, this) { fields.header(&this.header); }
-    AuthUserRevokeRoleResponse(fields, this) { fields.header(&this.header); }
-    AuthRoleAddResponse(fields, this) { fields.header(&this.header); }
-    AuthRoleDeleteResponse(fields, this) { fields.header(&this.header); }
-    AuthRoleGrantPermissionResponse(fields, this) { fields.header(&this.header); }
-    AuthRoleRevokePermissionResponse(fields, this) { fields.header(&this.header); }
+    AuthUserAddResponse(fields, response) { fields.header(&response.header); }
+    AuthUserDeleteResponse(fields, response) { fields.header(&response.header); }
+    AuthUserChangePasswordResponse(fields, response) { fields.header(&response.header); }
+    AuthUserGrantRoleResponse(fields, response) { fields.header(&response.header); }
+    AuthUserRevokeRoleResponse(fields, response) { fields.header(&response.header); }
+    AuthRoleAddResponse(fields, response) { fields.header(&response.header); }
+    AuthRoleDeleteResponse(fields, response) { fields.header(&response.header); }
+    AuthRoleGrantPermissionResponse(fields, response) { fields.header(&response.header); }
+    AuthRoleRevokePermissionResponse(fields, response) { fields.header(&response.header); }
 }
 
-/// The answers about leases. etcdctl's protobuf output contains only their header.
+/// Implements [`Answer`] for lease responses, from a block for `fields` and a list of JSON keys.
+/// etcdctl's protobuf output contains only their header.
 macro_rules! leases {
     ($(
-        $answer:ident($fields:ident, $this:ident) $does:block { $($name:literal: $field:ident),* }
+        $answer:ident($fields:ident, $response:ident) $body:block { $($name:literal: $field:ident),* }
     )*) => {$(
         impl Answer for $answer {
             fn fields(&self, hex: bool) -> Option<String> {
-                let ($this, mut $fields) = (self, Fields::new(hex));
+                let ($response, mut $fields) = (self, Fields::new(hex));
                 $fields.header(&self.header);
-                $does
+                $body
                 Some($fields.end())
             }
 
@@ -222,29 +224,29 @@ macro_rules! leases {
             }
 
             fn protobuf(&self) -> Option<Vec<u8>> {
-                Some(super::bytes(&self.header))
+                Some(self.header.encode_to_vec())
             }
         }
     )*};
 }
 
 leases! {
-    LeaseGrantResponse(fields, this) {
-        fields.lease("ID", this.id);
-        fields.put("TTL", this.ttl);
+    LeaseGrantResponse(fields, response) {
+        fields.lease("ID", response.id);
+        fields.put("TTL", response.ttl);
     } { "ID": id, "TTL": ttl, "Error": error }
-    LeaseKeepAliveResponse(fields, this) {
-        fields.lease("ID", this.id);
-        fields.put("TTL", this.ttl);
+    LeaseKeepAliveResponse(fields, response) {
+        fields.lease("ID", response.id);
+        fields.put("TTL", response.ttl);
     } { "ID": id, "TTL": ttl }
-    LeaseTimeToLiveResponse(fields, this) {
-        fields.lease("ID", this.id);
-        fields.put("TTL", this.ttl);
-        fields.put("GrantedTTL", this.granted_ttl);
-        this.keys.iter().for_each(|key| fields.quoted("Key", key));
+    LeaseTimeToLiveResponse(fields, response) {
+        fields.lease("ID", response.id);
+        fields.put("TTL", response.ttl);
+        fields.put("GrantedTTL", response.granted_ttl);
+        response.keys.iter().for_each(|key| fields.quoted("Key", key));
     } { "id": id, "ttl": ttl, "granted-ttl": granted_ttl, "keys": keys }
-    LeaseLeasesResponse(fields, this) {
-        this.leases.iter().for_each(|lease| fields.lease("ID", lease.id));
+    LeaseLeasesResponse(fields, response) {
+        response.leases.iter().for_each(|lease| fields.lease("ID", lease.id));
     } { "leases": leases }
 }
 
@@ -294,14 +296,8 @@ impl Answer for WatchResponse {
 
     fn protobuf(&self) -> Option<Vec<u8>> {
         let Self { header, events, compact_revision, canceled, created, .. } = self.clone();
-        Some(super::bytes(&Self {
-            header,
-            events,
-            compact_revision,
-            canceled,
-            created,
-            ..Self::default()
-        }))
+        let shown = Self { header, events, compact_revision, canceled, created, ..Self::default() };
+        Some(shown.encode_to_vec())
     }
 }
 

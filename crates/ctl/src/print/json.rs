@@ -1,5 +1,5 @@
-//! Formats etcd's messages as JSON in the way of Go: names as in the definitions, numbers as
-//! numbers, bytes in base64, and no unset fields.
+//! Formats etcd's messages as Go's `encoding/json` does: field names from the protobuf definitions,
+//! numbers unquoted, bytes in base64, and unset fields omitted.
 
 use std::fmt::Write;
 
@@ -15,7 +15,7 @@ use base64::engine::general_purpose::STANDARD;
 
 /// A value that can be formatted as JSON.
 pub(crate) trait Json {
-    /// Appends the value to a text. With `hex`, ids are hexadecimal strings.
+    /// Appends the value to `out`. With `hex`, ids are hexadecimal strings.
     fn write(&self, hex: bool, out: &mut String);
 
     /// Whether the value is unset, and therefore omitted.
@@ -24,10 +24,10 @@ pub(crate) trait Json {
     }
 
     /// The JSON of an empty list of such values, if it is not omitted.
-    const NONE: &'static str = "null";
+    const EMPTY_LIST: &'static str = "null";
 }
 
-/// An object in progress.
+/// A writer for one JSON object.
 pub(crate) struct Object<'a> {
     out: &'a mut String,
     hex: bool,
@@ -35,7 +35,6 @@ pub(crate) struct Object<'a> {
 }
 
 impl<'a> Object<'a> {
-    /// Opens an object.
     pub(crate) fn new(hex: bool, out: &'a mut String) -> Self {
         out.push('{');
         Self { out, hex, is_empty: true }
@@ -48,15 +47,14 @@ impl<'a> Object<'a> {
         }
     }
 
-    /// Adds a field.
+    /// Adds a field, even if it is unset.
     pub(crate) fn put_always(&mut self, name: &str, value: &(impl Json + ?Sized)) {
         let comma = if self.is_empty { "" } else { "," };
-        write!(self.out, "{comma}\"{name}\":").expect("a String takes everything");
+        write!(self.out, "{comma}\"{name}\":").expect("write to a String");
         self.is_empty = false;
         value.write(self.hex, self.out);
     }
 
-    /// Closes the object.
     pub(crate) fn end(self) {
         self.out.push('}');
     }
@@ -66,7 +64,7 @@ macro_rules! numbers {
     ($($number:ty)*) => {$(
         impl Json for $number {
             fn write(&self, _: bool, out: &mut String) {
-                write!(out, "{self}").expect("a String takes everything");
+                write!(out, "{self}").expect("write to a String");
             }
 
             fn is_unset(&self) -> bool {
@@ -94,9 +92,9 @@ impl Json for str {
         gateway::text(self, &mut text);
         for c in text.chars() {
             match c {
-                // Characters that could end a script in a web page are escaped.
+                // Go escapes these characters, so that JSON is safe to embed in HTML.
                 '<' | '>' | '&' | '\u{2028}' | '\u{2029}' => {
-                    write!(out, "\\u{:04x}", u32::from(c)).expect("a String takes everything");
+                    write!(out, "\\u{:04x}", u32::from(c)).expect("write to a String");
                 }
                 c => out.push(c),
             }
@@ -133,7 +131,7 @@ impl Json for Bytes {
 impl<T: Json> Json for Vec<T> {
     fn write(&self, hex: bool, out: &mut String) {
         if self.is_empty() {
-            return out.push_str(T::NONE);
+            return out.push_str(T::EMPTY_LIST);
         }
         out.push('[');
         for (index, item) in self.iter().enumerate() {
@@ -170,7 +168,7 @@ impl Json for Id {
             true => write!(out, "\"{:x}\"", self.0),
             false => write!(out, "{}", self.0),
         }
-        .expect("a String takes everything");
+        .expect("write to a String");
     }
 
     fn is_unset(&self) -> bool {
@@ -287,7 +285,7 @@ impl Json for LeaseStatus {
         object.end();
     }
 
-    const NONE: &'static str = "[]";
+    const EMPTY_LIST: &'static str = "[]";
 }
 
 /// Each answer is in an object such as `{"Response":{"response_put":{…}}}`.
@@ -307,7 +305,7 @@ impl Json for ResponseOp {
     }
 }
 
-/// An answer whose JSON has the fields of the header next to its own.
+/// Formats a response with the header's fields inlined. `rest` writes the remaining fields.
 pub(super) fn flat(header: &ResponseHeader, rest: impl FnOnce(&mut Object<'_>)) -> String {
     let mut out = String::new();
     let mut object = Object::new(false, &mut out);

@@ -4,14 +4,13 @@ mod fields;
 mod json;
 mod table;
 
-use api::Message;
 use api::kv::KeyValue;
 
 pub(crate) use fields::{Answer, Fields, kind};
 pub(crate) use json::{Json, Object};
 pub(crate) use table::table;
 
-/// The output formats that `--write-out` names.
+/// The values of `--write-out`. `hex` is the flag `--hex`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Format {
     Simple { hex: bool },
@@ -22,7 +21,6 @@ pub(crate) enum Format {
 }
 
 impl Format {
-    /// The format of this name.
     pub(crate) fn of(name: &str, hex: bool) -> Option<Self> {
         Some(match name {
             "simple" => Self::Simple { hex },
@@ -34,7 +32,6 @@ impl Format {
         })
     }
 
-    /// The format's name.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Simple { .. } => "simple",
@@ -45,7 +42,6 @@ impl Format {
         }
     }
 
-    /// Whether the format is meant for people.
     pub(crate) fn is_simple(self) -> bool {
         matches!(self, Self::Simple { .. })
     }
@@ -70,9 +66,4 @@ impl Format {
         }
         out.push(b'\n');
     }
-}
-
-/// The protobuf encoding of a message.
-fn bytes(message: &impl Message) -> Vec<u8> {
-    message.encode_to_vec()
 }
