@@ -75,19 +75,19 @@ pub(crate) struct Input {
 
 /// An error in a command line, and the command whose usage to show.
 #[derive(Debug)]
-pub(crate) struct Misused {
+pub(crate) struct UsageError {
     pub(crate) message: String,
     pub(crate) path: Vec<&'static Command>,
 }
 
 impl Input {
     /// Parses a command line without the name of the program.
-    pub(crate) fn read(root: &'static Command, words: &[Bytes]) -> Result<Self, Misused> {
+    pub(crate) fn read(root: &'static Command, words: &[Bytes]) -> Result<Self, UsageError> {
         let (path, words) = find(root, words)?;
         let mut input = Self { path, set: BTreeMap::new(), args: Vec::new(), before_dashes: None };
         match input.parse_words(words) {
             Ok(()) => Ok(input),
-            Err(message) => Err(Misused { message, path: input.path }),
+            Err(message) => Err(UsageError { message, path: input.path }),
         }
     }
 
@@ -239,7 +239,7 @@ fn text(word: Option<Bytes>) -> Option<String> {
 pub(crate) fn find(
     root: &'static Command,
     words: &[Bytes],
-) -> Result<(Vec<&'static Command>, Vec<Bytes>), Misused> {
+) -> Result<(Vec<&'static Command>, Vec<Bytes>), UsageError> {
     let (mut path, mut rest) = (vec![root], Vec::new());
     let mut words = words.iter().cloned();
     while let Some(word) = words.next() {
@@ -257,7 +257,7 @@ pub(crate) fn find(
         match match_command(commands, &text) {
             Some(command) => path.push(command),
             None if path.len() == 1 => {
-                return Err(Misused { message: unknown_command(root, &text), path });
+                return Err(UsageError { message: unknown_command(root, &text), path });
             }
             None => {
                 rest.push(word);

@@ -39,7 +39,7 @@ pub use utl::bump_revision;
 
 use api::Bytes;
 
-use crate::grammar::{Command, CommandKind, Input, Misused};
+use crate::grammar::{Command, CommandKind, Input, UsageError};
 use crate::shell::{Failure, Shell};
 
 /// The runnable commands: the leaves of the command tree in `table`.
@@ -114,7 +114,7 @@ pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
     let root = if name == table::UTL.name { &table::UTL } else { &table::ROOT };
     let input = match Input::read(root, words) {
         Ok(input) => input,
-        Err(Misused { message, path }) => {
+        Err(UsageError { message, path }) => {
             let usage = if path.len() == 1 {
                 format!("Run '{name} --help' for usage.\n")
             } else {

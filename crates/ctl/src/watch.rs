@@ -10,7 +10,7 @@ use api::{Bytes, Code, Error, prefix_end};
 use futures_util::future::{Either, pending, select};
 
 use crate::go;
-use crate::grammar::{Input, Misused};
+use crate::grammar::{Input, UsageError};
 use crate::host::{Cluster, Host, Stream};
 use crate::keys::ZERO;
 use crate::methods;
@@ -85,7 +85,7 @@ async fn interactive<H: Host>(client: Client<'_, H>, env_args: &[Bytes]) -> Resu
             }
             Some(b"watch") => {
                 let input = Input::read(&ROOT, &words);
-                let input = input.map_err(|Misused { message, .. }| Failure::args(message))?;
+                let input = input.map_err(|UsageError { message, .. }| Failure::args(message))?;
                 match watch_spec(&input, env_args) {
                     Ok(WatchSpec { create, command }) => {
                         commands.insert(watches.start(create), command);
