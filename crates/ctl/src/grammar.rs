@@ -13,12 +13,12 @@ use crate::go;
 pub(crate) struct Command {
     pub(crate) name: &'static str,
     /// The positional arguments, as shown in the usage line.
-    pub(crate) takes: &'static str,
+    pub(crate) args_usage: &'static str,
     /// A one-line description.
     pub(crate) about: &'static str,
     /// The command's flags. Subcommands inherit them.
     pub(crate) flags: &'static [Flag],
-    pub(crate) does: CommandKind,
+    pub(crate) kind: CommandKind,
 }
 
 #[derive(Debug)]
@@ -26,7 +26,7 @@ pub(crate) enum CommandKind {
     /// A group of subcommands.
     Group(&'static [Command]),
     /// A command that runs this action.
-    This(crate::Action),
+    Leaf(crate::Action),
 }
 
 #[derive(Debug)]
@@ -54,9 +54,9 @@ pub(crate) enum Kind {
 impl Command {
     /// The subcommands; empty unless this is a group.
     pub(crate) fn commands(&self) -> &'static [Self] {
-        match self.does {
+        match self.kind {
             CommandKind::Group(commands) => commands,
-            CommandKind::This(_) => &[],
+            CommandKind::Leaf(_) => &[],
         }
     }
 }

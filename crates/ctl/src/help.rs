@@ -29,12 +29,12 @@ pub(crate) fn page(name: &str, path: &[&'static Command]) -> String {
 pub(crate) fn usage(name: &str, path: &[&'static Command]) -> String {
     let command = path.last().expect("a path begins with the root");
     let called = called(name, path);
-    let takes = match command.does {
+    let args_usage = match command.kind {
         CommandKind::Group(_) => "COMMAND",
-        CommandKind::This(_) => command.takes,
+        CommandKind::Leaf(_) => command.args_usage,
     };
-    let mut out = format!("Usage: {}\n", format!("{called} [FLAGS] {takes}").trim_end());
-    if let CommandKind::Group(commands) = command.does {
+    let mut out = format!("Usage: {}\n", format!("{called} [FLAGS] {args_usage}").trim_end());
+    if let CommandKind::Group(commands) = command.kind {
         out += "\nCommands:\n";
         out += &columns(
             commands.iter().map(|command| (command.name.to_owned(), command.about.to_owned())),

@@ -124,11 +124,11 @@ pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
             return 1;
         }
     };
-    let action = match input.command().does {
-        CommandKind::This(action) if !input.is_on("help") => action,
+    let action = match input.command().kind {
+        CommandKind::Leaf(action) if !input.is_on("help") => action,
         _ => {
             // etcdctl prints the help and exits with 0 here. The extra message points out a typo.
-            if let (CommandKind::Group(_), Some(word)) = (&input.command().does, input.args.first())
+            if let (CommandKind::Group(_), Some(word)) = (&input.command().kind, input.args.first())
             {
                 let (word, group) = (go::quoted(word), called(root.name, &input.path));
                 host.print_error(

@@ -45,15 +45,15 @@ pub fn suggest(words: &[Bytes], prefix: &str) -> Suggestion {
         };
         return matching(&mut flags(&path).map(name));
     }
-    match command.does {
+    match command.kind {
         CommandKind::Group(commands) => {
             matching(&mut commands.iter().map(|command| command.name.to_owned()))
         }
-        CommandKind::This(Action::Help) if rest.is_empty() => {
+        CommandKind::Leaf(Action::Help) if rest.is_empty() => {
             matching(&mut ROOT.commands().iter().map(|command| command.name.to_owned()))
         }
-        CommandKind::This(action) if takes_key(action, words) => Suggestion::Key,
-        CommandKind::This(_) => Suggestion::Words(Vec::new()),
+        CommandKind::Leaf(action) if takes_key(action, words) => Suggestion::Key,
+        CommandKind::Leaf(_) => Suggestion::Words(Vec::new()),
     }
 }
 
@@ -71,7 +71,7 @@ fn takes_key(action: Action, words: &[Bytes]) -> bool {
 /// next command at the same time.
 pub fn runs_on(words: &[Bytes]) -> bool {
     let Ok(input) = Input::read(&ROOT, words) else { return false };
-    let CommandKind::This(action) = input.command().does else { return false };
+    let CommandKind::Leaf(action) = input.command().kind else { return false };
     !input.is_on("help")
         && match action {
             Action::Watch => !input.is_on("interactive"),

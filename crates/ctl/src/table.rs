@@ -18,12 +18,12 @@ const fn short(letter: char, flag: Flag) -> Flag {
 
 const fn command(
     name: &'static str,
-    takes: &'static str,
+    args_usage: &'static str,
     about: &'static str,
     flags: &'static [Flag],
     action: crate::Action,
 ) -> Command {
-    Command { name, takes, about, flags, does: CommandKind::This(action) }
+    Command { name, args_usage, about, flags, kind: CommandKind::Leaf(action) }
 }
 
 const fn group(
@@ -32,7 +32,7 @@ const fn group(
     flags: &'static [Flag],
     commands: &'static [Command],
 ) -> Command {
-    Command { name, takes: "", about, flags, does: CommandKind::Group(commands) }
+    Command { name, args_usage: "", about, flags, kind: CommandKind::Group(commands) }
 }
 
 const PREV_KV: Flag = switch("prev-kv", "show what was there before, too");
@@ -105,14 +105,14 @@ const SHOW_HELP: Flag = short('h', switch("help", "show this"));
 /// The program etcdutl, which works with files.
 pub(crate) static UTL: Command = Command {
     name: "etcdutl",
-    takes: "",
+    args_usage: "",
     about: "Works on backups and data directories; no server is needed.",
     flags: &[
         WRITE_OUT,
         flag("timeout", Duration, "10s", "has no effect: files are not locked"),
         SHOW_HELP,
     ],
-    does: CommandKind::Group(&[
+    kind: CommandKind::Group(&[
         group(
             "snapshot",
             "Look at backups, and restore them",
@@ -143,10 +143,10 @@ pub(crate) static UTL: Command = Command {
 /// The program etcdctl, which works with a cluster.
 pub(crate) static ROOT: Command = Command {
     name: "etcdctl",
-    takes: "",
+    args_usage: "",
     about: "Reads, writes and looks after a cluster that speaks etcd's API.",
     flags: GLOBAL,
-    does: CommandKind::Group(COMMANDS),
+    kind: CommandKind::Group(COMMANDS),
 };
 
 const GLOBAL: &[Flag] = &[
