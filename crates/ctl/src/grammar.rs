@@ -82,7 +82,7 @@ pub(crate) struct UsageError {
 
 impl Input {
     /// Parses a command line without the name of the program.
-    pub(crate) fn read(root: &'static Command, words: &[Bytes]) -> Result<Self, UsageError> {
+    pub(crate) fn parse(root: &'static Command, words: &[Bytes]) -> Result<Self, UsageError> {
         let (path, words) = find(root, words)?;
         let mut input = Self { path, set: BTreeMap::new(), args: Vec::new(), before_dashes: None };
         match input.parse_words(words) {
@@ -327,14 +327,14 @@ mod tests {
     use super::*;
     use crate::table::ROOT;
 
-    fn read(line: &str) -> Result<Input, String> {
+    fn parse(line: &str) -> Result<Input, String> {
         let words: Vec<Bytes> = line.split(' ').map(|word| word.to_owned().into()).collect();
-        Input::read(&ROOT, &words).map_err(|misused| misused.message)
+        Input::parse(&ROOT, &words).map_err(|misused| misused.message)
     }
 
     #[test]
     fn flags_may_stand_anywhere_and_have_two_forms() {
-        let input = read("-w=json get --rev 3 a --limit=0x10 --prefix -- -b").unwrap();
+        let input = parse("-w=json get --rev 3 a --limit=0x10 --prefix -- -b").unwrap();
         assert_eq!(input.command().name, "get");
         assert_eq!((input.number("rev"), input.number("limit")), (3, 16));
         assert!(input.is_on("prefix") && !input.is_on("keys-only"));
@@ -346,15 +346,15 @@ mod tests {
     #[test]
     fn lists_may_have_spaces_and_a_trailing_comma() {
         let words = ["get", "a", "--endpoints", "h:1, h:2 ,", "--endpoints", "h:3,"];
-        let input = Input::read(&ROOT, &words.map(Bytes::from)).unwrap();
+        let input = Input::parse(&ROOT, &words.map(Bytes::from)).unwrap();
         assert_eq!(input.list("endpoints"), ["h:1", "h:2", "h:3"]);
-        assert!(read("get a --endpoints=,").unwrap().list("endpoints").is_empty());
+        assert!(parse("get a --endpoints=,").unwrap().list("endpoints").is_empty());
     }
 
     #[test]
     fn a_command_may_be_abbreviated_if_unambiguous() {
-        assert_eq!(read("lea gr 10").unwrap().command().name, "grant");
-        let error = read("comp 1").unwrap_err();
+        assert_eq!(parse("lea gr 10").unwrap().command().name, "grant");
+        let error = parse("comp 1").unwrap_err();
         assert!(error.contains("\tcompaction\n\tcompletion\n"), "{error}");
     }
 
@@ -371,7 +371,7 @@ mod tests {
                  invalid syntax",
             ),
         ] {
-            assert_eq!(read(line).unwrap_err(), message);
+            assert_eq!(parse(line).unwrap_err(), message);
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::shell::{Failure, text};
 /// Runs `help COMMAND`.
 pub(crate) fn print<H: Host>(host: &H, name: &str, input: &Input) -> Result<(), Failure> {
     let root = input.path[0];
-    match Input::read(root, &input.args) {
+    match Input::parse(root, &input.args) {
         Ok(input) => host.print(page(name, &input.path).as_bytes()),
         Err(_) => {
             let words: Vec<String> = input.args.iter().map(text).collect();

@@ -112,7 +112,7 @@ pub(crate) enum Action {
 /// `name` is the command that users type: `etcdctl`, `etcdutl`, or `kvorum ctl`.
 pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
     let root = if name == table::UTL.name { &table::UTL } else { &table::ROOT };
-    let input = match Input::read(root, words) {
+    let input = match Input::parse(root, words) {
         Ok(input) => input,
         Err(UsageError { message, path }) => {
             let usage = if path.len() == 1 {

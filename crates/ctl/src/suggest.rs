@@ -64,13 +64,13 @@ fn takes_key(action: Action, words: &[Bytes]) -> bool {
         Action::Put => 1,
         _ => 0,
     };
-    Input::read(&ROOT, words).is_ok_and(|input| input.args.len() < keys)
+    Input::parse(&ROOT, words).is_ok_and(|input| input.args.len() < keys)
 }
 
 /// Whether a command runs until it is interrupted, and reads no input. A shell can then run the
 /// next command at the same time.
 pub fn runs_on(words: &[Bytes]) -> bool {
-    let Ok(input) = Input::read(&ROOT, words) else { return false };
+    let Ok(input) = Input::parse(&ROOT, words) else { return false };
     let CommandKind::Leaf(action) = input.command().kind else { return false };
     !input.is_on("help")
         && match action {

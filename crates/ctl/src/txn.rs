@@ -111,7 +111,7 @@ fn operation(line: &str) -> Result<RequestOp, Failure> {
         return Err(Failure::input(format!("invalid txn compare request: {line}")));
     }
     let invalid = || Failure::input(format!("invalid txn request: {line}"));
-    let input = Input::read(&ROOT, &words).map_err(|_| invalid())?;
+    let input = Input::parse(&ROOT, &words).map_err(|_| invalid())?;
     match input.command().name {
         "get" => range_request(&input).map(RequestOp::Range),
         "put" => put_request(&input, Bytes::new()).map(RequestOp::Put),

@@ -84,7 +84,7 @@ async fn interactive<H: Host>(client: Client<'_, H>, env_args: &[Bytes]) -> Resu
                 warn(format!("Invalid command {read} (command type or key is not provided)"));
             }
             Some(b"watch") => {
-                let input = Input::read(&ROOT, &words);
+                let input = Input::parse(&ROOT, &words);
                 let input = input.map_err(|UsageError { message, .. }| Failure::args(message))?;
                 match watch_spec(&input, env_args) {
                     Ok(WatchSpec { create, command }) => {
