@@ -61,7 +61,7 @@ pub(crate) async fn user<H: Host>(shell: Shell<'_, H>, action: Action) -> Result
     if action == Action::UserList {
         expect_no_args(&shell, usage)?;
         let client = shell.connect().await?;
-        let answer = client.ask::<methods::UserList>(AuthUserListRequest {}).await?;
+        let answer = client.call_untimed::<methods::UserList>(AuthUserListRequest {}).await?;
         return client.show(&answer, || lines(&answer.users));
     }
     if matches!(action, Action::UserGrantRole | Action::UserRevokeRole) {
@@ -70,11 +70,11 @@ pub(crate) async fn user<H: Host>(shell: Shell<'_, H>, action: Action) -> Result
         let (user, role_name) = (name.clone(), role.clone());
         return if action == Action::UserGrantRole {
             let request = AuthUserGrantRoleRequest { user: name, role };
-            let answer = client.ask::<methods::UserGrantRole>(request).await?;
+            let answer = client.call_untimed::<methods::UserGrantRole>(request).await?;
             client.show(&answer, || format!("Role {role_name} is granted to user {user}\n").into())
         } else {
             let request = AuthUserRevokeRoleRequest { name, role };
-            let answer = client.ask::<methods::UserRevokeRole>(request).await?;
+            let answer = client.call_untimed::<methods::UserRevokeRole>(request).await?;
             client
                 .show(&answer, || format!("Role {role_name} is revoked from user {user}\n").into())
         };
@@ -85,7 +85,7 @@ pub(crate) async fn user<H: Host>(shell: Shell<'_, H>, action: Action) -> Result
         Action::UserDelete => {
             let client = shell.connect().await?;
             let request = AuthUserDeleteRequest { name: name.clone() };
-            let answer = client.ask::<methods::UserDelete>(request).await?;
+            let answer = client.call_untimed::<methods::UserDelete>(request).await?;
             client.show(&answer, || format!("User {name} deleted\n").into())
         }
         Action::UserPasswd => {
@@ -93,7 +93,7 @@ pub(crate) async fn user<H: Host>(shell: Shell<'_, H>, action: Action) -> Result
             let client = shell.connect().await?;
             let request =
                 AuthUserChangePasswordRequest { name, password, hashed_password: String::new() };
-            let answer = client.ask::<methods::UserChangePassword>(request).await?;
+            let answer = client.call_untimed::<methods::UserChangePassword>(request).await?;
             client.show(&answer, || b"Password updated\n".into())
         }
         _ => get(shell, name).await,
@@ -120,7 +120,7 @@ async fn add<H: Host>(shell: Shell<'_, H>, name: String) -> Result<(), Failure> 
         options: Some(UserAddOptions { no_password }),
         hashed_password: String::new(),
     };
-    let answer = client.ask::<methods::UserAdd>(request).await?;
+    let answer = client.call_untimed::<methods::UserAdd>(request).await?;
     client.show(&answer, || format!("User {name} created\n").into())
 }
 
@@ -146,7 +146,7 @@ async fn password<H: Host>(shell: &Shell<'_, H>, name: &str) -> Result<String, F
 async fn get<H: Host>(shell: Shell<'_, H>, name: String) -> Result<(), Failure> {
     let client = shell.connect().await?;
     let request = AuthUserGetRequest { name: name.clone() };
-    let answer = client.ask::<methods::UserGet>(request).await?;
+    let answer = client.call_untimed::<methods::UserGet>(request).await?;
     if !client.input.is_on("detail") {
         return client.show(&answer, || {
             let roles: String = answer.roles.iter().map(|role| format!(" {role}")).collect();
@@ -174,14 +174,14 @@ pub(crate) async fn role<H: Host>(shell: Shell<'_, H>, action: Action) -> Result
             expect_args(1, "role add command requires role name as its argument")?;
             let client = shell.connect().await?;
             let request = AuthRoleAddRequest { name: name.clone() };
-            let answer = client.ask::<methods::RoleAdd>(request).await?;
+            let answer = client.call_untimed::<methods::RoleAdd>(request).await?;
             client.show(&answer, || format!("Role {name} created\n").into())
         }
         Action::RoleDelete => {
             expect_args(1, "role delete command requires role name as its argument")?;
             let client = shell.connect().await?;
             let request = AuthRoleDeleteRequest { role: name.clone() };
-            let answer = client.ask::<methods::RoleDelete>(request).await?;
+            let answer = client.call_untimed::<methods::RoleDelete>(request).await?;
             client.show(&answer, || format!("Role {name} deleted\n").into())
         }
         Action::RoleGet => {
@@ -191,7 +191,7 @@ pub(crate) async fn role<H: Host>(shell: Shell<'_, H>, action: Action) -> Result
         Action::RoleList => {
             expect_args(0, "role list command requires no arguments")?;
             let client = shell.connect().await?;
-            let answer = client.ask::<methods::RoleList>(AuthRoleListRequest {}).await?;
+            let answer = client.call_untimed::<methods::RoleList>(AuthRoleListRequest {}).await?;
             client.show(&answer, || lines(&answer.roles))
         }
         Action::RoleGrantPermission => grant(shell, name, &args).await,
@@ -216,7 +216,7 @@ async fn grant<H: Host>(shell: Shell<'_, H>, name: String, args: &[Bytes]) -> Re
     let client = shell.connect().await?;
     let perm = Some(Permission { perm_type: perm_type.into(), key, range_end });
     let request = AuthRoleGrantPermissionRequest { name: name.clone(), perm };
-    let answer = client.ask::<methods::RoleGrantPermission>(request).await?;
+    let answer = client.call_untimed::<methods::RoleGrantPermission>(request).await?;
     client.show(&answer, || format!("Role {name} updated\n").into())
 }
 
@@ -233,7 +233,7 @@ async fn revoke<H: Host>(shell: Shell<'_, H>, role: String, args: &[Bytes]) -> R
     let client = shell.connect().await?;
     let request =
         AuthRoleRevokePermissionRequest { role: role.clone(), key, range_end: range_end.clone() };
-    let answer = client.ask::<methods::RoleRevokePermission>(request).await?;
+    let answer = client.call_untimed::<methods::RoleRevokePermission>(request).await?;
     client.show(&answer, || {
         let range_text = match &*range_end {
             [] => [b"key ", &**first_key].concat(),
@@ -278,7 +278,7 @@ fn range(input: &Input, keys: &[Bytes]) -> Result<(Bytes, Bytes), Failure> {
 
 async fn show_role<H: Host>(client: &Client<'_, H>, role: String) -> Result<(), Failure> {
     let request = AuthRoleGetRequest { role: role.clone() };
-    let answer = client.ask::<methods::RoleGet>(request).await?;
+    let answer = client.call_untimed::<methods::RoleGet>(request).await?;
     client.show(&answer, || {
         let mut out = format!("Role {role}\n").into_bytes();
         let open_range = "\t[, <open ended>\n";

@@ -99,7 +99,7 @@ async fn puts<H: Host>(
             ..PutRequest::default()
         };
         let sent_at = client.host.now();
-        match client.ask::<methods::Put>(put).await {
+        match client.call_untimed::<methods::Put>(put).await {
             Ok(_) => {
                 let elapsed = (client.host.now() - sent_at).as_secs_f64();
                 results.latencies.borrow_mut().push(elapsed);
@@ -116,16 +116,16 @@ pub(crate) async fn tidy<H: Host>(
     range_end: Bytes,
 ) -> Result<(), Failure> {
     let delete = DeleteRangeRequest { key, range_end, prev_kv: false };
-    let revision = client.ask::<methods::DeleteRange>(delete).await?.header.revision;
+    let revision = client.call_untimed::<methods::DeleteRange>(delete).await?.header.revision;
     if client.input.is_on("auto-compact") {
         let request = CompactionRequest { revision, physical: true };
-        client.ask::<methods::Compact>(request).await?;
+        client.call_untimed::<methods::Compact>(request).await?;
         client.host.print(format!("Compacted with revision {revision}\n").as_bytes());
     }
     if client.input.is_on("auto-defrag") {
         for endpoint in client.endpoints() {
-            let member = client.only(endpoint)?;
-            client.ask_at::<methods::Defragment>(&member, DefragmentRequest {}).await?;
+            let member = client.connect_to(endpoint)?;
+            client.call_untimed_at::<methods::Defragment>(&member, DefragmentRequest {}).await?;
             let name = go::quoted(endpoint.as_bytes());
             client.host.print(format!("Defragmented {name}\n").as_bytes());
         }

@@ -189,7 +189,7 @@ pub(crate) async fn finish_following<H: Host>(shell: Shell<'_, H>) -> Result<(),
     }
     let client = shell.connect().await?;
     // No timeout: this waits until the followed cluster's last changes have been copied.
-    let answer = client.ask::<methods::FollowFinish>(FinishRequest {}).await?;
+    let answer = client.call_untimed::<methods::FollowFinish>(FinishRequest {}).await?;
     let text = format!(
         "This cluster takes writes from now on, after revision {}.\n\
          Cluster {:x} takes none any more: it has the alarm CORRUPT. Point its clients here, then \
@@ -207,7 +207,7 @@ pub(crate) async fn move_leader<H: Host>(shell: Shell<'_, H>) -> Result<(), Fail
     let target_id = member_id(target).map_err(Failure::args)?;
     let client = shell.connect().await?;
     for endpoint in client.endpoints() {
-        let member = client.only(endpoint)?;
+        let member = client.connect_to(endpoint)?;
         let status = client.call_at::<methods::Status>(&member, StatusRequest {}).await?;
         let leader = status.leader;
         if status.header.member_id != leader {

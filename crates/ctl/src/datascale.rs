@@ -73,7 +73,7 @@ async fn puts<H: Host>(client: &Client<'_, H>, prefix: &Bytes, count: u32, progr
             value: vec![0; VALUE_BYTES].into(),
             ..PutRequest::default()
         };
-        if let Err(error) = client.ask::<methods::Put>(put).await {
+        if let Err(error) = client.call_untimed::<methods::Put>(put).await {
             *progress.errors.borrow_mut().entry(error_text(&error)).or_default() += 1;
         }
     }
@@ -81,7 +81,7 @@ async fn puts<H: Host>(client: &Client<'_, H>, prefix: &Bytes, count: u32, progr
 
 /// The resident memory of the member at the first endpoint, in bytes.
 async fn memory<H: Host>(client: &Client<'_, H>, when: &str) -> Result<f64, Failure> {
-    let metrics = client.host.metrics(client.first()).await;
+    let metrics = client.host.metrics(client.first_target()).await;
     if let Some(bytes) = metrics.as_ref().ok().and_then(|metrics| value(metrics, MEMORY_METRIC)) {
         return Ok(bytes);
     }

@@ -61,7 +61,7 @@ pub(crate) async fn diff<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         return Err(Failure::args("--to and --to-data-dir cannot be set at the same time"));
     }
     let client = shell.connect().await?;
-    let other = (!to_endpoint.is_empty()).then(|| client.only(&to_endpoint)).transpose()?;
+    let other = (!to_endpoint.is_empty()).then(|| client.connect_to(&to_endpoint)).transpose()?;
     let first = match &*dir {
         "" => reader(&client, &client.cluster),
         dir => client.host.open_data(dir).await.map_err(Failure::args)?,

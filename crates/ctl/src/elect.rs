@@ -105,7 +105,7 @@ async fn observe<H: Host>(client: &Client<'_, H>, name: &Bytes) -> Result<(), Fa
                 limit: 1,
                 ..prefix_request(&prefix)
             };
-            let answer = client.ask::<methods::Range>(first).await?;
+            let answer = client.call_untimed::<methods::Range>(first).await?;
             let mut watches = Watches::new(client);
             let Some(first) = answer.kvs.first() else {
                 // There is no leader, so wait for the first candidate.
@@ -153,10 +153,11 @@ async fn enqueue<H: Host>(
     value: Bytes,
     ttl: i64,
 ) -> Result<QueuedKey, Failure> {
-    let lease = client.ask::<methods::LeaseGrant>(LeaseGrantRequest { ttl, id: 0 }).await?.id;
+    let lease =
+        client.call_untimed::<methods::LeaseGrant>(LeaseGrantRequest { ttl, id: 0 }).await?.id;
     let key: Bytes = [&*prefix(name), format!("{lease:x}").as_bytes()].concat().into();
     let put = PutRequest { key: key.clone(), value, lease, ..PutRequest::default() };
-    let answer = client.ask::<methods::Put>(put).await?;
+    let answer = client.call_untimed::<methods::Put>(put).await?;
     Ok(QueuedKey { key, lease, revision: answer.header.revision })
 }
 
@@ -170,7 +171,7 @@ fn prefix_request(prefix: &Bytes) -> RangeRequest {
 
 async fn read<H: Host>(client: &Client<'_, H>, key: &Bytes) -> Result<RangeResponse, Failure> {
     let request = RangeRequest { key: key.clone(), ..RangeRequest::default() };
-    Ok(client.ask::<methods::Range>(request).await?)
+    Ok(client.call_untimed::<methods::Range>(request).await?)
 }
 
 /// Waits until no older key is in the queue.
@@ -187,7 +188,7 @@ async fn wait<H: Host>(
             limit: 1,
             ..prefix_request(&prefix(name))
         };
-        let answer = client.ask::<methods::Range>(predecessor).await?;
+        let answer = client.call_untimed::<methods::Range>(predecessor).await?;
         let Some(predecessor) = answer.kvs.into_iter().next() else { return Ok(()) };
         let mut watches = Watches::new(client);
         let start_revision = answer.header.revision + 1;
@@ -218,6 +219,6 @@ async fn with_lease<H: Host>(
         Either::Right(_) => return Err(Failure::error(expired)),
     };
     // Revoking the lease also deletes the key.
-    client.ask::<methods::LeaseRevoke>(LeaseRevokeRequest { id: queued.lease }).await?;
+    client.call_untimed::<methods::LeaseRevoke>(LeaseRevokeRequest { id: queued.lease }).await?;
     result
 }

@@ -96,7 +96,7 @@ async fn check_health<H: Host>(
     client: &Client<'_, H>,
     endpoint: String,
 ) -> Result<Health, Failure> {
-    let member = client.only(&endpoint)?;
+    let member = client.connect_to(&endpoint)?;
     let started = client.host.now();
     let read = RangeRequest { key: "health".into(), ..RangeRequest::default() };
     let read = client.call_at::<methods::Range>(&member, read).await;
@@ -155,7 +155,7 @@ where
 {
     let (mut results, mut failed) = (Vec::new(), None);
     for endpoint in endpoints(client).await? {
-        let member = client.only(&endpoint)?;
+        let member = client.connect_to(&endpoint)?;
         match client.call_at::<M>(&member, request.clone()).await {
             Ok(answer) => results.push(EndpointAnswer { endpoint, name, answer }),
             Err(error) => {
@@ -293,7 +293,7 @@ pub(crate) async fn defrag<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
     let client = shell.connect().await?;
     let mut failed = false;
     for endpoint in endpoints(&client).await? {
-        let member = client.only(&endpoint)?;
+        let member = client.connect_to(&endpoint)?;
         let started = client.host.now();
         let answer = client.call_at::<methods::Defragment>(&member, DefragmentRequest {}).await;
         let took = go::shown(client.host.now() - started);

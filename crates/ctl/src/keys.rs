@@ -77,7 +77,7 @@ async fn streamed<H: Host>(
         }
         Ok(joined)
     };
-    client.in_time(&client.cluster, all).await.map_err(Failure::from)
+    client.with_command_timeout(&client.cluster, all).await.map_err(Failure::from)
 }
 
 pub(crate) async fn put<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {

@@ -41,7 +41,8 @@ pub(crate) async fn time_to_live<H: Host>(shell: Shell<'_, H>) -> Result<(), Fai
     let id = lease(&shell.input.args, usage)?;
     let client = shell.connect().await?;
     let keys = client.input.is_on("keys");
-    let answer = client.ask::<methods::LeaseTimeToLive>(LeaseTimeToLiveRequest { id, keys }).await;
+    let answer =
+        client.call_untimed::<methods::LeaseTimeToLive>(LeaseTimeToLiveRequest { id, keys }).await;
     let answer = answer.map_err(|error| Failure::connection(error_text(&error)))?;
     client.show(&answer, || {
         let LeaseTimeToLiveResponse { id, ttl, granted_ttl, .. } = answer;
@@ -62,7 +63,7 @@ pub(crate) async fn time_to_live<H: Host>(shell: Shell<'_, H>) -> Result<(), Fai
 
 pub(crate) async fn list<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let client = shell.connect().await?;
-    let answer = client.ask::<methods::LeaseLeases>(LeaseLeasesRequest {}).await;
+    let answer = client.call_untimed::<methods::LeaseLeases>(LeaseLeasesRequest {}).await;
     let answer = answer.map_err(|error| Failure::connection(error_text(&error)))?;
     client.show(&answer, || {
         let ids = answer.leases.iter().map(|lease| format!("{:016x}\n", lease.id));
@@ -76,7 +77,8 @@ pub(crate) async fn keep_alive<H: Host>(shell: Shell<'_, H>) -> Result<(), Failu
     let client = shell.connect().await?;
     let once = client.input.is_on("once");
     loop {
-        let answer = client.ask::<methods::LeaseKeepAlive>(LeaseKeepAliveRequest { id }).await;
+        let answer =
+            client.call_untimed::<methods::LeaseKeepAlive>(LeaseKeepAliveRequest { id }).await;
         let answer = answer.map_err(|error| Failure::connection(error_text(&error)))?;
         if answer.ttl <= 0 {
             if once {
@@ -105,7 +107,7 @@ pub(crate) fn renewal_interval(ttl: i64) -> Duration {
 /// Renews a lease, and returns only when it has expired or was revoked.
 pub(crate) async fn keep<H: Host>(client: &Client<'_, H>, id: i64) -> Failure {
     loop {
-        match client.ask::<methods::LeaseKeepAlive>(LeaseKeepAliveRequest { id }).await {
+        match client.call_untimed::<methods::LeaseKeepAlive>(LeaseKeepAliveRequest { id }).await {
             Ok(answer) if answer.ttl <= 0 => return Failure::error("session expired"),
             Ok(answer) => client.host.sleep(renewal_interval(answer.ttl)).await,
             // The lease may still exist, and another member may be able to renew it.

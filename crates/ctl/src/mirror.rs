@@ -29,7 +29,7 @@ pub(crate) async fn make_mirror<H: Host>(shell: Shell<'_, H>) -> Result<(), Fail
         return Err(Failure::args(message));
     }
     let client = shell.connect().await?;
-    let to = client.only(&text(to))?;
+    let to = client.connect_to(&text(to))?;
     let copied = Cell::new(0u64);
     let reports = async {
         loop {
@@ -66,7 +66,7 @@ async fn copy<H: Host>(
         let range_end = range_end.clone();
         let page =
             RangeRequest { key, range_end, revision, limit: PAGE_SIZE, ..RangeRequest::default() };
-        let page = client.ask::<methods::Range>(page).await?;
+        let page = client.call_untimed::<methods::Range>(page).await?;
         if revision == 0 {
             revision = page.header.revision;
             start_revision = revision + 1;

@@ -201,16 +201,16 @@ impl<H: Host> Client<'_, H> {
         cluster: &H::Cluster,
         request: M::Request,
     ) -> Result<M::Response, Error> {
-        self.in_time(cluster, self.ask_at::<M>(cluster, request)).await
+        self.with_command_timeout(cluster, self.call_untimed_at::<M>(cluster, request)).await
     }
 
     /// Runs `work` within `--command-timeout`. On a timeout, prints the connection error, if any.
-    pub(crate) async fn in_time<T>(
+    pub(crate) async fn with_command_timeout<T>(
         &self,
         cluster: &H::Cluster,
         work: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Error> {
-        match self.within(self.input.duration("command-timeout"), work).await {
+        match self.with_timeout(self.input.duration("command-timeout"), work).await {
             Some(result) => result,
             None => {
                 if let Some(why) = cluster.connection_error() {
@@ -222,12 +222,15 @@ impl<H: Host> Client<'_, H> {
     }
 
     /// Sends a request, and waits for its answer without a timeout.
-    pub(crate) async fn ask<M: Method>(&self, request: M::Request) -> Result<M::Response, Error> {
-        self.ask_at::<M>(&self.cluster, request).await
+    pub(crate) async fn call_untimed<M: Method>(
+        &self,
+        request: M::Request,
+    ) -> Result<M::Response, Error> {
+        self.call_untimed_at::<M>(&self.cluster, request).await
     }
 
     /// Like [`call_untimed`](Self::call_untimed), but on the given connection.
-    pub(crate) async fn ask_at<M: Method>(
+    pub(crate) async fn call_untimed_at<M: Method>(
         &self,
         cluster: &H::Cluster,
         request: M::Request,
@@ -256,7 +259,7 @@ impl<H: Host> Client<'_, H> {
     }
 
     /// Runs `work` for at most this time. Returns `None` if it takes longer.
-    pub(crate) async fn within<T>(
+    pub(crate) async fn with_timeout<T>(
         &self,
         time: Duration,
         work: impl Future<Output = T>,
@@ -268,14 +271,14 @@ impl<H: Host> Client<'_, H> {
     }
 
     /// Opens a connection to a single endpoint, with the same settings.
-    pub(crate) fn only(&self, endpoint: &str) -> Result<H::Cluster, Failure> {
+    pub(crate) fn connect_to(&self, endpoint: &str) -> Result<H::Cluster, Failure> {
         let endpoints = vec![endpoint.to_owned()];
         let target = Target { endpoints, ..self.target.clone() };
         self.host.connect(target).map_err(Failure::args)
     }
 
     /// The settings for connecting to the first endpoint only.
-    pub(crate) fn first(&self) -> Target {
+    pub(crate) fn first_target(&self) -> Target {
         let endpoints = self.target.endpoints.iter().take(1).cloned().collect();
         Target { endpoints, ..self.target.clone() }
     }

@@ -16,7 +16,7 @@ pub(crate) async fn save<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     // There is no time limit by default.
     let version = match client.input.is_set("command-timeout") {
         false => work.await?,
-        true => match client.within(client.input.duration("command-timeout"), work).await {
+        true => match client.with_timeout(client.input.duration("command-timeout"), work).await {
             Some(version) => version?,
             None => return Err(Failure::interrupted("context deadline exceeded")),
         },

@@ -35,7 +35,7 @@ pub(crate) async fn txn<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     while let Some(line) = line(client.host).await? {
         request.failure.push(operation(&line)?);
     }
-    let answer = client.ask::<methods::Txn>(request).await?;
+    let answer = client.call_untimed::<methods::Txn>(request).await?;
     client.show(&answer, || simple(client.format, &answer))
 }
 
