@@ -1,6 +1,6 @@
 //! The help texts of commands.
 
-use crate::called;
+use crate::command_name;
 use crate::grammar::{Command, CommandKind, Flag, Input, Kind};
 use crate::host::Host;
 use crate::shell::{Failure, text};
@@ -28,12 +28,12 @@ pub(crate) fn page(name: &str, path: &[&'static Command]) -> String {
 /// The usage of a command, with its subcommands and flags.
 pub(crate) fn usage(name: &str, path: &[&'static Command]) -> String {
     let command = path.last().expect("a path begins with the root");
-    let called = called(name, path);
+    let command_name = command_name(name, path);
     let args_usage = match command.kind {
         CommandKind::Group(_) => "COMMAND",
         CommandKind::Leaf(_) => command.args_usage,
     };
-    let mut out = format!("Usage: {}\n", format!("{called} [FLAGS] {args_usage}").trim_end());
+    let mut out = format!("Usage: {}\n", format!("{command_name} [FLAGS] {args_usage}").trim_end());
     if let CommandKind::Group(commands) = command.kind {
         out += "\nCommands:\n";
         out += &columns(

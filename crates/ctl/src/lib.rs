@@ -130,7 +130,7 @@ pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
             // etcdctl prints the help and exits with 0 here. The extra message points out a typo.
             if let (CommandKind::Group(_), Some(word)) = (&input.command().kind, input.args.first())
             {
-                let (word, group) = (go::quoted(word), called(root.name, &input.path));
+                let (word, group) = (go::quoted(word), command_name(root.name, &input.path));
                 host.print_error(
                     format!("Error: unknown command {word} for {group:?}\n").as_bytes(),
                 );
@@ -235,7 +235,7 @@ async fn dispatch<H: Host>(
 }
 
 /// The full name of a command as it is typed, such as `etcdctl lease grant`.
-fn called(name: &str, path: &[&Command]) -> String {
+fn command_name(name: &str, path: &[&Command]) -> String {
     let names = path.iter().skip(1).map(|command| command.name);
     std::iter::once(name).chain(names).collect::<Vec<_>>().join(" ")
 }
