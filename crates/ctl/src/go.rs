@@ -181,7 +181,7 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
 }
 
 /// Formats a duration as Go does: `1.5s`, `2m0.5s`, `4.734255ms`.
-pub(crate) fn shown(time: Duration) -> String {
+pub(crate) fn format_duration(time: Duration) -> String {
     let nanos = time.as_nanos();
     let decimal = |unit: u128, name: &str| {
         let text = format!("{}.{:09}", nanos / unit, nanos % unit * (1_000_000_000 / unit));
@@ -236,7 +236,7 @@ mod tests {
     #[test]
     fn times_are_parsed_and_formatted() {
         for text in ["0s", "5ns", "1.5µs", "4.734255ms", "5s", "1.25s", "2m0s", "1h0m0.5s"] {
-            assert_eq!(shown(duration(text).unwrap()), text);
+            assert_eq!(format_duration(duration(text).unwrap()), text);
         }
         assert_eq!(duration("5").unwrap_err(), "time: missing unit in duration \"5\"");
         assert_eq!(duration("5q").unwrap_err(), "time: unknown unit \"q\" in duration \"5q\"");
