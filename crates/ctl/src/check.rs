@@ -41,19 +41,19 @@ pub(crate) async fn perf<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         _ => return Err(Failure::feature(format!("unknown load option {load}"))),
     };
     let client = shell.connect().await?;
-    let (prefix, range_end) = free_prefix(&client).await?;
+    let (prefix, range_end) = unused_prefix(&client).await?;
     client.host.print_error(
         format!("{target_rate} puts a second for {} s\n", TEST_DURATION.as_secs()).as_bytes(),
     );
     let (results, started) = (Results::default(), client.host.now());
     join_all((0..clients).map(|_| puts(&client, &prefix, f64::from(target_rate), &results))).await;
     let elapsed = (client.host.now() - started).as_secs_f64();
-    tidy(&client, prefix, range_end).await?;
+    clean_up(&client, prefix, range_end).await?;
     report(&client, &results, elapsed, f64::from(target_rate))
 }
 
 /// The range of `--prefix`. It must not contain keys, because the test deletes the whole range.
-pub(crate) async fn free_prefix<H: Host>(
+pub(crate) async fn unused_prefix<H: Host>(
     client: &Client<'_, H>,
 ) -> Result<(Bytes, Bytes), Failure> {
     let prefix: Bytes = client.input.text("prefix").to_owned().into();
@@ -110,7 +110,7 @@ async fn puts<H: Host>(
 }
 
 /// Deletes the test's keys, then applies `--auto-compact` and `--auto-defrag`.
-pub(crate) async fn tidy<H: Host>(
+pub(crate) async fn clean_up<H: Host>(
     client: &Client<'_, H>,
     key: Bytes,
     range_end: Bytes,

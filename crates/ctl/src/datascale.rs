@@ -7,7 +7,7 @@ use api::Bytes;
 use api::kv::PutRequest;
 use futures_util::future::join_all;
 
-use crate::check::{free_prefix, tidy};
+use crate::check::{clean_up, unused_prefix};
 use crate::host::Host;
 use crate::methods;
 use crate::shell::{Client, Failure, Shell, error_text};
@@ -34,7 +34,7 @@ pub(crate) async fn datascale<H: Host>(shell: Shell<'_, H>) -> Result<(), Failur
         _ => return Err(Failure::feature(format!("unknown load option {load}"))),
     };
     let client = shell.connect().await?;
-    let (prefix, range_end) = free_prefix(&client).await?;
+    let (prefix, range_end) = unused_prefix(&client).await?;
     let before = memory(&client, "before").await?;
     let size = KEY_BYTES + VALUE_BYTES;
     let start = format!(
@@ -45,7 +45,7 @@ pub(crate) async fn datascale<H: Host>(shell: Shell<'_, H>) -> Result<(), Failur
     let progress = Progress::default();
     join_all((0..clients).map(|_| puts(&client, &prefix, count, &progress))).await;
     let after = memory(&client, "after").await;
-    tidy(&client, prefix, range_end).await?;
+    clean_up(&client, prefix, range_end).await?;
     let used = (after? - before) / MIB;
     let errors = progress.errors.borrow();
     if errors.is_empty() {
