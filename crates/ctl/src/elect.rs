@@ -15,7 +15,7 @@ use api::{Bytes, prefix_end};
 use futures_util::future::{Either, select};
 
 use crate::host::Host;
-use crate::lease::keep;
+use crate::lease::renew_until_expired;
 use crate::methods;
 use crate::shell::{Client, Failure, Shell, text};
 use crate::watch::Watches;
@@ -214,7 +214,7 @@ async fn with_lease<H: Host>(
     work: impl Future<Output = Result<(), Failure>>,
     expired: &str,
 ) -> Result<(), Failure> {
-    let result = match select(pin!(work), pin!(keep(client, queued.lease))).await {
+    let result = match select(pin!(work), pin!(renew_until_expired(client, queued.lease))).await {
         Either::Left((result, _)) => result,
         Either::Right(_) => return Err(Failure::error(expired)),
     };

@@ -105,7 +105,7 @@ pub(crate) fn renewal_interval(ttl: i64) -> Duration {
 }
 
 /// Renews a lease, and returns only when it has expired or was revoked.
-pub(crate) async fn keep<H: Host>(client: &Client<'_, H>, id: i64) -> Failure {
+pub(crate) async fn renew_until_expired<H: Host>(client: &Client<'_, H>, id: i64) -> Failure {
     loop {
         match client.call_untimed::<methods::LeaseKeepAlive>(LeaseKeepAliveRequest { id }).await {
             Ok(answer) if answer.ttl <= 0 => return Failure::error("session expired"),
