@@ -86,11 +86,11 @@ pub(crate) async fn put<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let request = put_request(&shell.input, value.into())?;
     let client = shell.connect().await?;
     let answer = client.call::<methods::Put>(request).await?;
-    client.show(&answer, || written(client.format, &answer))
+    client.show(&answer, || format_put(client.format, &answer))
 }
 
 /// Formats the answer to a put in the simple format.
-pub(crate) fn written(format: Format, answer: &PutResponse) -> Vec<u8> {
+pub(crate) fn format_put(format: Format, answer: &PutResponse) -> Vec<u8> {
     [b"OK\n".to_vec(), format.pairs(&answer.prev_kv)].concat()
 }
 
@@ -109,11 +109,11 @@ pub(crate) async fn del<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     }
     let client = shell.connect().await?;
     let answer = client.call::<methods::DeleteRange>(request).await?;
-    client.show(&answer, || deleted(client.format, &answer))
+    client.show(&answer, || format_delete(client.format, &answer))
 }
 
 /// Formats the answer to a delete in the simple format.
-pub(crate) fn deleted(format: Format, answer: &DeleteRangeResponse) -> Vec<u8> {
+pub(crate) fn format_delete(format: Format, answer: &DeleteRangeResponse) -> Vec<u8> {
     [format!("{}\n", answer.deleted).into_bytes(), format.pairs(&answer.prev_kvs)].concat()
 }
 

@@ -6,7 +6,7 @@ use api::kv::*;
 use crate::go;
 use crate::grammar::Input;
 use crate::host::Host;
-use crate::keys::{delete_request, deleted, put_request, range_request, written};
+use crate::keys::{delete_request, format_delete, format_put, put_request, range_request};
 use crate::methods;
 use crate::print::Format;
 use crate::shell::{Failure, Shell};
@@ -45,8 +45,8 @@ fn simple(format: Format, answer: &TxnResponse) -> Vec<u8> {
         out.push(b'\n');
         out.extend(match answer {
             ResponseOp::Range(answer) => format.pairs(&answer.kvs),
-            ResponseOp::Put(answer) => written(format, answer),
-            ResponseOp::DeleteRange(answer) => deleted(format, answer),
+            ResponseOp::Put(answer) => format_put(format, answer),
+            ResponseOp::DeleteRange(answer) => format_delete(format, answer),
             ResponseOp::Txn(_) | ResponseOp::Nothing => Vec::new(),
         });
     }
