@@ -14,7 +14,7 @@ use crate::grammar::{Input, UsageError};
 use crate::host::{Cluster, Host, Stream};
 use crate::keys::ZERO;
 use crate::methods;
-use crate::print::kind;
+use crate::print::event_type_name;
 use crate::shell::{Client, Failure, Shell, error_text};
 use crate::table::ROOT;
 use crate::txn::split;
@@ -155,7 +155,7 @@ async fn show<H: Host>(
     client.show(response, || {
         let mut out = Vec::new();
         for event in &response.events {
-            out.extend_from_slice(kind(event.kind()).as_bytes());
+            out.extend_from_slice(event_type_name(event.kind()).as_bytes());
             out.push(b'\n');
             out.extend(client.format.pairs(event.prev_kv.iter().chain([&event.kv])));
         }
@@ -164,7 +164,7 @@ async fn show<H: Host>(
     for event in response.events.iter().filter(|_| !command.is_empty()) {
         let variables = vec![
             ("ETCD_WATCH_REVISION", revision.to_string()),
-            ("ETCD_WATCH_EVENT_TYPE", go::quoted(kind(event.kind()).as_bytes())),
+            ("ETCD_WATCH_EVENT_TYPE", go::quoted(event_type_name(event.kind()).as_bytes())),
             ("ETCD_WATCH_KEY", go::quoted(&event.kv.key)),
             ("ETCD_WATCH_VALUE", go::quoted(&event.kv.value)),
         ];

@@ -274,7 +274,7 @@ impl Answer for WatchResponse {
         let mut fields = Fields::new(hex);
         fields.header(&self.header);
         for event in &self.events {
-            fields.put("Type", kind(event.kind()));
+            fields.put("Type", event_type_name(event.kind()));
             event.prev_kv.iter().for_each(|pair| fields.pair("Prev", pair));
             fields.pair("", &event.kv);
         }
@@ -302,7 +302,7 @@ impl Answer for WatchResponse {
 }
 
 /// etcd's name for a kind of event.
-pub(crate) fn kind(kind: EventType) -> &'static str {
+pub(crate) fn event_type_name(kind: EventType) -> &'static str {
     match kind {
         EventType::Put => "PUT",
         EventType::Delete => "DELETE",

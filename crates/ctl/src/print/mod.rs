@@ -6,7 +6,7 @@ mod table;
 
 use api::kv::KeyValue;
 
-pub(crate) use fields::{Answer, Fields, kind};
+pub(crate) use fields::{Answer, Fields, event_type_name};
 pub(crate) use json::{Json, Object};
 pub(crate) use table::table;
 
