@@ -112,7 +112,7 @@ impl<'h, H: Host> Shell<'h, H> {
                 self.host.print_error(line.as_bytes());
             }
         }
-        let format = Format::of(input.text("write-out"), input.is_on("hex"))
+        let format = Format::from_name(input.text("write-out"), input.is_on("hex"))
             .ok_or_else(|| Failure::feature("unsupported output format"))?;
         let target = target(input)?;
         let login = login(self.host, input).await?;

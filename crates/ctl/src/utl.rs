@@ -62,7 +62,7 @@ fn show<H: Host>(
     properties: &[Property],
     display: impl Fn(&Property) -> String,
 ) -> Result<(), Failure> {
-    let format = Format::of(shell.input.text("write-out"), false)
+    let format = Format::from_name(shell.input.text("write-out"), false)
         .ok_or_else(|| Failure::feature("unsupported output format"))?;
     let row = || properties.iter().map(&display).collect::<Vec<_>>();
     let out = match format {

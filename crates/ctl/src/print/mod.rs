@@ -21,7 +21,7 @@ pub(crate) enum Format {
 }
 
 impl Format {
-    pub(crate) fn of(name: &str, hex: bool) -> Option<Self> {
+    pub(crate) fn from_name(name: &str, hex: bool) -> Option<Self> {
         Some(match name {
             "simple" => Self::Simple { hex },
             "fields" => Self::Fields { hex },
