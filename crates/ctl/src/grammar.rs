@@ -245,7 +245,7 @@ pub(crate) fn find(
     while let Some(word) = words.next() {
         let text = String::from_utf8_lossy(&word).into_owned();
         if text.starts_with('-') && text.len() > 1 {
-            let takes_value = takes_next(&path, &text);
+            let takes_value = consumes_next_word(&path, &text);
             rest.push(word);
             if text == "--" {
                 break;
@@ -270,7 +270,7 @@ pub(crate) fn find(
 }
 
 /// Whether the next word is the value of this flag.
-pub(crate) fn takes_next(path: &[&'static Command], word: &str) -> bool {
+pub(crate) fn consumes_next_word(path: &[&'static Command], word: &str) -> bool {
     let is_switch = |flag: &Flag| flag.kind == Kind::Bool;
     match word.strip_prefix("--") {
         Some("") => false,

@@ -3,7 +3,7 @@
 use api::Bytes;
 
 use crate::Action;
-use crate::grammar::{CommandKind, Flag, Input, Kind, find, flags, takes_next};
+use crate::grammar::{CommandKind, Flag, Input, Kind, consumes_next_word, find, flags};
 use crate::table::ROOT;
 
 /// The possible next words of a command line.
@@ -26,7 +26,7 @@ pub fn suggest(words: &[Bytes], prefix: &str) -> Suggestion {
     let Ok((path, rest)) = find(&ROOT, words) else { return Suggestion::Words(Vec::new()) };
     let command = path.last().expect("a path begins with the root");
     let last = words.last().map(|word| String::from_utf8_lossy(word)).unwrap_or_default();
-    if last.starts_with('-') && last.len() > 1 && last != "--" && takes_next(&path, &last) {
+    if last.starts_with('-') && last.len() > 1 && last != "--" && consumes_next_word(&path, &last) {
         let formats = ["fields", "json", "protobuf", "simple", "table"];
         return match last.trim_start_matches('-') {
             "w" | "write-out" => matching(&mut formats.into_iter().map(String::from)),
