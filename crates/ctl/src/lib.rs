@@ -34,7 +34,7 @@ mod watch;
 
 pub use host::{Cluster, File, Host, ReadRange, Stream, Target};
 pub use methods::Method;
-pub use suggest::{Suggestion, runs_on, suggest};
+pub use suggest::{Suggestion, runs_until_interrupted, suggest};
 pub use utl::bump_revision;
 
 use api::Bytes;

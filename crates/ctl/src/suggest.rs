@@ -69,7 +69,7 @@ fn takes_key(action: Action, words: &[Bytes]) -> bool {
 
 /// Whether a command runs until it is interrupted, and reads no input. A shell can then run the
 /// next command at the same time.
-pub fn runs_on(words: &[Bytes]) -> bool {
+pub fn runs_until_interrupted(words: &[Bytes]) -> bool {
     let Ok(input) = Input::parse(&ROOT, words) else { return false };
     let CommandKind::Leaf(action) = input.command().kind else { return false };
     !input.is_on("help")
@@ -117,10 +117,10 @@ mod tests {
     #[test]
     fn some_commands_run_until_interrupted() {
         for line in ["watch a", "lock l", "elect e me", "lease keep-alive 1"] {
-            assert!(runs_on(&words(line)), "{line}");
+            assert!(runs_until_interrupted(&words(line)), "{line}");
         }
         for line in ["watch -i", "watch --help", "lease keep-alive 1 --once", "get a", "foo", ""] {
-            assert!(!runs_on(&words(line)), "{line}");
+            assert!(!runs_until_interrupted(&words(line)), "{line}");
         }
     }
 }

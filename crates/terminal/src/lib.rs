@@ -55,8 +55,8 @@ pub async fn run(line: String, io: Io) -> u8 {
 /// Whether the next line can be entered while the command of this line is running.
 #[wasm_bindgen(js_name = runsOn)]
 #[must_use]
-pub fn runs_on(line: &str) -> bool {
-    Line::parse(line).is_ok_and(|line| ctl::runs_on(&line.words))
+pub fn runs_until_interrupted(line: &str) -> bool {
+    Line::parse(line).is_ok_and(|line| ctl::runs_until_interrupted(&line.words))
 }
 
 /// Returns the completions for the last word of a line.
