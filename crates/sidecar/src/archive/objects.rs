@@ -80,8 +80,8 @@ impl Archive {
 
     /// The last archived revision. The search starts at `known`, which is known to be archived.
     pub(super) async fn last_revision(&self, cluster: &str, known: i64) -> Result<i64> {
-        let inside = format!("{cluster}/changes");
-        let listed = self.storage.list(&inside, &format!("{inside}/{known:019}")).await;
+        let directory = format!("{cluster}/changes");
+        let listed = self.storage.list(&directory, &format!("{directory}/{known:019}")).await;
         let names = listed.with_context(|| format!("cannot list {}", self.url))?;
         let changes = |name: &String| match name_in(cluster, name) {
             Some(Name::Changes(changes)) => Some(changes),

@@ -11,8 +11,8 @@ use api::watch::{WatchCreateRequest, WatchResponse};
 use api::{Bytes, Code, Error, prefix_range};
 use futures_util::FutureExt as _;
 
+use super::batcher::{Batcher, ChangeBatch};
 use super::local::Local;
-use super::parts::{Batcher, ChangeBatch};
 use super::replica::Replica;
 use super::source::{Answers, Settings};
 use crate::runtime::sleep;
@@ -105,8 +105,8 @@ impl Replica {
                 Code::FailedPrecondition,
                 format!(
                     "kvorum: the history of cluster {cluster:x} at {} is not the one that was \
-                     followed here: {reason}. Was it restored from a backup? To follow it anew, start \
-                     with an empty data directory",
+                     followed here: {reason}. Was it restored from a backup? To follow it anew, \
+                     start with an empty data directory",
                     self.source.settings.urls
                 ),
             )

@@ -18,9 +18,9 @@ use api::{Error, Message as _, Result};
 use mvcc::Revision;
 use mvcc::history::{history_row, read_key};
 
+use super::batcher::{Batcher, ChangeBatch};
 use super::load::Loaded;
 use super::local::Local;
-use super::parts::{Batcher, ChangeBatch};
 use super::replica::Replica;
 use crate::USER_LOG;
 

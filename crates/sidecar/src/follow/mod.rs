@@ -11,12 +11,12 @@
 //! A write is answered once it has been replicated to this member. A linearizable read first asks
 //! the followed cluster for its revision, and waits until this member has reached it.
 
+mod batcher;
 mod feed;
 mod finish;
 mod import;
 mod load;
 mod local;
-mod parts;
 mod replica;
 mod router;
 mod source;
