@@ -1,9 +1,10 @@
-//! The page: it runs members in Workers, shows the cluster, and sends requests to it with `client`.
+//! Kvorum's web page. It runs members in Workers, shows the cluster, and sends requests to it with
+//! the `client` crate.
 //!
 //! * [`rules`]: the logic that needs no browser.
 //! * `browser`: safe wrappers of browser APIs.
 //! * `page`: the state, and everything that changes it.
-//! * `ui`: what the page draws.
+//! * `ui`: the Leptos components.
 
 pub mod rules;
 
@@ -11,7 +12,7 @@ mod browser;
 mod page;
 mod ui;
 
-/// The parts that the Lab uses.
+/// Components and helpers that the Lab (`crates/lab`, the page of a simulated cluster) shares.
 pub mod parts {
     pub use crate::browser::clipboard::copy;
     pub use crate::browser::time::{now_ms, sleep};
@@ -25,7 +26,7 @@ use rules::address::Address;
 use rules::source::Source;
 use wasm_bindgen_futures::spawn_local;
 
-/// Determines who serves the page, and shows it.
+/// Determines which kind of server the page comes from, and mounts the page.
 pub fn start() {
     spawn_local(async {
         let location = window().location();
@@ -45,36 +46,36 @@ pub fn start() {
         };
         let address = match address {
             Ok(address) if source == Source::Server => address.of_console(),
-            Ok(address) => Ok(named(address, source).await),
-            wrong => wrong,
+            Ok(address) => Ok(complete_address(address, source).await),
+            error => error,
         };
         remove_loading();
         mount_to_body(move || view! { <ui::App address source/> });
     });
 }
 
-/// Whether a page of a server runs a member: an invited or joined one, or an initial one.
+/// Whether a page that comes from a server runs a member. It does if its URL lists initial members
+/// or has an invitation, or if a member has joined from this browser before.
 async fn runs_member(address: &Address) -> bool {
     if address.is_mixed() || address.join.is_some() {
         return true;
     }
-    let held = browser::storage::list(&address.cluster).await.unwrap_or_default();
-    let joined = rules::plan::joined(&address.initial, &held);
+    let directories = browser::storage::list(&address.cluster).await.unwrap_or_default();
+    let joined = rules::plan::joined(&address.initial, &directories);
     joined.is_some_and(|name| address.member.as_ref().is_none_or(|member| *member == name))
 }
 
-/// Adds names that the address lacks. If the page follows an invitation, its member needs a name:
-/// the name of the member that has joined in this browser before, or a new one. At an untrusted
-/// hub, a cluster without a name gets one that nobody can guess.
-async fn named(mut address: Address, source: Source) -> Address {
+/// Adds the names that the URL lacks. An invited member gets the name with which this browser has
+/// joined before, or a new one. At an untrusted hub, an unnamed cluster gets a random name.
+async fn complete_address(mut address: Address, source: Source) -> Address {
     if source == Source::UntrustedHub && browser::visit::parameter("cluster").is_none() {
-        let draw = || format!("c-{:.16}", browser::time::secret());
-        address.cluster = browser::storage::shared_by_tabs("kvorum-cluster", draw).await;
+        let random_name = || format!("c-{:.16}", browser::time::secret());
+        address.cluster = browser::storage::shared_by_tabs("kvorum-cluster", random_name).await;
         browser::visit::add_parameter("cluster", &address.cluster);
     }
     if address.join.is_some() && address.member.is_none() {
-        let held = browser::storage::list(&address.cluster).await.unwrap_or_default();
-        let name = rules::plan::joined(&address.initial, &held);
+        let directories = browser::storage::list(&address.cluster).await.unwrap_or_default();
+        let name = rules::plan::joined(&address.initial, &directories);
         let name = name.unwrap_or_else(|| format!("guest-{:.4}", browser::time::secret()));
         browser::visit::add_parameter("member", &name);
         address.member = Some(name);

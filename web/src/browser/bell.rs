@@ -1,4 +1,4 @@
-//! A signal to wait for. It arrives at once even in a hidden page, whose timers the browser delays.
+//! A one-shot signal. Unlike polling with timers, it is not delayed while the page is hidden.
 
 use js_sys::{Array, Function, Promise};
 use wasm_bindgen::JsValue;
@@ -6,25 +6,25 @@ use wasm_bindgen_futures::JsFuture;
 
 use super::time;
 
-/// A bell that rings once, when it is dropped.
+/// A signal that fires when it is dropped.
 pub(crate) struct Bell {
-    rung: Promise,
-    ring: Function,
+    promise: Promise,
+    resolver: Function,
 }
 
 impl Bell {
     pub(crate) fn new() -> Self {
-        let mut ring = None;
-        let rung = Promise::new(&mut |resolve: Function, _| ring = Some(resolve));
-        Self { rung, ring: ring.expect("a promise runs its function at once") }
+        let mut resolver = None;
+        let promise = Promise::new(&mut |resolve: Function, _| resolver = Some(resolve));
+        Self { promise, resolver: resolver.expect("the executor runs synchronously") }
     }
 
-    /// Waits until the bell rings, but at most this long.
+    /// Waits until the signal fires, but at most `ms` milliseconds.
     pub(crate) fn rings_within(&self, ms: u32) -> impl Future<Output = ()> + use<> {
-        let either = Promise::race(&Array::of2(&self.rung, &time::after(ms)));
+        let first = Promise::race(&Array::of2(&self.promise, &time::after(ms)));
         async move {
             // Neither promise is ever rejected.
-            let _ = JsFuture::from(either).await;
+            let _ = JsFuture::from(first).await;
         }
     }
 }
@@ -32,6 +32,6 @@ impl Bell {
 impl Drop for Bell {
     fn drop(&mut self) {
         // The function only resolves a promise.
-        let _ = self.ring.call0(&JsValue::UNDEFINED);
+        let _ = self.resolver.call0(&JsValue::UNDEFINED);
     }
 }

@@ -1,4 +1,4 @@
-//! `build.json`, the file beside the page that describes its build and who serves it.
+//! Probes the server of the page. Its `build.json` describes the build and the kind of server.
 
 use js_sys::Promise;
 use leptos::prelude::window;
@@ -10,13 +10,13 @@ use super::js;
 use crate::rules::source::Source;
 
 const FILE: &str = "build.json";
-/// How long the server may take to answer.
-const ANSWER_MS: u32 = 2000;
+/// The timeout of [`is_server_down`].
+const TIMEOUT_MS: u32 = 2000;
 
-/// Finds out who serves this page. The file of a server says that the page hosts no members, and
-/// the file of a public hub says that the hub is public. Any other hub has a policy that lets the
-/// page open sockets to it. If the file cannot be read, the page comes from a hub that has just
-/// gone.
+/// Determines the kind of server. In `build.json`, a Kvorum server sets `members` to false, and a
+/// public hub sets `public`. Any other hub sends a `Content-Security-Policy` that allows
+/// WebSockets. If the file cannot be read, the page is assumed to come from a hub that has just
+/// stopped.
 pub(crate) async fn source() -> Source {
     let Ok((file, policy)) = read().await else { return Source::Hub };
     match js::get(&file, "members").as_bool() {
@@ -30,7 +30,7 @@ pub(crate) async fn source() -> Source {
 /// Whether the server of this page is known to be down. A proxy in front of it reports that by a
 /// status. A timeout proves nothing: the browser may have reused a connection that is dead.
 pub(crate) async fn is_server_down() -> bool {
-    let (options, timeout) = (RequestInit::new(), AbortSignal::timeout_with_u32(ANSWER_MS));
+    let (options, timeout) = (RequestInit::new(), AbortSignal::timeout_with_u32(TIMEOUT_MS));
     options.set_signal(Some(&timeout));
     match JsFuture::from(window().fetch_with_str_and_init("/version", &options)).await {
         Ok(response) => response.unchecked_into::<Response>().status() >= 500,

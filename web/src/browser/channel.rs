@@ -8,15 +8,15 @@ use super::js;
 /// A message from one tab to the others.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum TabMessage {
-    /// The sender wants to run this member: please hand it over.
+    /// Asks the tab that runs this member to hand it over to the sender.
     HandOver(String),
-    /// The name goes to another cluster: end your members.
+    /// The cluster's name is being given to another cluster. Receivers terminate their members.
     Rebinding,
-    /// The name has gone to another cluster: load the page again.
+    /// The cluster's name was given to another cluster. Receivers reload the page.
     Rebound,
-    /// The sender took, freed, started or stopped a member.
+    /// The sender has locked, unlocked, started or stopped a member.
     Changed,
-    /// The user has chosen another folder for the archive, or none.
+    /// The user has changed or removed the archive folder.
     Archive,
 }
 
@@ -53,15 +53,15 @@ pub(crate) struct Channel {
 }
 
 impl Channel {
-    /// Opens the channel. Returns nothing if the browser has no such channels.
+    /// Opens the channel. Returns `None` if the browser has no `BroadcastChannel`.
     pub(crate) fn open(
         cluster: &str,
         mut on_message: impl FnMut(TabMessage) + 'static,
     ) -> Option<Self> {
         let inner = BroadcastChannel::new(&format!("kvorum/{cluster}")).ok()?;
         let on_message = Closure::new(move |event: MessageEvent| {
-            if let Some(word) = TabMessage::from_js(&event.data()) {
-                on_message(word);
+            if let Some(message) = TabMessage::from_js(&event.data()) {
+                on_message(message);
             }
         });
         inner.set_onmessage(Some(on_message.as_ref().unchecked_ref()));
@@ -69,9 +69,9 @@ impl Channel {
     }
 
     /// Sends a message to the other tabs.
-    pub(crate) fn send(&self, word: &TabMessage) {
-        // This fails only on a closed channel, and this one is closed by dropping it.
-        let _ = self.inner.post_message(&word.to_js());
+    pub(crate) fn send(&self, message: &TabMessage) {
+        // This fails only on a closed channel, and the channel is open until it is dropped.
+        let _ = self.inner.post_message(&message.to_js());
     }
 }
 

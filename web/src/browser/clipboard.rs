@@ -5,7 +5,7 @@ use wasm_bindgen_futures::JsFuture;
 
 use super::js;
 
-/// Whether the browser lets this page copy. It does so on secure pages only.
+/// Whether the clipboard is available. Browsers provide it only in secure contexts.
 pub(crate) fn is_there() -> bool {
     !js::get(&window().navigator(), "clipboard").is_undefined()
 }

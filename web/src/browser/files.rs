@@ -10,12 +10,12 @@ use web_sys::{Blob, File, HtmlAnchorElement, Url};
 
 use super::js;
 
-/// How long the address of a saved file stays valid. By then the download has begun, and the
-/// browser holds the file by itself.
-const SAVED: Duration = Duration::from_secs(60);
+/// How long the object URL of a saved file stays valid. By then the download has begun, and no
+/// longer needs the URL.
+const URL_LIFETIME: Duration = Duration::from_secs(60);
 
-/// A file that is being written, to be saved when it is complete. The browser keeps large parts on
-/// its disk.
+/// A file that is built in parts and then saved as a download. The browser keeps large parts on
+/// disk.
 pub(crate) struct Draft {
     parts: Array,
 }
@@ -25,7 +25,6 @@ impl Draft {
         Self { parts: Array::new() }
     }
 
-    /// Appends a text.
     pub(crate) fn push(&self, text: &str) -> Result<(), String> {
         let part = Blob::new_with_str_sequence(&Array::of1(&text.into()));
         let part = part.map_err(|e| js::error_text(&e))?;
@@ -33,25 +32,25 @@ impl Draft {
         Ok(())
     }
 
-    /// Has the browser save the file as a download.
+    /// Starts the download.
     pub(crate) fn save(self, name: &str) -> Result<(), String> {
         let save = || -> Result<(), JsValue> {
-            let whole = Blob::new_with_blob_sequence(&self.parts)?;
-            let url = Url::create_object_url_with_blob(&whole)?;
+            let blob = Blob::new_with_blob_sequence(&self.parts)?;
+            let url = Url::create_object_url_with_blob(&blob)?;
             let link: HtmlAnchorElement = document().create_element("a")?.dyn_into()?;
             link.set_href(&url);
             link.set_download(name);
             link.click();
             // Some browsers begin the download a moment later.
-            let free = move || drop(Url::revoke_object_url(&url));
-            set_timeout(free, SAVED);
+            let revoke = move || drop(Url::revoke_object_url(&url));
+            set_timeout(revoke, URL_LIFETIME);
             Ok(())
         };
         save().map_err(|e| js::error_text(&e))
     }
 }
 
-/// Reads the bytes `from..to` of a chosen file. The error is a sentence.
+/// Reads the bytes `from..to` of a file. The error is a message for the user.
 pub(crate) async fn read(file: &File, from: f64, to: f64) -> Result<Vec<u8>, String> {
     let read = async {
         let slice = file.slice_with_f64_and_f64(from, to)?;

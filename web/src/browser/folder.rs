@@ -1,4 +1,5 @@
-//! Calls `folder.js`, which keeps the archive of a page in a folder. It is loaded on first use.
+//! Calls `folder.js`, which writes the cluster's archive to a local folder. The script is loaded on
+//! first use.
 
 use leptos::prelude::window;
 use wasm_bindgen::prelude::*;

@@ -1,4 +1,4 @@
-//! Thin and safe wrappers of what the page uses of the browser.
+//! Thin, safe wrappers of the browser APIs that the page uses.
 
 pub(crate) mod bell;
 pub(crate) mod build;

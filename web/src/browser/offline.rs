@@ -8,8 +8,8 @@ use wasm_bindgen_futures::JsFuture;
 
 use super::js;
 
-/// The service worker's script. It is at the top of the site, because a service worker serves only
-/// what is beside and below its script.
+/// The service worker's script. It is at the root of the site, because a service worker's scope is
+/// the directory of its script.
 const SCRIPT: &str = "offline.js";
 
 /// Installs the service worker, if the browser supports it.

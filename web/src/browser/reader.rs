@@ -1,4 +1,4 @@
-//! Reads backups and YAML in a Worker, which loads the parsers and ends after its answer.
+//! Parses backups and YAML in a one-shot Worker, which loads the parsers on demand.
 
 use js_sys::{Promise, Uint8Array};
 use wasm_bindgen::prelude::*;
@@ -8,19 +8,20 @@ use web_sys::{File, MessageEvent, Worker, WorkerOptions, WorkerType};
 use super::js;
 
 const SCRIPT: &str = "assets/reader.js";
-const UNREAD: &str = "it could not be read";
+const UNREADABLE: &str = "it could not be read";
 
-/// Reads a backup of etcd, in the form with which new members begin. The error is a sentence.
+/// Converts a backup of etcd to the format from which new members start. The error is a message for
+/// the user.
 pub(crate) async fn backup(file: &File) -> Result<Uint8Array, String> {
-    read(file).await?.dyn_into().map_err(|_| UNREAD.into())
+    read(file).await?.dyn_into().map_err(|_| UNREADABLE.into())
 }
 
-/// Reformats YAML with regular indentation. The error says what is wrong, and where.
+/// Reformats YAML with regular indentation. The error has the reason and the position.
 pub(crate) async fn yaml(text: &str) -> Result<String, String> {
-    read(&text.into()).await?.as_string().ok_or_else(|| UNREAD.into())
+    read(&text.into()).await?.as_string().ok_or_else(|| UNREADABLE.into())
 }
 
-async fn read(what: &JsValue) -> Result<JsValue, String> {
+async fn read(input: &JsValue) -> Result<JsValue, String> {
     let options = WorkerOptions::new();
     options.set_type(WorkerType::Module);
     let worker = Worker::new_with_options(SCRIPT, &options).map_err(|e| js::error_text(&e))?;
@@ -36,8 +37,8 @@ async fn read(what: &JsValue) -> Result<JsValue, String> {
         worker.set_onmessage(Some(on_message.unchecked_ref()));
         worker.set_onerror(Some(on_error.unchecked_ref()));
     });
-    let asked = worker.post_message(what);
-    let answer = match asked {
+    let sent = worker.post_message(input);
+    let answer = match sent {
         Ok(()) => JsFuture::from(answer).await,
         Err(error) => Err(error),
     };

@@ -9,13 +9,13 @@ use super::socket::SocketEvent;
 use super::{js, locks};
 
 /// How long to wait for the page's own lock. No other page requests it, so it is free at once.
-const LOCK_MS: u32 = 5000;
+const LOCK_WAIT_MS: u32 = 5000;
 
 /// The SharedWorker's script.
 const SCRIPT: &str = "tabs.js";
 
-/// Opens a port to the relay, and sends it this page's secret. Returns nothing if the browser has
-/// no SharedWorkers.
+/// Opens a port to the relay, and sends it this page's secret. Returns `None` if the browser has no
+/// `SharedWorker`.
 pub(crate) fn port(secret: &str) -> Option<MessagePort> {
     let options = WorkerOptions::new();
     options.set_type(WorkerType::Module);
@@ -27,15 +27,15 @@ pub(crate) fn port(secret: &str) -> Option<MessagePort> {
 }
 
 /// Holds a lock that the relay waits for, so that the relay notices when this page is closed. Not
-/// every browser reports that the other end of a port was closed, and none says whether it will.
+/// every browser has a `close` event for ports, and support for it cannot be detected.
 fn hold_lock(port: &MessagePort) {
     let name = format!("kvorum-port/{:x}", (js_sys::Math::random() * 2_f64.powi(52)) as u64);
-    let taken = locks::take(&name, LOCK_MS);
+    let lock = locks::take(&name, LOCK_WAIT_MS);
     // An object of strings can always be cloned.
     let _ = port.post_message(&js::object(&[("lock", name.into())]));
     spawn_local(async move {
         // The lock is held until the page is closed.
-        std::mem::forget(taken.await);
+        std::mem::forget(lock.await);
     });
 }
 
@@ -46,11 +46,11 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// Opens the link. It can be used at once: frames wait until the relay has started.
-    pub(crate) fn open(secret: &str, happened: impl Fn(SocketEvent) + 'static) -> Option<Self> {
+    /// Opens the link. It can be used at once: frames are queued until the relay has started.
+    pub(crate) fn open(secret: &str, on_event: impl Fn(SocketEvent) + 'static) -> Option<Self> {
         let port = port(secret)?;
         let on_message = Closure::new(move |event: MessageEvent| {
-            happened(match event.data().dyn_into::<Uint8Array>() {
+            on_event(match event.data().dyn_into::<Uint8Array>() {
                 Ok(frame) => SocketEvent::Frame(frame.to_vec()),
                 Err(closed) => SocketEvent::Closed {
                     code: js::get(&closed, "code").as_f64().unwrap_or_default() as u16,

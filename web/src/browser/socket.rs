@@ -27,7 +27,7 @@ pub(crate) enum SocketEvent {
 /// A WebSocket. It is closed when this is dropped, and then has no more events.
 pub(crate) struct Socket {
     inner: WebSocket,
-    checking: IntervalHandle,
+    check_timer: IntervalHandle,
     _on_open: Closure<dyn FnMut(Event)>,
     _on_message: Closure<dyn FnMut(MessageEvent)>,
     _on_close: Closure<dyn FnMut(CloseEvent)>,
@@ -36,28 +36,28 @@ pub(crate) struct Socket {
 impl Socket {
     pub(crate) fn open(
         url: &str,
-        happened: impl Fn(SocketEvent) + Clone + 'static,
+        on_event: impl Fn(SocketEvent) + Clone + 'static,
     ) -> Result<Self, JsValue> {
         let inner = WebSocket::new(url)?;
         inner.set_binary_type(BinaryType::Arraybuffer);
-        let (opened, closed) = (happened.clone(), happened.clone());
+        let (opened, closed) = (on_event.clone(), on_event.clone());
         let on_open = Closure::new(move |_| opened(SocketEvent::Open));
         // This is `None` until the first keepalive, because older relays send none.
         let silent_checks = Rc::new(Cell::new(None));
-        let (checks, lost) = (silent_checks.clone(), happened.clone());
+        let (checks, lost) = (silent_checks.clone(), on_event.clone());
         let check = move || {
             checks.set(checks.get().map(|checks| checks + 1));
             if checks.get() == Some(SILENT_CHECKS) {
                 lost(SocketEvent::Closed { code: ABNORMAL_CLOSURE, reason: String::new() });
             }
         };
-        let checking = set_interval_with_handle(check, CHECK_INTERVAL)?;
+        let check_timer = set_interval_with_handle(check, CHECK_INTERVAL)?;
         let on_message = Closure::new(move |event: MessageEvent| {
             if event.data().is_string() || silent_checks.get().is_some() {
                 silent_checks.set(Some(0));
             }
             if let Ok(buffer) = event.data().dyn_into::<ArrayBuffer>() {
-                happened(SocketEvent::Frame(Uint8Array::new(&buffer).to_vec()));
+                on_event(SocketEvent::Frame(Uint8Array::new(&buffer).to_vec()));
             }
         });
         let on_close = Closure::new(move |event: CloseEvent| {
@@ -68,7 +68,7 @@ impl Socket {
         inner.set_onclose(Some(on_close.as_ref().unchecked_ref()));
         Ok(Self {
             inner,
-            checking,
+            check_timer,
             _on_open: on_open,
             _on_message: on_message,
             _on_close: on_close,
@@ -83,7 +83,7 @@ impl Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        self.checking.clear();
+        self.check_timer.clear();
         self.inner.set_onopen(None);
         self.inner.set_onmessage(None);
         self.inner.set_onclose(None);

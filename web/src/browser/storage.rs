@@ -1,5 +1,6 @@
-//! This browser's data directories. The page only lists and removes them; Workers read and write
-//! the files.
+//! Browser storage: the members' data directories in the origin private file system, local and
+//! session storage, and the quota. The page only lists and removes directories; Workers read and
+//! write the files.
 //!
 //! ```text
 //!  kvorum/<cluster>/<member>/log-00000001, store-00000001 …
@@ -17,11 +18,11 @@ use super::{js, locks};
 use crate::rules::plan::{Directories, Directory};
 
 const TOP: &str = "kvorum";
-const MARKER: &str = "cluster-";
+const MARKER_PREFIX: &str = "cluster-";
 /// How long to wait for a lock. Its holder only reads or writes a short text.
 const LOCK_WAIT_MS: u32 = 2000;
 
-/// The directories under a cluster's name. An error means that the browser refuses files.
+/// The data directories of a cluster name. Fails if the browser provides no file system.
 pub(crate) async fn list(cluster: &str) -> Result<Directories, String> {
     list_in(cluster).await.map_err(|e| js::error_text(&e))
 }
@@ -31,16 +32,17 @@ async fn list_in(cluster: &str) -> Result<Directories, JsValue> {
     let Some(members) = child(&top, cluster).await? else { return Ok(Directories::new()) };
     let mut directories = Directories::new();
     for member in names(&members).await? {
-        if let Some(home) = child(&members, &member).await? {
-            let clusters = names(&home).await?.iter().filter_map(|n| marked(n)).collect();
+        if let Some(member_directory) = child(&members, &member).await? {
+            let clusters =
+                names(&member_directory).await?.iter().filter_map(|n| marker_cluster(n)).collect();
             directories.insert(member, Directory { clusters });
         }
     }
     Ok(directories)
 }
 
-fn marked(entry: &str) -> Option<ClusterId> {
-    u64::from_str_radix(entry.strip_prefix(MARKER)?, 16).ok().map(ClusterId)
+fn marker_cluster(entry: &str) -> Option<ClusterId> {
+    u64::from_str_radix(entry.strip_prefix(MARKER_PREFIX)?, 16).ok().map(ClusterId)
 }
 
 /// Removes all directories under a cluster's name. Fails while a Worker still has one open.
@@ -53,10 +55,10 @@ async fn remove_in(cluster: &str) -> Result<(), JsValue> {
     remove_entry(&top, cluster).await
 }
 
-async fn remove_entry(from: &FileSystemDirectoryHandle, name: &str) -> Result<(), JsValue> {
+async fn remove_entry(parent: &FileSystemDirectoryHandle, name: &str) -> Result<(), JsValue> {
     let options = FileSystemRemoveOptions::new();
     options.set_recursive(true);
-    match JsFuture::from(from.remove_entry_with_options(name, &options)).await {
+    match JsFuture::parent(parent.remove_entry_with_options(name, &options)).await {
         Err(e) if is_not_found(&e) => Ok(()),
         other => other.map(drop),
     }
@@ -72,68 +74,67 @@ pub(crate) async fn remove_member(cluster: &str, member: &str) -> Result<(), Str
     remove().await.map_err(|e| js::error_text(&e))
 }
 
-/// A value that all tabs of this browser share under a name. The first tab that asks for it makes
-/// it.
+/// Returns the value that all tabs of this browser share under `name`. The first tab creates it
+/// with `make`.
 pub(crate) async fn shared_by_tabs(name: &str, make: impl Fn() -> String) -> String {
     let _lock = locks::take(&format!("kvorum-shared/{name}"), LOCK_WAIT_MS).await;
     // If the browser refuses local storage, each tab has a value of its own.
     let Some(storage) = window().local_storage().ok().flatten() else { return make() };
-    if let Ok(Some(kept)) = storage.get_item(name) {
-        return kept;
+    if let Ok(Some(stored)) = storage.get_item(name) {
+        return stored;
     }
-    let made = make();
-    let _ = storage.set_item(name, &made);
-    made
+    let value = make();
+    let _ = storage.set_item(name, &value);
+    value
 }
 
-/// Keeps a short text for later visits, if the browser lets it.
+/// Writes an item to local storage. Errors are ignored.
 pub(crate) fn keep(name: &str, text: &str) {
     if let Some(storage) = window().local_storage().ok().flatten() {
         let _ = storage.set_item(name, text);
     }
 }
 
-/// What [`keep`] has kept.
+/// Reads an item from local storage.
 pub(crate) fn kept(name: &str) -> Option<String> {
     window().local_storage().ok().flatten()?.get_item(name).ok()?
 }
 
-/// Keeps a short text until this tab is closed, or removes it.
+/// Writes or removes an item of session storage, which lasts until the tab is closed.
 pub(crate) fn keep_in_tab(name: &str, text: Option<&str>) {
     let Some(storage) = window().session_storage().ok().flatten() else { return };
-    // If the browser refuses this, the next page in this tab knows nothing of this one.
+    // If this fails, the next page in this tab starts without the item.
     let _ = match text {
         Some(text) => storage.set_item(name, text),
         None => storage.remove_item(name),
     };
 }
 
-/// What [`keep_in_tab`] has kept.
+/// Reads an item from session storage.
 pub(crate) fn kept_in_tab(name: &str) -> Option<String> {
     window().session_storage().ok().flatten()?.get_item(name).ok()?
 }
 
-/// Asks the browser not to remove this site's data by itself.
+/// Asks the browser not to evict this site's data.
 pub(crate) async fn ask_to_keep() {
-    // `persisted` tells whether the browser does so.
-    let _ = ask("persist").await;
+    // `persisted` reports whether the browser has agreed.
+    let _ = call_storage_manager("persist").await;
 }
 
-/// Whether the browser keeps this site's data until somebody removes it. Nothing if it does not
-/// say.
+/// Whether this site's data is safe from eviction; `None` if the browser does not report that.
 pub(crate) async fn persisted() -> Option<bool> {
-    ask("persisted").await.ok()?.as_bool()
+    call_storage_manager("persisted").await.ok()?.as_bool()
 }
 
-/// The bytes that this site uses, and the most that it may use, if the browser reports them.
+/// The usage and the quota of this site in bytes, if the browser reports them.
 pub(crate) async fn bytes() -> Option<(u64, u64)> {
-    let estimate = ask("estimate").await.ok()?;
+    let estimate = call_storage_manager("estimate").await.ok()?;
     let bytes = |name| js::get(&estimate, name).as_f64().map(|bytes| bytes as u64);
     Some((bytes("usage")?, bytes("quota")?))
 }
 
-/// Calls a method that some browsers do not have.
-async fn ask(method: &str) -> Result<JsValue, JsValue> {
+/// Calls a method of `navigator.storage`. Fails in browsers that lack the method.
+async fn call_storage_manager(method: &str) -> Result<JsValue, JsValue> {
     let storage = js::get(&window().navigator(), "storage");
     let method: Function = js::get(&storage, method).dyn_into()?;
     JsFuture::from(method.call0(&storage)?.dyn_into::<Promise>()?).await
@@ -148,7 +149,7 @@ async fn root() -> Result<FileSystemDirectoryHandle, JsValue> {
     JsFuture::from(root).await?.dyn_into()
 }
 
-/// A directory in another one, if it is there.
+/// Opens a subdirectory, if it exists.
 async fn child(
     parent: &FileSystemDirectoryHandle,
     name: &str,

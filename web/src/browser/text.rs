@@ -1,4 +1,4 @@
-//! Text files beside the page.
+//! Fetches text files of the site.
 
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;

@@ -9,7 +9,7 @@ pub fn now_ms() -> f64 {
     window().performance().map_or_else(js_sys::Date::now, |p| p.now())
 }
 
-/// Milliseconds since 1970, by a clock that this page's Workers have, too.
+/// Milliseconds since 1970, comparable between this page and its Workers.
 pub(crate) fn epoch_ms() -> f64 {
     window().performance().map_or_else(js_sys::Date::now, |p| p.time_origin() + p.now())
 }
@@ -24,16 +24,16 @@ pub async fn sleep(ms: u32) {
 pub(crate) fn after(ms: u32) -> Promise {
     Promise::new(&mut |resolve: Function, _| {
         let ms = i32::try_from(ms).unwrap_or(i32::MAX);
-        // This fails only in a document that was closed, where nothing waits any more.
+        // This fails only in a closed document, where nobody awaits the promise.
         let _ = window().set_timeout_with_callback_and_timeout_and_arguments_0(&resolve, ms);
     })
 }
 
-/// 128 random bits that nobody can guess, in hex. Empty if the browser has no source of them.
+/// 128 cryptographically random bits, in hex. Empty if the browser cannot provide them.
 pub(crate) fn secret() -> String {
     let mut bytes = [0; 16];
-    let drawn = window().crypto().and_then(|c| c.get_random_values_with_u8_array(&mut bytes));
-    match drawn {
+    let filled = window().crypto().and_then(|c| c.get_random_values_with_u8_array(&mut bytes));
+    match filled {
         Ok(_) => bytes.iter().map(|byte| format!("{byte:02x}")).collect(),
         Err(_) => String::new(),
     }

@@ -13,22 +13,22 @@ use crate::rules::scene::FaultKind;
 /// The Worker's script.
 const SCRIPT: &str = "browser.js";
 
-/// What a member needs to start.
+/// The options with which a member starts.
 pub(crate) struct Start {
     pub(crate) cluster: String,
     pub(crate) member: String,
     pub(crate) members: Vec<String>,
-    /// Whether it joins a cluster that runs already.
+    /// Whether the member joins an existing cluster.
     pub(crate) joins: bool,
-    /// The key of the invitation by which it joins, or empty.
+    /// The key of the member's invitation, or empty.
     pub(crate) invitation: String,
-    /// Whether it is a permanent member, not a guest.
+    /// Whether the member is permanent, not a guest.
     pub(crate) permanent: bool,
-    /// The key of the private cluster that it forms, or empty.
+    /// The key of the private cluster that the member forms, or empty.
     pub(crate) key: String,
     pub(crate) relay: String,
     pub(crate) build: String,
-    /// The backup with which an empty directory begins.
+    /// The backup to restore if the data directory is empty.
     pub(crate) backup: Option<Backup>,
     /// Whether the user has chosen a folder for the archive.
     pub(crate) archives: bool,
@@ -38,12 +38,12 @@ pub(crate) struct Start {
     pub(crate) in_memory: bool,
 }
 
-/// The data with which a new cluster begins.
+/// The initial data of a new cluster.
 #[derive(Clone)]
 pub(crate) struct Backup {
     /// A `HistoryPartResponse` with all rows.
     pub(crate) bytes: Uint8Array,
-    /// The token of the new cluster, if the data is from an archive that it may continue.
+    /// The token of the new cluster, if the data is from an archive that the cluster may continue.
     pub(crate) token: Option<String>,
 }
 
@@ -58,12 +58,13 @@ pub(crate) enum ToWorker {
     Archive(bool),
     Stop,
     Pause,
-    /// To end a member in memory without a word to its peers. It can resume.
+    /// Crashes an in-memory member without notifying its peers. The member can be resumed.
     Crash,
     Resume,
-    /// Whether to report the messages that the member sends and gets.
+    /// Whether to report the messages that the member sends and receives.
     Watch(bool),
-    /// The links with faults. Each is given by the names that frames have for its other end.
+    /// Sets the faults of the member's links. Each link is identified by the names that its peer
+    /// has in frames.
     Trouble(Vec<(Vec<String>, FaultKind)>),
     Freeze,
     Thaw,
@@ -78,8 +79,8 @@ pub(crate) enum FromWorker {
         body: Vec<u8>,
     },
     Formed(ClusterId),
-    /// Messages that the member has sent or got: the sender and the receiver as frames name them,
-    /// the kind, and the time.
+    /// Messages that the member has sent or received: sender and receiver (by their names in
+    /// frames), kind, and time.
     RecordedMessage(Vec<(String, String, MessageKind, f64)>),
     Left,
     Paused,
@@ -88,11 +89,11 @@ pub(crate) enum FromWorker {
         reason: String,
         again: bool,
     },
-    /// The Worker ended by itself, because of a trap, or because its script could not be loaded.
+    /// The Worker has trapped, or its script could not be loaded.
     Crashed(String),
 }
 
-/// A Worker. It ends when this is dropped.
+/// A Worker. It is terminated when this is dropped.
 pub(crate) struct Worker {
     inner: web_sys::Worker,
     _on_message: Closure<dyn FnMut(MessageEvent)>,
@@ -112,8 +113,8 @@ impl Worker {
             web_sys::Worker::new_with_options(SCRIPT, &options).map_err(|e| js::error_text(&e))?;
         let on_event = handle.clone();
         let on_message = Closure::new(move |event: MessageEvent| {
-            if let Some(from) = read(&event.data()) {
-                on_event(from);
+            if let Some(message) = decode(&event.data()) {
+                on_event(message);
             }
         });
         let on_error = Closure::new(move |event: ErrorEvent| {
@@ -127,27 +128,26 @@ impl Worker {
         Ok(Self { inner, _on_message: on_message, _on_error: on_error })
     }
 
-    /// Sends a message to the Worker.
     pub(crate) fn send(&self, message: &ToWorker) {
         // Plain objects can always be cloned.
-        let _ = self.inner.post_message(&write(message));
+        let _ = self.inner.post_message(&encode(message));
     }
 
     /// Links the members of two Workers. Each Worker gets one end of a new channel, and the name of
     /// the member at the other end.
-    pub(crate) fn link((one, name): (&Self, &str), (other, others_name): (&Self, &str)) {
+    pub(crate) fn link((one, name): (&Self, &str), (other, other_name): (&Self, &str)) {
         // This fails only if there is no memory. Then the members are linked through the hub.
         let Ok(channel) = MessageChannel::new() else { return };
-        one.give("peer", others_name, &channel.port1());
-        other.give("peer", name, &channel.port2());
+        one.send_port("peer", other_name, &channel.port1());
+        other.send_port("peer", name, &channel.port2());
     }
 
     /// Gives the Worker a port to the relay, instead of the relay's address.
     pub(crate) fn give_relay(&self, port: &MessagePort) {
-        self.give("relay", "", port);
+        self.send_port("relay", "", port);
     }
 
-    fn give(&self, kind: &str, name: &str, port: &MessagePort) {
+    fn send_port(&self, kind: &str, name: &str, port: &MessagePort) {
         let message =
             js::object(&[("type", kind.into()), ("name", name.into()), ("port", port.into())]);
         // A port can be transferred once, and this one is new.
@@ -163,7 +163,7 @@ impl Drop for Worker {
     }
 }
 
-fn write(message: &ToWorker) -> JsValue {
+fn encode(message: &ToWorker) -> JsValue {
     match message {
         ToWorker::Start(start) => {
             let members: Array = start.members.iter().map(JsValue::from).collect();
@@ -207,7 +207,7 @@ fn write(message: &ToWorker) -> JsValue {
     }
 }
 
-fn read(data: &JsValue) -> Option<FromWorker> {
+fn decode(data: &JsValue) -> Option<FromWorker> {
     let reason = || js::get_string(data, "reason").unwrap_or_default();
     Some(match js::get_string(data, "type")?.as_str() {
         "storage" if js::get_string(data, "kind").as_deref() == Some("memory") => {
