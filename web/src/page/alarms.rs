@@ -12,12 +12,12 @@ use crate::browser::time;
 use crate::rules::progress::Progress;
 use crate::rules::{alarm, outcome};
 
-/// How often the alarms are read. Others raise and disarm them, too.
-const POLL_MS: u32 = 5000;
+/// How often the alarms are read. Other clients may raise and disarm them, too.
+const POLL_INTERVAL_MS: u32 = 5000;
 
 /// How long to wait after a refused write before the alarms are read: the alarm is raised a moment
 /// after the refusal.
-const RAISED: Duration = Duration::from_millis(300);
+const RAISE_DELAY: Duration = Duration::from_millis(300);
 
 impl Page {
     /// Reads the alarms regularly, as long as the page is open.
@@ -29,14 +29,14 @@ impl Page {
         });
         spawn_local(async move {
             loop {
-                time::sleep(POLL_MS).await;
+                time::sleep(POLL_INTERVAL_MS).await;
                 self.refresh_alarms().await;
             }
         });
     }
 
-    /// Reads the alarms, if there is a member to ask. They are taken from a status, which costs
-    /// nothing: etcd's own list of alarms is written to the log of every member.
+    /// Reads the alarms, if a member is reachable. They are taken from a Status request, because
+    /// etcd's Alarm request is written to the log of every member, even for a read.
     pub(super) async fn refresh_alarms(self) {
         if !self.led.get_untracked() || !self.has_route() {
             return;
@@ -52,14 +52,14 @@ impl Page {
         }
     }
 
-    /// The line of the last status that begins with this word.
-    pub(crate) fn status_line(self, word: &str) -> Option<String> {
-        self.status_lines.with(|lines| lines.iter().find(|line| line.starts_with(word)).cloned())
+    /// The first line of the last status that starts with `prefix`.
+    pub(crate) fn status_line(self, prefix: &str) -> Option<String> {
+        self.status_lines.with(|lines| lines.iter().find(|line| line.starts_with(prefix)).cloned())
     }
 
-    /// Reads the alarms soon, because one of them was the reason why a request was refused.
+    /// Schedules a read of the alarms, after an alarm has caused a request to fail.
     pub(super) fn refresh_alarms_soon(self) {
-        set_timeout(move || spawn_local(self.refresh_alarms()), RAISED);
+        set_timeout(move || spawn_local(self.refresh_alarms()), RAISE_DELAY);
     }
 
     /// The alarms that were read last, with the names of their members.
@@ -69,7 +69,7 @@ impl Page {
     }
 }
 
-/// Disarms the alarms about full disks. Copies share the same state.
+/// The action that disarms NOSPACE alarms. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct Disarm {
     page: Page,

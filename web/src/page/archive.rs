@@ -11,15 +11,16 @@ use crate::browser::worker::{Backup, ToWorker};
 use crate::browser::{folder, storage};
 
 impl Page {
-    /// The entry of the local storage with the folder's name.
-    fn folder_entry(self) -> String {
+    /// The key of the folder's name in local storage.
+    fn folder_storage_key(self) -> String {
         format!("kvorum/{}/archive", self.address().cluster)
     }
 
-    /// Calls `choose`, `allow` or `forget` of `folder.js`, and tells all members of this browser.
+    /// Calls `choose`, `allow` or `forget` of `folder.js`, and notifies all members in this
+    /// browser.
     pub(crate) async fn change_folder(self, function: &str) -> Result<(), String> {
         if let Some(name) = folder::call(function, &self.address().cluster).await?.as_string() {
-            storage::keep(&self.folder_entry(), &name);
+            storage::keep(&self.folder_storage_key(), &name);
             self.broadcast(&TabMessage::Archive);
             self.folder_changed();
         }
@@ -30,17 +31,17 @@ impl Page {
         !self.folder.with_untracked(String::is_empty)
     }
 
-    /// Reads which folder is chosen, and has the members of this page use it.
+    /// Loads the chosen folder from local storage, and updates the members of this page.
     pub(super) fn folder_changed(self) {
-        self.folder.set(storage::kept(&self.folder_entry()).unwrap_or_default());
+        self.folder.set(storage::kept(&self.folder_storage_key()).unwrap_or_default());
         self.status_lines.set(Vec::new());
         for name in self.lifecycles.get_untracked().keys() {
             self.send_to_worker(name, &ToWorker::Archive(self.archives()));
         }
     }
 
-    /// Reads a moment from a folder that the user picks, for a cluster that begins with it. Returns
-    /// its revision; `None` if the user has picked no folder.
+    /// Lets the user pick an archive folder, and reads its state at the revision or time `at` as
+    /// the backup for a new cluster. Returns the revision; `None` if the user has cancelled.
     pub(crate) async fn read_moment(self, at: &str) -> Result<Option<String>, String> {
         let Ok(found) = folder::call("read", at).await?.dyn_into::<Array>() else {
             return Ok(None);

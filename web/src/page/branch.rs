@@ -1,4 +1,5 @@
-//! A branch in this tab. It has two pages: a console of the server, and a cluster of one member.
+//! A branch: a copy of a server's keys in this tab, where the user tries changes. It uses two
+//! [`Page`]s: `origin` is a console of the server, and `page` runs a cluster of one member.
 //!
 //! ```text
 //!  origin ── keys at one revision ──► page ── watch ──► changes ── one transaction ──► origin
@@ -27,11 +28,11 @@ use crate::rules::{link, text};
 
 /// The name of the branch's member.
 const MEMBER: &str = "branch";
-/// The entry of the local storage that lists the kept branches.
-const KEPT: &str = "kvorum-branches";
+/// The key in local storage that lists the saved branches.
+const STORAGE_KEY: &str = "kvorum-branches";
 /// How often the page checks whether the member has started.
 const START_POLL_MS: u32 = 50;
-const GONE: &str = "This browser no longer has this branch.";
+const MISSING_BRANCH: &str = "This browser no longer has this branch.";
 
 /// The branch of this tab. Copies share the same state.
 #[derive(Clone, Copy)]
@@ -45,19 +46,19 @@ pub(crate) struct Branch {
     /// Whether the branch is in files of this browser, and not only in memory.
     pub(crate) is_kept: RwSignal<bool>,
     pub(crate) changes: RwSignal<Changes>,
-    /// The keys because of which the cluster has refused the changes.
+    /// The keys whose conflicts made the cluster reject the changes.
     pub(crate) conflicts: RwSignal<Vec<Bytes>>,
     pub(crate) progress: RwSignal<Progress>,
     watch: StoredValue<Option<WatchId>>,
 }
 
 impl Branch {
-    /// The branches that this browser keeps.
+    /// The branches that are saved in this browser.
     pub(crate) fn kept() -> Vec<Record> {
-        storage::kept(KEPT).unwrap_or_default().lines().filter_map(Record::read).collect()
+        storage::kept(STORAGE_KEY).unwrap_or_default().lines().filter_map(Record::read).collect()
     }
 
-    /// Opens the branch that the page's address names, or makes a new one.
+    /// Opens the branch that the page's URL names, or creates a new one.
     pub(crate) fn open(address: Address) -> Self {
         let name = parameter("branch");
         let kept = Self::kept().into_iter().find(|record| record.name == name);
@@ -68,7 +69,7 @@ impl Branch {
             ..Record::default()
         });
         let (cluster, initial) = (record.name.clone(), vec![MEMBER.into()]);
-        let this = Self {
+        let branch = Self {
             page: Page::open(Address { cluster, initial, ..address.clone() }, Source::Branch),
             origin: Page::open(address, Source::Server),
             record: RwSignal::new(record),
@@ -80,30 +81,29 @@ impl Branch {
             watch: StoredValue::default(),
         };
         if is_kept {
-            this.run(
-                "Opening…",
-                async move { this.start(None, true).await.map(|()| String::new()) },
-            );
+            branch.run("Opening…", async move {
+                branch.start(None, true).await.map(|()| String::new())
+            });
         } else if !name.is_empty() {
-            this.progress.set(Progress::Failed(GONE.into()));
+            branch.progress.set(Progress::Failed(MISSING_BRANCH.into()));
         } else {
-            // A copy that has failed is tried again after a login, or with a new link.
+            // A failed copy is retried after a login or a reconnect.
             Effect::new(move |_| {
-                this.origin.reroutes.track();
-                if this.origin.link.get() == Link::Up && !this.is_open.get_untracked() {
-                    this.run("Copying…", this.copy());
+                branch.origin.reroutes.track();
+                if branch.origin.link.get() == Link::Up && !branch.is_open.get_untracked() {
+                    branch.run("Copying…", branch.copy());
                 }
             });
         }
-        this
+        branch
     }
 
     fn run(
         self,
-        first: &'static str,
+        initial_text: &'static str,
         work: impl Future<Output = Result<String, String>> + 'static,
     ) {
-        spawn_local(progress::follow(self.progress, first, Box::pin(work)));
+        spawn_local(progress::follow(self.progress, initial_text, Box::pin(work)));
     }
 
     async fn copy(self) -> Result<String, String> {
@@ -118,7 +118,8 @@ impl Branch {
             }
             error => format!("Nothing was copied: {error}"),
         })?;
-        self.record.update(|it| (it.cluster, it.revision) = (copy.cluster, copy.revision));
+        self.record
+            .update(|record| (record.cluster, record.revision) = (copy.cluster, copy.revision));
         self.start(Some(&copy.into_backup().await), false).await?;
         Ok(String::new())
     }
@@ -140,7 +141,7 @@ impl Branch {
             time::sleep(START_POLL_MS).await;
         }
         if untrack(|| page.revision()) < Some(self.record.get_untracked().revision) {
-            return Err(GONE.into());
+            return Err(MISSING_BRANCH.into());
         }
         self.is_open.set(true);
         self.watch_changes();
@@ -160,7 +161,7 @@ impl Branch {
         })));
     }
 
-    /// Takes one change back.
+    /// Reverts one change in the branch.
     pub(crate) fn revert(self, change: &Change) {
         let request = change.revert().into();
         self.run("", async move {
@@ -172,7 +173,8 @@ impl Branch {
     /// Writes the changes to the copied cluster, in one transaction.
     pub(crate) fn send_back(self) {
         self.run("Sending…", async move {
-            let (txn, here) = self.changes.with_untracked(|it| (it.txn(), it.revision));
+            let (txn, branch_revision) =
+                self.changes.with_untracked(|changes| (changes.txn(), changes.revision));
             if txn.success.is_empty() {
                 return Ok("There is nothing to send.".into());
             }
@@ -182,7 +184,7 @@ impl Branch {
                 return Err("Nothing was sent: the server has another cluster by now.".into());
             }
             let answer = self.origin.ask(&txn.clone().into()).await.result;
-            let Response::Txn(answer) = answer.map_err(|error| not_sent(&error))? else {
+            let Response::Txn(answer) = answer.map_err(|error| send_error_text(&error))? else {
                 return Err("The answer is of another kind than the request.".into());
             };
             if !answer.succeeded {
@@ -195,12 +197,13 @@ impl Branch {
                     names.join(", ")
                 ));
             }
-            let (there, sent) = (answer.header.revision, text::keys(txn.success.len() as u64));
-            self.record.update(|record| record.sent.push((here, there)));
+            let (cluster_revision, sent) =
+                (answer.header.revision, text::keys(txn.success.len() as u64));
+            self.record.update(|record| record.sent.push((branch_revision, cluster_revision)));
             self.conflicts.set(Vec::new());
             self.save_record();
             self.watch_changes();
-            Ok(format!("{sent} sent back, as revision {there} of the cluster."))
+            Ok(format!("{sent} sent back, as revision {cluster_revision} of the cluster."))
         });
     }
 
@@ -237,7 +240,7 @@ impl Branch {
         Ok(backup)
     }
 
-    /// Removes the branch, and goes back to the cluster.
+    /// Removes the branch, and navigates to the cluster's page.
     pub(crate) fn discard(self) {
         self.run("Removing…", async move {
             self.page.terminate_worker(MEMBER);
@@ -252,22 +255,22 @@ impl Branch {
         });
     }
 
-    /// Updates the list of kept branches.
+    /// Updates the list of saved branches.
     fn save_record(self) {
         let (mut records, own) = (Self::kept(), self.record.get_untracked());
         records.retain(|record| record.name != own.name);
         records.extend(self.is_kept.get_untracked().then_some(own));
-        storage::keep(KEPT, &records.iter().map(Record::line).collect::<String>());
+        storage::keep(STORAGE_KEY, &records.iter().map(Record::line).collect::<String>());
     }
 }
 
-/// A parameter of the page's address; empty if it is missing.
+/// A decoded query parameter of the page's URL; empty if it is missing.
 fn parameter(name: &str) -> String {
     let text = visit::parameter(name).unwrap_or_default();
     link::unescaped_text(&text).unwrap_or(text)
 }
 
-fn not_sent(error: &Error) -> String {
+fn send_error_text(error: &Error) -> String {
     match (error, error.code()) {
         (Error::LeaseNotFound, _) => {
             "Nothing was sent: a changed key has a lease that the cluster does not have.".into()

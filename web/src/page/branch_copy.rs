@@ -17,10 +17,10 @@ use crate::rules::text;
 
 /// The server may have to load the whole archive before it answers.
 const ARCHIVE_PATIENCE: Timeouts = Timeouts { within: 10 * 60 * 1000, ..PATIENCE };
-/// The most leases whose time to live is read. It is only shown, because no lease of a branch ends.
-const LEASES_READ: usize = 100;
-/// The time to live of the other leases, and of those that have ended since the copied revision.
-const UNKNOWN_TTL: i64 = 60;
+/// The most leases whose TTL is read. The TTL is only displayed: a branch's leases never expire.
+const TTL_READS_MAX: usize = 100;
+/// The TTL of the other leases, and of those that have expired since the copied revision.
+const DEFAULT_TTL: i64 = 60;
 
 /// The keys that were read so far.
 pub(super) struct KeyCopy {
@@ -33,7 +33,8 @@ pub(super) struct KeyCopy {
 }
 
 impl KeyCopy {
-    /// Reads a folder. `at` is a revision, a time, or empty for the newest revision.
+    /// Reads the keys with the prefix `folder`. `at` is a revision, a time, or empty for the newest
+    /// revision.
     pub(super) async fn read(
         origin: Page,
         folder: &str,
@@ -105,9 +106,9 @@ impl KeyCopy {
         let mut ids: Vec<i64> = self.pairs.iter().map(|pair| pair.lease).collect();
         ids.sort_unstable();
         ids.dedup();
-        let lease = |id| (id != 0).then_some(GrantedLease { id, ttl: UNKNOWN_TTL });
+        let lease = |id| (id != 0).then_some(GrantedLease { id, ttl: DEFAULT_TTL });
         let mut leases: Vec<GrantedLease> = ids.into_iter().filter_map(lease).collect();
-        for lease in leases.iter_mut().take(LEASES_READ) {
+        for lease in leases.iter_mut().take(TTL_READS_MAX) {
             let request = LeaseTimeToLiveRequest { id: lease.id, keys: false }.into();
             match self.origin.ask(&request).await.result {
                 Ok(Response::LeaseTimeToLive(left)) if left.ttl > 0 => lease.ttl = left.ttl,

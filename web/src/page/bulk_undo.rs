@@ -1,5 +1,5 @@
-//! Undoes a change of many keys that this page has made. What they were before is still in the
-//! cluster's history, unless that was compacted.
+//! Undoes a bulk deletion or an import of this page. The old values are read from the cluster's
+//! history, so this fails after a compaction.
 
 use std::collections::BTreeSet;
 
@@ -33,11 +33,11 @@ pub(crate) struct BulkUndo {
     pub(crate) progress: RwSignal<Progress>,
 }
 
-/// How many keys were given back, and how many stay because others have changed them since.
+/// The number of keys that were restored, and of those skipped because they have changed since.
 #[derive(Clone, Copy, Default)]
-struct Count {
-    back: u64,
-    stay: u64,
+struct Counts {
+    restored: u64,
+    skipped: u64,
 }
 
 impl BulkUndo {
@@ -45,15 +45,15 @@ impl BulkUndo {
         Self { page, change: RwSignal::default(), progress: RwSignal::default() }
     }
 
-    /// Remembers a change in place of the one before it.
+    /// Replaces the change that can be undone.
     pub(crate) fn remember(self, change: Option<BulkChange>) {
         // The answer to a deletion may come after its form was closed.
         self.change.try_set(change);
         self.progress.try_set(Progress::Idle);
     }
 
-    /// Remembers a transaction that has put keys. If it found them there, because its answer was
-    /// lost before, its keys tell when they were put.
+    /// Records the revision of a transaction that has put keys. If it was a retry that found the
+    /// keys already written, their `mod_revision`s are recorded instead.
     pub(crate) fn remember_puts(self, answer: &TxnResponse) {
         let found = answer.responses.iter().filter_map(|response| match response {
             ResponseOp::Range(found) => found.kvs.first().map(|kv| kv.mod_revision),
@@ -70,24 +70,24 @@ impl BulkUndo {
         });
     }
 
-    /// Takes the last change back.
+    /// Undoes the last change.
     pub(crate) fn undo(self) {
         let Some(change) = self.change.get_untracked() else { return };
         let action = async move {
-            let count = self.take_back(&change).await.map_err(|error| match error {
+            let count = self.revert(&change).await.map_err(|error| match error {
                 Error::Compacted => "The history was compacted since: what the keys were before \
                     is no longer known."
                     .to_owned(),
                 error => format!("It stopped: {}. Undo once more to go on.", error.text()),
             })?;
             self.change.set(None);
-            Ok(describe_count(count))
+            Ok(describe_counts(count))
         };
         spawn_local(progress::follow(self.progress, "Reading what was there…", Box::pin(action)));
     }
 
-    async fn take_back(self, change: &BulkChange) -> Result<Count, Error> {
-        let mut count = Count::default();
+    async fn revert(self, change: &BulkChange) -> Result<Counts, Error> {
+        let mut count = Counts::default();
         let range = match change {
             BulkChange::Deleted(prefix, revision) => {
                 let scope = Scope {
@@ -107,49 +107,49 @@ impl BulkUndo {
         while let Some(page) = pages.next().await? {
             let mut steps = match change {
                 BulkChange::Deleted(..) => page.kvs.into_iter().map(Step::restore).collect(),
-                BulkChange::Put(revisions) => self.before(page.kvs, revisions).await?,
+                BulkChange::Put(revisions) => self.steps_for_puts(page.kvs, revisions).await?,
             };
             while !steps.is_empty() {
-                self.step(undo::next(&mut steps), &mut count).await?;
-                self.progress.set(Progress::Busy(describe_count(count)));
+                self.apply_steps(undo::next(&mut steps), &mut count).await?;
+                self.progress.set(Progress::Busy(describe_counts(count)));
             }
         }
         Ok(count)
     }
 
-    /// The steps that give keys back what they were before the first of these revisions. Keys that
-    /// were changed at another revision are left out.
-    async fn before(
+    /// The steps that restore keys to their state before the first of `revisions`. Keys that were
+    /// last changed at any other revision are left out.
+    async fn steps_for_puts(
         self,
         mut kvs: Vec<KeyValue>,
         revisions: &BTreeSet<i64>,
     ) -> Result<Vec<Step>, Error> {
         kvs.retain(|kv| revisions.contains(&kv.mod_revision));
-        let before = revisions.first().map_or(1, |first| first - 1);
-        let (mut steps, mut at_once) = (Vec::new(), undo::READ_AT_ONCE);
+        let base_revision = revisions.first().map_or(1, |first| first - 1);
+        let (mut steps, mut batch_size) = (Vec::new(), undo::READ_AT_ONCE);
         while steps.len() < kvs.len() {
-            let some = &kvs[steps.len()..kvs.len().min(steps.len() + at_once)];
-            match self.txn(undo::read(some, before)).await {
-                Ok((_, read)) => steps.extend(some.iter().zip(read).map(|(kv, read)| {
+            let batch = &kvs[steps.len()..kvs.len().min(steps.len() + batch_size)];
+            match self.txn(undo::read(batch, base_revision)).await {
+                Ok((_, read)) => steps.extend(batch.iter().zip(read).map(|(kv, read)| {
                     let ResponseOp::Range(read) = read else { return Step::back(kv, None) };
                     Step::back(kv, read.kvs.into_iter().next())
                 })),
-                // Their values are more than a link carries.
-                Err(Error::Invalid(_)) if at_once > 1 => at_once = (at_once / 4).max(1),
+                // The response exceeds the size limit of a link.
+                Err(Error::Invalid(_)) if batch_size > 1 => batch_size = (batch_size / 4).max(1),
                 Err(error) => return Err(error),
             }
         }
         Ok(steps)
     }
 
-    /// Takes some steps together. If one of them cannot be taken, takes each alone.
-    async fn step(self, steps: Vec<Step>, count: &mut Count) -> Result<(), Error> {
+    /// Applies the steps in one transaction. If that fails, applies them one by one.
+    async fn apply_steps(self, steps: Vec<Step>, count: &mut Counts) -> Result<(), Error> {
         let mut groups = vec![steps];
         while let Some(steps) = groups.pop() {
             match self.txn(undo::txn(&steps)).await {
-                Ok((true, _)) => count.back += steps.len() as u64,
-                // A key of a lease that has ended has gone with it.
-                Ok(_) | Err(Error::LeaseNotFound) if steps.len() == 1 => count.stay += 1,
+                Ok((true, _)) => count.restored += steps.len() as u64,
+                // A key whose lease has expired cannot be restored.
+                Ok(_) | Err(Error::LeaseNotFound) if steps.len() == 1 => count.skipped += 1,
                 Ok(_) | Err(Error::LeaseNotFound) => {
                     groups.extend(steps.into_iter().map(|step| vec![step]));
                 }
@@ -167,10 +167,12 @@ impl BulkUndo {
     }
 }
 
-fn describe_count(Count { back, stay }: Count) -> String {
-    let stay = match stay {
+fn describe_counts(Counts { restored, skipped }: Counts) -> String {
+    let skipped = match skipped {
         0 => String::new(),
-        stay => format!(" {} changed since, or of an ended lease: left alone.", text::keys(stay)),
+        skipped => {
+            format!(" {} changed since, or of an ended lease: left alone.", text::keys(skipped))
+        }
     };
-    format!("{} as before.{stay}", text::sentence(&text::keys(back)))
+    format!("{} as before.{skipped}", text::sentence(&text::keys(restored)))
 }

@@ -27,9 +27,9 @@ impl Compact {
     }
 
     async fn run(self) -> Result<String, String> {
-        // There is no such key: only the revision of the answer is wanted.
-        let none = RangeRequest { key: [0].as_slice().into(), ..RangeRequest::default() };
-        let newest = self.page.ask(&Request::Range(none)).await.result;
+        // This key does not exist. Only the revision in the response header is needed.
+        let probe = RangeRequest { key: [0].as_slice().into(), ..RangeRequest::default() };
+        let newest = self.page.ask(&Request::Range(probe)).await.result;
         let revision = newest.map_err(|error| format!("Compact: {}", error.text()))?;
         let revision = revision.header().revision;
         let mut result = self.compact(revision).await;

@@ -1,4 +1,4 @@
-//! Deletes keys, and puts them back.
+//! Deletes single keys, and restores them on undo.
 
 use api::Bytes;
 use api::kv::{DeleteRangeRequest, KeyValue};
@@ -15,11 +15,11 @@ use crate::rules::{bytes, command, text};
 #[derive(Clone, Copy)]
 pub(crate) struct Deleted {
     page: Page,
-    /// The deleted keys that can be put back, the newest last.
+    /// The deleted keys that can be restored, the newest last.
     pairs: RwSignal<Vec<KeyValue>>,
-    /// The outcome of the last deletion, or of the last key that was put back.
+    /// The outcome of the last deletion or undo.
     pub(crate) outcome: RwSignal<Option<Outcome>>,
-    /// The number of deletions that are done.
+    /// The number of completed deletions.
     pub(crate) count: RwSignal<u32>,
 }
 
@@ -30,20 +30,20 @@ impl Deleted {
         Self { page, pairs, outcome, count }
     }
 
-    /// The key that `undo` puts back.
+    /// The key that `undo` would restore.
     pub(crate) fn last(self) -> Option<Bytes> {
         self.pairs.with(|pairs| pairs.last().map(|kv| kv.key.clone()))
     }
 
-    /// Deletes a key. `outcome` shows that this is under way, or why it has failed.
+    /// Deletes a key. `outcome` shows the pending request, or its failure.
     pub(crate) fn delete(self, key: Bytes, outcome: RwSignal<Option<Outcome>>) {
         let name = name(&key);
         self.page.command.set(command::delete(&key, false));
-        let what = format!("Delete {name}");
-        outcome.set(Some(waits(what.clone())));
+        let description = format!("Delete {name}");
+        outcome.set(Some(pending_outcome(description.clone())));
         let request = DeleteRangeRequest { key, prev_kv: true, ..DeleteRangeRequest::default() };
         self.page.call(&Request::DeleteRange(request), PATIENCE, move |answer| {
-            // The row may have gone meanwhile, and its `outcome` with it.
+            // The component that owns `outcome` may have been removed meanwhile.
             match answer.result {
                 Ok(response) => {
                     outcome.try_set(None);
@@ -52,13 +52,13 @@ impl Deleted {
                         self.record(&name, deleted.prev_kvs, answered);
                     }
                 }
-                Err(error) => drop(outcome.try_set(Some(Outcome::of_write(&what, &error)))),
+                Err(error) => drop(outcome.try_set(Some(Outcome::of_write(&description, &error)))),
             }
         });
     }
 
     fn record(self, name: &str, pairs: Vec<KeyValue>, answered: Answered) {
-        let what = match pairs.is_empty() {
+        let description = match pairs.is_empty() {
             true => format!("{name} was gone already"),
             false => format!("Deleted {name}"),
         };
@@ -67,11 +67,11 @@ impl Deleted {
             let excess = all.len().saturating_sub(undo::KEPT);
             drop(all.drain(..excess));
         });
-        self.outcome.set(Some(Outcome::Done(what, answered)));
+        self.outcome.set(Some(Outcome::Done(description, answered)));
         self.count.update(|n| *n = n.wrapping_add(1));
     }
 
-    /// Puts the last key back.
+    /// Restores the last deleted key.
     pub(crate) fn undo(self) {
         let busy = self
             .outcome
@@ -79,8 +79,8 @@ impl Deleted {
         let last = self.pairs.with_untracked(|pairs| pairs.last().cloned());
         let Some(kv) = last.filter(|_| !busy) else { return };
         let name = name(&kv.key);
-        let what = format!("Put back {name}");
-        self.outcome.set(Some(waits(what.clone())));
+        let description = format!("Put back {name}");
+        self.outcome.set(Some(pending_outcome(description.clone())));
         let request = Request::Txn(undo::txn(&[Step::restore(kv.clone())]));
         self.page.call(&request, PATIENCE, move |answer| {
             let outcome = match answer.result {
@@ -88,17 +88,20 @@ impl Deleted {
                     self.pairs.update(|pairs| pairs.retain(|pair| *pair != kv));
                     let answered = self.page.answered(&response, answer.millis);
                     let done = matches!(&response, Response::Txn(txn) if txn.succeeded);
-                    let text =
-                        if done { what } else { format!("{name} was put again since, and stays") };
+                    let text = if done {
+                        description
+                    } else {
+                        format!("{name} was put again since, and stays")
+                    };
                     Outcome::Done(text, answered)
                 }
-                Err(error) => Outcome::of_write(&what, &error),
+                Err(error) => Outcome::of_write(&description, &error),
             };
             self.outcome.set(Some(outcome));
         });
     }
 
-    /// Forgets the deleted keys: they can no longer be put back.
+    /// Drops the deleted keys, so that they can no longer be restored.
     pub(crate) fn dismiss(self) {
         self.pairs.update(Vec::clear);
         self.outcome.set(None);
@@ -109,6 +112,6 @@ fn name(key: &[u8]) -> String {
     format!("“{}”", text::short(&bytes::readable_key(key).text))
 }
 
-fn waits(what: String) -> Outcome {
-    Outcome::PendingRequest(PendingRequest { what, since: time::now_ms() })
+fn pending_outcome(description: String) -> Outcome {
+    Outcome::PendingRequest(PendingRequest { description, since: time::now_ms() })
 }

@@ -1,4 +1,4 @@
-//! The editor of one key: reads the key, follows its changes, and puts it.
+//! The editor of one key: reads the key, watches it, and puts it.
 
 use api::kv::{KeyValue, RangeRequest, RangeResponse};
 use api::session::{Request, Response};
@@ -15,7 +15,7 @@ use crate::rules::draft::{Draft, DraftError, Field};
 use crate::rules::outcome::{Outcome, PendingRequest};
 use crate::rules::{bytes, command, outcome, text};
 
-/// How long to wait before the page looks what became of a put without an answer.
+/// The interval between reads that determine the outcome of an unanswered put.
 const OUTCOME_POLL_MS: u32 = 1000;
 
 /// The editor's state. Copies share it.
@@ -26,17 +26,16 @@ pub(crate) struct Editor {
     pub(crate) key: RwSignal<String>,
     pub(crate) value: RwSignal<String>,
     pub(crate) escapes: RwSignal<bool>,
-    /// The version of the key on which the fields are based. Nothing before a key was opened or
-    /// put.
+    /// The version of the key on which the fields are based; `None` until a key is opened or put.
     pub(crate) basis: RwSignal<Option<Basis>>,
-    /// What is wrong in the fields.
+    /// The validation error of the fields.
     pub(crate) wrong: RwSignal<Option<DraftError>>,
     /// The outcome of the last put or read.
     pub(crate) outcome: RwSignal<Option<Outcome>>,
     /// Whether the editor covers the list, on a narrow screen.
     pub(crate) in_front: RwSignal<bool>,
-    /// Counts the actions in the editor: only the outcome of the newest one is shown.
-    turns: StoredValue<u64>,
+    /// The number of the newest action in the editor. Outcomes of older actions are ignored.
+    last_action: StoredValue<u64>,
     watch: StoredValue<Option<WatchId>, LocalStorage>,
 }
 
@@ -52,15 +51,15 @@ impl Editor {
             wrong: RwSignal::default(),
             outcome: RwSignal::default(),
             in_front: RwSignal::default(),
-            turns: StoredValue::default(),
+            last_action: StoredValue::default(),
             watch: StoredValue::new_local(None),
         }
     }
 
-    /// Empties the fields, for a key that is not there yet.
+    /// Empties the fields, for a new key.
     pub(crate) fn clear(self) {
-        self.turn();
-        self.unfollow();
+        self.begin_action();
+        self.unwatch_key();
         self.spell(Draft::default());
         self.basis.set(None);
         self.wrong.set(None);
@@ -68,35 +67,35 @@ impl Editor {
         self.in_front.set(true);
     }
 
-    /// Opens a key as it is in the list, to show it and to edit it.
+    /// Opens a key at the revision that the list shows.
     pub(crate) fn open(self, key: Bytes) {
         let scope = self.keys.table.with_untracked(|table| table.scope().cloned());
         let scope = scope.unwrap_or_default();
         self.open_at(key, scope.revision, scope.serializable);
     }
 
-    /// Opens a key at a revision. A put is based on the newest version all the same.
+    /// Opens a key at a revision. A put is still based on the newest version.
     pub(crate) fn open_at(self, key: Bytes, revision: Option<i64>, serializable: bool) {
-        let turn = self.turn();
+        let action = self.begin_action();
         self.page.command.set(command::get(&key, revision, serializable));
         self.in_front.set(true);
         self.wrong.set(None);
         let name = bytes::readable_key(&key).text;
-        self.waits(format!("Read “{}”", text::short(&name)));
+        self.set_pending(format!("Read “{}”", text::short(&name)));
         spawn_local(async move {
             let now = self.read(key.clone(), 0, serializable).await;
             let shown = match revision {
                 Some(revision) => self.read(key, revision, serializable).await,
                 None => now.clone(),
             };
-            if self.is_over(turn) {
+            if self.is_superseded(action) {
                 return;
             }
             match (now, shown) {
                 (Ok((now, newest)), Ok((shown, _))) => {
                     self.outcome.set(None);
                     self.spell(Draft::of(&shown));
-                    self.follow(&now.key, newest + 1);
+                    self.watch_key(&now.key, newest + 1);
                     self.basis.set(Some(Basis::of(now)));
                 }
                 (Err(error), _) | (_, Err(error)) => {
@@ -125,49 +124,51 @@ impl Editor {
         }
     }
 
-    fn turn(self) -> u64 {
-        self.turns.update_value(|n| *n += 1);
-        self.turns.get_value()
+    fn begin_action(self) -> u64 {
+        self.last_action.update_value(|n| *n += 1);
+        self.last_action.get_value()
     }
 
-    /// Whether something else was done with the editor since.
-    fn is_over(self, turn: u64) -> bool {
-        self.turns.get_value() != turn
+    /// Whether a newer action has begun.
+    fn is_superseded(self, action: u64) -> bool {
+        self.last_action.get_value() != action
     }
 
-    fn waits(self, what: String) {
-        self.outcome
-            .set(Some(Outcome::PendingRequest(PendingRequest { what, since: time::now_ms() })));
+    fn set_pending(self, description: String) {
+        self.outcome.set(Some(Outcome::PendingRequest(PendingRequest {
+            description,
+            since: time::now_ms(),
+        })));
     }
 
-    /// Watches what others do with the key.
-    fn follow(self, key: &Bytes, start_revision: i64) {
-        self.unfollow();
+    /// Watches the key for changes by other clients.
+    fn watch_key(self, key: &Bytes, start_revision: i64) {
+        self.unwatch_key();
         let create = WatchCreateRequest {
             key: key.clone(),
             start_revision,
             ..WatchCreateRequest::default()
         };
-        let watch = self.page.watch(create, move |response| self.handle(response));
+        let watch = self.page.watch(create, move |response| self.handle_watch_response(response));
         self.watch.set_value(Some(watch));
     }
 
-    fn unfollow(self) {
+    fn unwatch_key(self) {
         if let Some(watch) = self.watch.try_update_value(Option::take).flatten() {
             self.page.unwatch(watch);
         }
     }
 
-    fn handle(self, response: WatchResponse) {
+    fn handle_watch_response(self, response: WatchResponse) {
         for event in response.events {
-            let gone = event.kind() == EventType::Delete;
+            let is_deleted = event.kind() == EventType::Delete;
             let KeyValue { key, mod_revision, .. } = event.kv.clone();
-            let kv = if gone { basis::absent(key, mod_revision) } else { event.kv };
+            let kv = if is_deleted { basis::absent(key, mod_revision) } else { event.kv };
             let fields = self.draft();
             let shows = self
                 .basis
                 .try_update(|basis| basis.as_mut()?.merge(kv.clone(), &fields).then_some(()));
-            // While a put is under way, its answer decides what is shown.
+            // While a put is in flight, its answer decides what is shown.
             if shows.flatten().is_some() && !self.is_busy() {
                 self.spell(Draft::of(&kv));
             }
@@ -192,8 +193,7 @@ impl Editor {
         self.escapes.set(draft.escapes);
     }
 
-    /// The user has edited the fields: messages about their old content are removed, unless a put
-    /// is under way.
+    /// Clears the messages about the old content of the fields, unless a put is in flight.
     pub(crate) fn edited(self) {
         if self.wrong.with_untracked(Option::is_some) {
             self.wrong.set(None);
@@ -216,8 +216,7 @@ impl Editor {
         }
     }
 
-    /// The version of the key that the user has seen. The key in the fields may be another one than
-    /// the one that was opened.
+    /// The version of `key` that the user has seen. It may not be the key that was opened.
     fn seen(self, key: &Bytes) -> KeyValue {
         let opened = self.basis.with_untracked(|basis| {
             basis.as_ref().map(|basis| basis.seen.clone()).filter(|seen| seen.key == *key)
@@ -230,8 +229,8 @@ impl Editor {
         opened.or_else(listed).unwrap_or_else(|| basis::absent(key.clone(), 0))
     }
 
-    /// Puts the key in the fields, unless somebody else has changed it. The error is the field to
-    /// go to.
+    /// Puts the key in the fields, unless another client has changed it. The error is the invalid
+    /// field.
     pub(crate) fn put(self) -> Result<(), Field> {
         self.edited();
         let (key, value) = match self.draft().pair() {
@@ -241,14 +240,14 @@ impl Editor {
                 return Err(field);
             }
         };
-        let what = format!("Put “{}”", text::short(&self.key.get_untracked()));
-        let turn = self.turn();
-        self.waits(what.clone());
+        let description = format!("Put “{}”", text::short(&self.key.get_untracked()));
+        let action = self.begin_action();
+        self.set_pending(description.clone());
         let seen = self.seen(&key);
         self.page.command.set(command::put(&KeyValue { value: value.clone(), ..seen.clone() }));
         let request = Request::Txn(basis::put(&seen, value.clone()));
         self.page.call(&request, PATIENCE, move |answer| {
-            if self.is_over(turn) {
+            if self.is_superseded(action) {
                 return;
             }
             match answer.result {
@@ -256,20 +255,20 @@ impl Editor {
                     let answered = self.page.answered(&response, answer.millis);
                     let Response::Txn(answer) = response else { return };
                     let now = basis::after(&seen, value, &answer);
-                    self.follow(&now.key, answer.header.revision + 1);
+                    self.watch_key(&now.key, answer.header.revision + 1);
                     if answer.succeeded {
                         self.basis.set(Some(Basis::of(now)));
-                        self.outcome.set(Some(Outcome::Done(what, answered)));
+                        self.outcome.set(Some(Outcome::Done(description, answered)));
                     } else {
-                        let why = format!("{what}: not done, because the key has changed.");
+                        let why = format!("{description}: not done, because the key has changed.");
                         self.basis.set(Some(Basis { seen, now }));
                         self.outcome.set(Some(Outcome::Failed { why, passes: false }));
                     }
                 }
                 Err(error) => {
-                    self.outcome.set(Some(Outcome::of_write(&what, &error)));
+                    self.outcome.set(Some(Outcome::of_write(&description, &error)));
                     if outcome::is_unknown(&error) {
-                        self.resolve_unknown_outcome(turn, what, seen, value);
+                        self.resolve_unknown_outcome(action, description, seen, value);
                     }
                 }
             }
@@ -277,7 +276,7 @@ impl Editor {
         Ok(())
     }
 
-    /// Replaces the content of the fields with what somebody else wrote.
+    /// Resolves a conflict by loading the other client's value into the fields.
     pub(crate) fn take_theirs(self) {
         self.edited();
         if let Some(basis) = self.basis.get_untracked() {
@@ -288,31 +287,43 @@ impl Editor {
         }
     }
 
-    /// Puts the fields over what somebody else wrote, now that the user has seen that.
+    /// Resolves a conflict by putting the fields over the other client's value.
     pub(crate) fn overwrite(self) {
         self.basis.update(|basis| {
             if let Some(basis) = basis {
                 basis.seen = basis.now.clone();
             }
         });
-        // The fields were already accepted by the put before.
+        // The previous put has already validated the fields.
         let _ = self.put();
     }
 
-    /// Finds out what became of a put without an answer, as soon as its key can be read.
-    fn resolve_unknown_outcome(self, turn: u64, what: String, seen: KeyValue, value: Bytes) {
+    /// Determines the outcome of an unanswered put, as soon as its key can be read.
+    fn resolve_unknown_outcome(
+        self,
+        action: u64,
+        description: String,
+        seen: KeyValue,
+        value: Bytes,
+    ) {
         spawn_local(async move {
             loop {
                 time::sleep(OUTCOME_POLL_MS).await;
-                if self.is_over(turn) {
+                if self.is_superseded(action) {
                     return;
                 }
                 let Ok((now, revision)) = self.read(seen.key.clone(), 0, false).await else {
                     continue;
                 };
-                if !self.is_over(turn) {
-                    self.outcome.set(Some(outcome::fate(&what, &seen, &value, &now, revision)));
-                    self.follow(&now.key, revision + 1);
+                if !self.is_superseded(action) {
+                    self.outcome.set(Some(outcome::fate(
+                        &description,
+                        &seen,
+                        &value,
+                        &now,
+                        revision,
+                    )));
+                    self.watch_key(&now.key, revision + 1);
                     let is_ours = now.value == value && now.version > 0;
                     let seen = if is_ours { now.clone() } else { seen };
                     self.basis.set(Some(Basis { seen, now }));

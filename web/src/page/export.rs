@@ -20,7 +20,7 @@ pub(crate) struct Export {
     pub(crate) progress: RwSignal<Progress>,
     /// The prefix of the keys to export, as it was typed.
     pub(crate) prefix: RwSignal<String>,
-    /// Whether the file is for people to read, and not for an import.
+    /// Whether to write human-readable YAML instead of a file for import.
     pub(crate) readable: RwSignal<bool>,
 }
 

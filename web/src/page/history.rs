@@ -1,5 +1,5 @@
-//! The versions of a key. They are read one after the other, because each says at which revision
-//! the one before it ended.
+//! Reads the versions of a key, newest first. The reads are sequential, because each version is
+//! read at the revision before its successor's `mod_revision`.
 
 use api::Error;
 use api::kv::{KeyValue, RangeRequest};
@@ -9,8 +9,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use super::Page;
 
-/// How many versions are read at a time.
-const MORE: usize = 20;
+const VERSIONS_PER_READ: usize = 20;
 
 /// The history of one key. Copies share the same state.
 #[derive(Clone, Copy)]
@@ -20,19 +19,19 @@ pub(crate) struct History {
     pub(crate) versions: RwSignal<Vec<KeyValue>>,
     /// Why there are no older versions, as text.
     pub(crate) end: RwSignal<Option<String>>,
-    /// Counts the keys that were shown: answers about an earlier one are ignored.
-    turns: StoredValue<u64>,
+    /// Incremented for each new key, so that answers about an earlier key are ignored.
+    key_counter: StoredValue<u64>,
 }
 
 impl History {
     pub(crate) fn new(page: Page) -> Self {
         let (versions, end) = (RwSignal::default(), RwSignal::default());
-        Self { page, versions, end, turns: StoredValue::default() }
+        Self { page, versions, end, key_counter: StoredValue::default() }
     }
 
-    /// Begins with the newest version of a key.
+    /// Restarts the history with the newest version of a key.
     pub(crate) fn begin(self, newest: KeyValue) {
-        self.turns.update_value(|turns| *turns += 1);
+        self.key_counter.update_value(|key_counter| *key_counter += 1);
         self.versions.set(vec![newest]);
         self.end.set(None);
         self.more();
@@ -40,18 +39,18 @@ impl History {
 
     /// Reads older versions.
     pub(crate) fn more(self) {
-        let turn = self.turns.get_value();
+        let key_number = self.key_counter.get_value();
         let Some(mut last) = self.versions.with_untracked(|all| all.last().cloned()) else {
             return;
         };
         spawn_local(async move {
-            for _ in 0..MORE {
-                let before = self.before(&last).await;
+            for _ in 0..VERSIONS_PER_READ {
+                let previous = self.previous_version(&last).await;
                 // The history was closed, or now shows another key.
-                if self.turns.try_get_value() != Some(turn) {
+                if self.key_counter.try_get_value() != Some(key_number) {
                     return;
                 }
-                match before {
+                match previous {
                     Ok(kv) => {
                         last = kv.clone();
                         self.versions.update(|all| all.push(kv));
@@ -62,8 +61,8 @@ impl History {
         });
     }
 
-    /// Reads the version before this one. The error says why there is none.
-    async fn before(self, kv: &KeyValue) -> Result<KeyValue, String> {
+    /// Reads the version before `kv`. The error explains why there is none.
+    async fn previous_version(self, kv: &KeyValue) -> Result<KeyValue, String> {
         if kv.version <= 1 {
             return Err(format!("Created at revision {}.", kv.create_revision));
         }

@@ -1,5 +1,5 @@
-//! The page's link to a relay: a WebSocket to the hub, which is opened again whenever it is lost,
-//! or a port to the relay in this browser.
+//! The page's link to a relay: a WebSocket to the hub, which reconnects when it is lost, or a port
+//! to the relay in this browser.
 
 use api::frame::{Attached, ClientKind, CloseCode, Frame, MemberIdentity, Register};
 use api::report::MemberReport;
@@ -15,20 +15,20 @@ use crate::rules::backoff;
 use crate::rules::plan::Binding;
 use crate::rules::source::Source;
 
-/// Failures in a row before the page says that the hub cannot be reached. A short restart of the
-/// hub is not worth a notice.
-const QUIET_FAILURES: u32 = 3;
+/// The consecutive failures before the hub is shown as unreachable, so that a quick restart of the
+/// hub causes no notice.
+const FAILURES_BEFORE_NOTICE: u32 = 3;
 
 /// The page's end of the link.
 #[derive(Default)]
 pub(crate) struct Hub {
-    line: Option<Transport>,
+    transport: Option<Transport>,
     failures: u32,
-    /// Counts the links: a retry for an older one is dropped.
-    run: u32,
+    /// Incremented for each link, so that a retry for an older link is dropped.
+    link_number: u32,
 }
 
-/// What carries frames to the relay and back.
+/// The connection that carries the frames.
 enum Transport {
     /// To a hub.
     Socket(Socket),
@@ -47,37 +47,34 @@ impl Page {
         meta.and_then(|meta| meta.get_attribute("content")).unwrap_or_default()
     }
 
-    /// The relay's address: at the page's own host, or at the hub that the page's address names.
-    /// All connections of this page show its secret, by which the hub knows the members of this
-    /// page.
+    /// The relay's URL, at the page's own host or at the hub that the page's URL names. It contains
+    /// the page's secret, by which the hub recognizes all connections of this page.
     pub(super) fn relay_url(self) -> String {
-        let beside = || {
+        let same_host = || {
             let location = window().location();
             let scheme = if location.protocol().as_deref() == Ok("https:") { "wss" } else { "ws" };
             format!("{scheme}://{}", location.host().unwrap_or_default())
         };
-        let hub = self.address().hub.unwrap_or_else(beside);
+        let hub = self.address().hub.unwrap_or_else(same_host);
         format!("{hub}/relay?keepalive&page={}", self.secret.get_value())
     }
 
     /// Opens the link.
     pub(super) fn connect(self) {
-        let mut run = 0;
-        self.hub.update_value(|hub| {
-            hub.run += 1;
-            run = hub.run;
-        });
+        self.hub.update_value(|hub| hub.link_number += 1);
         if self.source == Source::Static {
             return self.connect_to_tab_relay();
         }
-        let socket = Socket::open(&self.relay_url(), move |happened| match happened {
+        let socket = Socket::open(&self.relay_url(), move |event| match event {
             SocketEvent::Open => self.register(),
-            SocketEvent::Frame(bytes) => self.take_frame(&bytes),
-            SocketEvent::Closed { code, reason } => self.link_lost(code, &reason),
+            SocketEvent::Frame(bytes) => self.handle_frame(&bytes),
+            SocketEvent::Closed { code, .. } => self.link_lost(code),
         });
         match socket {
-            Ok(socket) => self.hub.update_value(|hub| hub.line = Some(Transport::Socket(socket))),
-            Err(_) => self.link_lost(0, ""),
+            Ok(socket) => {
+                self.hub.update_value(|hub| hub.transport = Some(Transport::Socket(socket)))
+            }
+            Err(_) => self.link_lost(0),
         }
     }
 
@@ -87,8 +84,8 @@ impl Page {
         if self.binding.get_untracked() == Binding::Unknown {
             self.binding.set(Binding::Free);
         }
-        let shared = Shared::open(&self.secret.get_value(), move |happened| match happened {
-            SocketEvent::Frame(bytes) => self.take_frame(&bytes),
+        let shared = Shared::open(&self.secret.get_value(), move |event| match event {
+            SocketEvent::Frame(bytes) => self.handle_frame(&bytes),
             SocketEvent::Open | SocketEvent::Closed { .. } => {
                 self.disconnect();
                 self.link.set(Link::Alone);
@@ -96,22 +93,22 @@ impl Page {
             }
         });
         let Some(shared) = shared else { return self.link.set(Link::Alone) };
-        self.hub.update_value(|hub| hub.line = Some(Transport::Shared(shared)));
+        self.hub.update_value(|hub| hub.transport = Some(Transport::Shared(shared)));
         self.register();
     }
 
-    /// Closes the link without trying again.
+    /// Closes the link, and does not reconnect.
     pub(super) fn disconnect(self) {
         self.hub.update_value(|hub| {
-            hub.run += 1;
-            hub.line = None;
+            hub.link_number += 1;
+            hub.transport = None;
         });
         self.forget_remote();
     }
 
-    /// Sends a frame, if the link is there.
+    /// Sends a frame, or drops it if there is no link.
     pub(super) fn send(self, frame: &Frame<'_>) {
-        self.hub.with_value(|hub| match &hub.line {
+        self.hub.with_value(|hub| match &hub.transport {
             Some(Transport::Socket(socket)) => socket.send(&frame.encode()),
             Some(Transport::Shared(shared)) => shared.send(&frame.encode()),
             None => {}
@@ -127,12 +124,12 @@ impl Page {
         }));
     }
 
-    fn take_frame(self, bytes: &[u8]) {
+    fn handle_frame(self, bytes: &[u8]) {
         match Frame::decode(bytes) {
-            Ok(Frame::Attached(attached)) => self.attached(&attached),
-            Ok(Frame::Present(identity)) => self.present(identity),
-            Ok(Frame::Gone(identity)) => self.gone(&identity),
-            Ok(Frame::Report(report)) => self.remote_report(report),
+            Ok(Frame::Attached(attached)) => self.handle_attached(&attached),
+            Ok(Frame::Present(identity)) => self.handle_present(identity),
+            Ok(Frame::Gone(identity)) => self.handle_gone(&identity),
+            Ok(Frame::Report(report)) => self.handle_remote_report(report),
             Ok(Frame::Server { session, body }) => {
                 self.hub_answered(Input::Message { session, body });
             }
@@ -142,18 +139,18 @@ impl Page {
             Ok(Frame::Rebound { reason }) => {
                 self.rebind_answered(if reason.is_empty() { Ok(()) } else { Err(reason) });
             }
-            Ok(Frame::Refused { code: CloseCode::Reload, .. }) => self.old_build(),
+            Ok(Frame::Refused { code: CloseCode::Reload, .. }) => self.set_old_build(),
             // The reason is repeated when the link is closed.
             Ok(Frame::Refused { .. }) => {}
-            // Frames between members do not come to consoles.
+            // Consoles do not receive frames between members.
             Ok(_) => {}
             // The hub sends frames of another version: it is newer or older than the page.
-            Err(error) if error.close_code() == CloseCode::Reload => self.old_build(),
+            Err(error) if error.close_code() == CloseCode::Reload => self.set_old_build(),
             Err(_) => {}
         }
     }
 
-    fn attached(self, attached: &Attached) {
+    fn handle_attached(self, attached: &Attached) {
         self.hub.update_value(|hub| hub.failures = 0);
         self.binding.set(attached.bound.map_or(Binding::Free, Binding::Bound));
         self.link.set(Link::Up);
@@ -163,7 +160,7 @@ impl Page {
         }
     }
 
-    fn present(self, identity: MemberIdentity) {
+    fn handle_present(self, identity: MemberIdentity) {
         // The hub admits only members of the cluster that owns the name. So if this is another
         // cluster than before, another browser has rebound the name.
         if let Some((cluster, _)) = identity.formed {
@@ -179,7 +176,7 @@ impl Page {
         self.reroute();
     }
 
-    fn gone(self, identity: &MemberIdentity) {
+    fn handle_gone(self, identity: &MemberIdentity) {
         let current =
             |p: &MemberIdentity| p.boot == identity.boot && p.incarnation == identity.incarnation;
         if self.present.with_untracked(|all| all.get(&identity.name).is_some_and(current)) {
@@ -188,7 +185,7 @@ impl Page {
         }
     }
 
-    fn remote_report(self, report: MemberReport) {
+    fn handle_remote_report(self, report: MemberReport) {
         self.learn_cluster(report.cluster);
         self.remote.update(|reports| drop(reports.insert(report.name.clone(), report)));
         if self.source.hosts() {
@@ -196,26 +193,26 @@ impl Page {
         }
     }
 
-    fn old_build(self) {
+    fn set_old_build(self) {
         self.link.set(Link::OldBuild);
     }
 
-    fn link_lost(self, code: u16, _reason: &str) {
+    fn link_lost(self, code: u16) {
         if code == CloseCode::Reload as u16 {
-            self.old_build();
+            self.set_old_build();
         }
         let mut failures = 0;
-        let mut run = 0;
+        let mut link_number = 0;
         self.hub.update_value(|hub| {
-            hub.line = None;
+            hub.transport = None;
             hub.failures = hub.failures.saturating_add(1);
-            (failures, run) = (hub.failures, hub.run);
+            (failures, link_number) = (hub.failures, hub.link_number);
         });
         self.forget_remote();
         if self.link.get_untracked() == Link::OldBuild {
             return;
         }
-        if failures >= QUIET_FAILURES {
+        if failures >= FAILURES_BEFORE_NOTICE {
             self.link.set(Link::Down);
         } else if self.link.get_untracked() == Link::Up {
             self.link.set(Link::Opening);
@@ -223,17 +220,17 @@ impl Page {
         self.reroute();
         spawn_local(async move {
             time::sleep(backoff::HUB.jittered_ms(failures, time::random())).await;
-            // After each socket that has failed, Firefox delays the next ones more, by up to a
-            // minute. So it gets no new one while the server is down.
-            let asks = visit::browser().contains("Firefox") && self.address().hub.is_none();
-            let is_back = !asks || !build::is_server_down().await;
-            if self.hub.with_value(|hub| hub.run == run) {
-                if is_back { self.connect() } else { self.link_lost(0, "") }
+            // Firefox delays new WebSockets after each failed one, by up to a minute. So in Firefox
+            // the server is probed by HTTP first.
+            let probes_first = visit::browser().contains("Firefox") && self.address().hub.is_none();
+            let is_back = !probes_first || !build::is_server_down().await;
+            if self.hub.with_value(|hub| hub.link_number == link_number) {
+                if is_back { self.connect() } else { self.link_lost(0) }
             }
         });
     }
 
-    /// Forgets what came through the hub, because it is no longer kept up to date.
+    /// Clears the state that came through the hub, because it is no longer updated.
     fn forget_remote(self) {
         self.present.update(litemap::LiteMap::clear);
         self.remote.update(litemap::LiteMap::clear);

@@ -19,21 +19,20 @@ use crate::rules::text;
 /// How many bytes of the file are read at a time.
 const PIECE_BYTES: f64 = 1024.0 * 1024.0;
 
-/// How many times a request is tried, and the pause between: a cluster may have no leader for a
-/// moment.
-const TRIES: u32 = 5;
-const TRY_PAUSE_MS: u32 = 1000;
+/// The number of attempts for a request, and their interval. A cluster may briefly have no leader.
+const ATTEMPTS: u32 = 5;
+const RETRY_INTERVAL_MS: u32 = 1000;
 
 /// The import of this page. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct Import {
     page: Page,
     pub(crate) progress: RwSignal<Progress>,
-    /// Whether the file may go into a cluster that is not new.
+    /// Whether to import into a cluster that is not new, overwriting its keys.
     pub(crate) over: RwSignal<bool>,
-    /// The name and size of the file whose import has begun and not ended. If the user chooses it
-    /// again, it may go into the cluster although that is no longer new.
-    begun: StoredValue<Option<(String, f64)>>,
+    /// The name and size of the file whose import was interrupted. Choosing it again resumes the
+    /// import, although the cluster is no longer new.
+    unfinished_file: StoredValue<Option<(String, f64)>>,
     /// Undoes the import.
     pub(crate) undo: BulkUndo,
 }
@@ -44,7 +43,7 @@ impl Import {
             page,
             progress: RwSignal::default(),
             over: RwSignal::default(),
-            begun: StoredValue::new(None),
+            unfinished_file: StoredValue::new(None),
             undo: BulkUndo::new(page),
         }
     }
@@ -59,59 +58,59 @@ impl Import {
     }
 
     async fn run(self, file: File) -> Result<String, String> {
-        let all = self.read(&file, async |_| Ok(())).await?;
+        let total = self.read(&file, async |_| Ok(())).await?;
         let chosen = Some((file.name(), file.size()));
-        if self.begun.get_value() != chosen && !self.over.get_untracked() {
-            self.is_new().await?;
+        if self.unfinished_file.get_value() != chosen && !self.over.get_untracked() {
+            self.ensure_new_cluster().await?;
         }
-        if self.begun.get_value() != chosen {
+        if self.unfinished_file.get_value() != chosen {
             self.undo.remember(None);
         }
-        self.begun.set_value(chosen);
-        let (mut waiting, mut done) = (Waiting::default(), 0);
+        self.unfinished_file.set_value(chosen);
+        let (mut queue, mut done) = (Waiting::default(), 0);
         let put = async |pairs: Option<Vec<Pair>>| {
             let last = pairs.is_none();
-            waiting.push(pairs.unwrap_or_default());
-            while let Some(batch) = waiting.next(last) {
+            queue.push(pairs.unwrap_or_default());
+            while let Some(batch) = queue.next(last) {
                 self.put(&batch).await.map_err(|why| {
-                    format!("{why} {done} of {all} keys are in. Choose the same file to go on.")
+                    format!("{why} {done} of {total} keys are in. Choose the same file to go on.")
                 })?;
                 done += batch.len();
-                self.progress.set(Progress::Busy(format!("{done} of {all} keys are in.")));
+                self.progress.set(Progress::Busy(format!("{done} of {total} keys are in.")));
             }
             Ok(())
         };
         let keys = self.read(&file, put).await?;
-        self.begun.set_value(None);
+        self.unfinished_file.set_value(None);
         Ok(format!("{} imported.", text::keys(keys)))
     }
 
-    /// Reads the file from its beginning. `each` gets its pairs, and `None` after the last of them.
-    /// Returns the number of pairs.
+    /// Reads the whole file. `on_pairs` receives batches of pairs, and `None` at the end. Returns
+    /// the number of pairs.
     async fn read(
         self,
         file: &File,
-        mut each: impl AsyncFnMut(Option<Vec<Pair>>) -> Result<(), String>,
+        mut on_pairs: impl AsyncFnMut(Option<Vec<Pair>>) -> Result<(), String>,
     ) -> Result<u64, String> {
-        let (mut reader, mut at) = (Reader::default(), 0.0);
-        while at < file.size() {
-            let piece = files::read(file, at, at + PIECE_BYTES).await?;
-            each(Some(reader.take(&piece)?)).await?;
-            at += PIECE_BYTES;
+        let (mut reader, mut offset) = (Reader::default(), 0.0);
+        while offset < file.size() {
+            let piece = files::read(file, offset, offset + PIECE_BYTES).await?;
+            on_pairs(Some(reader.take(&piece)?)).await?;
+            offset += PIECE_BYTES;
         }
-        each(None).await?;
+        on_pairs(None).await?;
         reader.end()
     }
 
-    /// Checks that the cluster is new: its revision is still the first one.
-    async fn is_new(self) -> Result<(), String> {
-        let any = RangeRequest {
+    /// Fails unless the cluster is at revision 1.
+    async fn ensure_new_cluster(self) -> Result<(), String> {
+        let all_keys = RangeRequest {
             key: Bytes::from_static(&[0]),
             range_end: Bytes::from_static(&[0]),
             count_only: true,
             ..RangeRequest::default()
         };
-        let answer = self.ask(&Request::Range(any)).await?;
+        let answer = self.request_with_retries(&Request::Range(all_keys)).await?;
         match answer.header().revision {
             1 => Ok(()),
             revision => Err(format!(
@@ -122,7 +121,10 @@ impl Import {
     }
 
     async fn put(self, pairs: &[Pair]) -> Result<(), String> {
-        match self.ask(&Request::Txn(import::txn(pairs, self.over.get_untracked()))).await? {
+        match self
+            .request_with_retries(&Request::Txn(import::txn(pairs, self.over.get_untracked())))
+            .await?
+        {
             Response::Txn(answer) => {
                 import::are_in(pairs, &answer)?;
                 self.undo.remember_puts(&answer);
@@ -132,14 +134,14 @@ impl Import {
         }
     }
 
-    async fn ask(self, request: &Request) -> Result<Response, String> {
-        let mut tries = 1;
+    async fn request_with_retries(self, request: &Request) -> Result<Response, String> {
+        let mut attempts = 1;
         loop {
             match self.page.ask(request).await.result {
                 Ok(response) => return Ok(response),
-                Err(error) if tries < TRIES && may_pass(&error) => {
-                    tries += 1;
-                    time::sleep(TRY_PAUSE_MS).await;
+                Err(error) if attempts < ATTEMPTS && is_transient(&error) => {
+                    attempts += 1;
+                    time::sleep(RETRY_INTERVAL_MS).await;
                 }
                 Err(error) => return Err(format!("It stopped: {}.", error.text())),
             }
@@ -147,6 +149,6 @@ impl Import {
     }
 }
 
-fn may_pass(error: &Error) -> bool {
+fn is_transient(error: &Error) -> bool {
     error.code() == Code::Unavailable
 }

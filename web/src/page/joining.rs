@@ -12,10 +12,9 @@ use leptos::prelude::*;
 use super::Page;
 use crate::browser::{storage, visit};
 
-/// How long the invitation of a replacement is valid. The new member joins at once.
-const REPLACED_SECONDS: i64 = 600;
+/// The lifetime of the invitation for a replacement member, which joins at once.
+const REPLACEMENT_INVITATION_SECONDS: i64 = 600;
 
-/// The terms of an invitation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct InvitationOptions {
     /// How many members may join by it.
@@ -26,7 +25,7 @@ pub(crate) struct InvitationOptions {
     pub(crate) votes: bool,
 }
 
-/// An invitation that somebody can still follow.
+/// An invitation that can still be used.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct OpenInvitation {
     pub(crate) id: u64,
@@ -35,18 +34,17 @@ pub(crate) struct OpenInvitation {
 }
 
 impl Page {
-    /// Creates an invitation from a person, who need not have a name. Returns the address by which
-    /// others join.
+    /// Creates an invitation, and returns its URL. `from` is the inviter's name, or empty.
     pub(crate) async fn invite(
         self,
-        terms: InvitationOptions,
+        options: InvitationOptions,
         from: &str,
     ) -> Result<String, String> {
-        let key = self.invitation(terms).await?;
+        let key = self.invitation(options).await?;
         Ok(visit::base_url() + &self.address().of_invitation(&key, from))
     }
 
-    /// Whose cluster this is, for a user who has come by an invitation.
+    /// The greeting for a user who has followed an invitation.
     pub(crate) fn welcome(self) -> Option<String> {
         self.address.with_value(|address| address.welcome(&visit::base_url()))
     }
@@ -60,8 +58,9 @@ impl Page {
         let Response::LeaseGrant(lease) = self.response(grant).await? else {
             return Err(unexpected_answer());
         };
-        let terms = Invitation { uses, lease: lease.id, votes, ..<_>::default() };
-        let add = MemberAddRequest { invitation: Some(terms), ..MemberAddRequest::default() };
+        let invitation_terms = Invitation { uses, lease: lease.id, votes, ..<_>::default() };
+        let add =
+            MemberAddRequest { invitation: Some(invitation_terms), ..MemberAddRequest::default() };
         match self.response(add).await? {
             Response::MemberAdd(added) => {
                 Ok(Invitation::text(&added.invitation.unwrap_or_default().key))
@@ -70,14 +69,17 @@ impl Page {
         }
     }
 
-    /// The invitations that somebody can still follow.
+    /// The invitations that can still be used.
     pub(crate) async fn open_invitations(self) -> Result<Vec<OpenInvitation>, String> {
         let Response::MemberList(list) = self.response(MemberListRequest::default()).await? else {
             return Err(unexpected_answer());
         };
         let open = list.invitations.into_iter();
-        let open =
-            open.map(|it| OpenInvitation { id: it.id, uses: it.uses.max(1), votes: it.votes });
+        let open = open.map(|invitation| OpenInvitation {
+            id: invitation.id,
+            uses: invitation.uses.max(1),
+            votes: invitation.votes,
+        });
         Ok(open.collect())
     }
 
@@ -86,25 +88,25 @@ impl Page {
         self.response(MemberRemoveRequest { id }).await.map(drop)
     }
 
-    /// Takes a member out of the cluster for good.
+    /// Removes a member from the cluster.
     pub(crate) async fn remove_member(self, name: &str) -> Result<(), String> {
-        let Some(id) = self.id_of(name).await? else { return Ok(()) };
+        let Some(id) = self.lookup_raft_id(name).await? else { return Ok(()) };
         match self.ask(&MemberRemoveRequest { id }.into()).await.result {
             Ok(_) | Err(Error::MemberNotFound) => Ok(()),
             Err(error) => Err(error.text().to_string()),
         }
     }
 
-    /// Gives a guest a vote.
+    /// Promotes a guest to a voter.
     pub(crate) async fn give_vote(self, name: &str) -> Result<(), String> {
-        let Some(id) = self.id_of(name).await? else { return Ok(()) };
+        let Some(id) = self.lookup_raft_id(name).await? else { return Ok(()) };
         self.response(MemberPromoteRequest { id }).await.map(drop)
     }
 
-    /// The raft id of a member, if it is still one.
-    async fn id_of(self, name: &str) -> Result<Option<u64>, String> {
-        // A report is asked first: the list has the names by which people know servers, which may
-        // be others.
+    /// The raft id of a member; `None` if it is no longer in the cluster.
+    async fn lookup_raft_id(self, name: &str) -> Result<Option<u64>, String> {
+        // Reports take precedence: the member list has the display names of servers, which may
+        // differ.
         if let Some(id) = untrack(|| self.report(name)).and_then(|report| report.raft) {
             return Ok(Some(id.0));
         }
@@ -119,8 +121,9 @@ impl Page {
     /// Replaces a member of this page whose data is gone with an empty one.
     pub(crate) async fn replace(self, name: String) -> Result<(), String> {
         self.remove_member(&name).await?;
-        let terms = InvitationOptions { uses: 1, seconds: REPLACED_SECONDS, votes: false };
-        let key = self.invitation(terms).await?;
+        let options =
+            InvitationOptions { uses: 1, seconds: REPLACEMENT_INVITATION_SECONDS, votes: false };
+        let key = self.invitation(options).await?;
         self.terminate_worker(&name);
         storage::remove_member(&self.address().cluster, &name).await?;
         self.invited.update_value(|keys| drop(keys.insert(name.clone(), key)));

@@ -1,4 +1,4 @@
-//! The list of keys: what the user asks for, and how it is read.
+//! The list of keys: the user's filters, and the reads and the watch that fill the list.
 //!
 //! ```text
 //!                keys.rs              │               rows.rs
@@ -30,13 +30,13 @@ use crate::rules::outcome::{Answered, PendingRequest};
 use crate::rules::scope::Scope;
 use crate::rules::throttle::Throttle;
 
-/// The pause between the last keystroke in a field and the request.
+/// The debounce delay between the last keystroke in a field and the request.
 pub(super) const TYPING: Duration = Duration::from_millis(120);
 
-/// The pause before the keys are read again after a failure, if nothing else causes a read.
-const RETRY: Duration = Duration::from_secs(2);
+/// The delay before a failed read is retried.
+const RETRY_DELAY: Duration = Duration::from_secs(2);
 
-/// How many keys are read at first: more than a screen shows, but few enough to arrive soon.
+/// The number of keys in the first read: more than a screen shows, but few enough to arrive soon.
 const FIRST_KEYS: i64 = 1000;
 
 /// The list of keys. Copies share the same state.
@@ -53,20 +53,20 @@ pub(crate) struct Keys {
     pub(crate) search: RwSignal<String>,
     /// Whether values are searched, too.
     pub(crate) in_values: RwSignal<bool>,
-    /// The visible rows: the first one, and how many.
+    /// The visible rows: the index of the first one, and their number.
     pub(crate) sight: RwSignal<(usize, usize)>,
-    /// What the list shows.
+    /// The contents of the list.
     pub(crate) table: RwSignal<KeyTable>,
-    /// The read that has no answer yet.
+    /// The read in flight.
     pub(crate) waits: RwSignal<Option<PendingRequest>>,
     pub(super) work: StoredValue<Work, LocalStorage>,
 }
 
-/// The requests and timers that are under way.
+/// The requests in flight, and the running timers.
 pub(super) struct Work {
-    /// Counts the searches: results of an older one are ignored.
-    searches: u64,
-    /// Counts the reads that were shown: answers that belong to an older one are ignored.
+    /// Incremented for each search, so that results of an older one are ignored.
+    search_number: u64,
+    /// Incremented when new rows are shown, so that answers for older rows are ignored.
     pub(super) shown: u64,
     call: Option<CallId>,
     pub(super) watch: Option<WatchId>,
@@ -79,10 +79,10 @@ pub(super) struct Work {
 }
 
 impl Keys {
-    /// Reads all keys, and reads again whenever the user asks for others.
+    /// Reads all keys, and reads again whenever the filters change.
     pub(crate) fn open(page: Page) -> Self {
         let work = Work {
-            searches: 0,
+            search_number: 0,
             shown: 0,
             call: None,
             watch: None,
@@ -104,7 +104,7 @@ impl Keys {
             waits: RwSignal::default(),
             work: StoredValue::new_local(work),
         };
-        keys.follow();
+        keys.register_effects();
         keys
     }
 
@@ -113,7 +113,7 @@ impl Keys {
         Connectivity { reached: self.page.reached.get(), led: self.page.led.get() }
     }
 
-    /// The keys that the fields ask for.
+    /// The scope in the filter fields.
     fn scope(self) -> Result<Scope, String> {
         Scope::parse(
             &self.prefix.get_untracked(),
@@ -123,7 +123,7 @@ impl Keys {
     }
 
     /// Reads again whenever the fields change, and when a failed read may succeed.
-    fn follow(self) {
+    fn register_effects(self) {
         Effect::new(move |before: Option<()>| {
             self.prefix.track();
             self.revision.track();
@@ -153,29 +153,29 @@ impl Keys {
         Effect::new(move |before: Option<Option<ClusterId>>| {
             let now = cluster.get();
             if before.flatten().is_some_and(|before| now != Some(before)) {
-                self.forget();
+                self.reset();
             }
             now
         });
         Effect::new(move |_| {
             self.page.reroutes.track();
             self.page.led.track();
-            let reads = self.work.with_value(|work| work.call.is_some());
-            let again = self.table.with_untracked(|table| {
-                // Another route leads to another member, which has a copy of its own.
+            let is_reading = self.work.with_value(|work| work.call.is_some());
+            let needs_read = self.table.with_untracked(|table| {
+                // A serializable read shows one member's copy, and a new route changes the member.
                 let own_copy = table.scope().is_some_and(|scope| scope.serializable);
-                let lacks = !table.has_read() || table.error().is_some();
-                own_copy || (lacks && !reads)
+                let has_no_rows = !table.has_read() || table.error().is_some();
+                own_copy || (has_no_rows && !is_reading)
             });
-            if again {
+            if needs_read {
                 self.read_after(Duration::ZERO);
             }
         });
     }
 
-    /// Another cluster has taken the name. The keys that were read belong to the old one. So does
-    /// the watch, whose start revision the new cluster may reach much later.
-    fn forget(self) {
+    /// Drops the keys and the watch after another cluster has taken the name. The new cluster may
+    /// reach the watch's start revision only much later.
+    fn reset(self) {
         self.unwatch();
         self.table.update(KeyTable::forget);
         self.read_after(Duration::ZERO);
@@ -188,17 +188,17 @@ impl Keys {
         });
     }
 
-    /// Reads the keys that the fields ask for. Until the answer comes, the watch keeps the old list
-    /// up to date.
+    /// Reads the keys that the filters select. Until the answer arrives, the watch keeps the old
+    /// list up to date.
     pub(crate) fn read(self) {
         self.work.update_value(|work| clear(&mut work.read_timer));
-        self.give_up_reading();
-        let asked = self.scope();
+        self.cancel_read();
+        let requested = self.scope();
         self.table.update(|table| {
-            table.ask(asked.clone());
+            table.ask(requested.clone());
         });
-        let Ok(scope) = asked else { return self.unwatch() };
-        self.waits.set(Some(PendingRequest { what: scope.read(), since: time::now_ms() }));
+        let Ok(scope) = requested else { return self.unwatch() };
+        self.waits.set(Some(PendingRequest { description: scope.read(), since: time::now_ms() }));
         let request = Request::Range(scope.range(FIRST_KEYS));
         let call = self.page.call(&request, PATIENCE, move |answer| {
             self.work.update_value(|work| work.call = None);
@@ -216,7 +216,7 @@ impl Keys {
         self.work.update_value(|work| work.call = Some(call));
     }
 
-    fn give_up_reading(self) {
+    fn cancel_read(self) {
         if let Some(call) = self.work.try_update_value(|work| work.call.take()).flatten() {
             self.page.abandon(call);
         }
@@ -245,22 +245,22 @@ impl Keys {
     fn search_values(self) {
         let text = self.search.get_untracked();
         let search = self.work.try_update_value(|work| {
-            work.searches += 1;
-            work.searches
+            work.search_number += 1;
+            work.search_number
         });
         if text.is_empty() || !self.in_values.get_untracked() {
             return;
         }
-        let is_last = move || self.work.with_value(|work| Some(work.searches) == search);
+        let is_latest = move || self.work.with_value(|work| Some(work.search_number) == search);
         spawn_local(async move {
             time::sleep(TYPING.as_millis() as u32).await;
             let scope = self.table.with_untracked(|table| table.scope().cloned());
-            let Some(scope) = scope.filter(|_| is_last()) else { return };
+            let Some(scope) = scope.filter(|_| is_latest()) else { return };
             let range = RangeRequest { keys_only: false, ..scope.range(0) };
             let mut pages = Pages::new(self.page, range);
             // A failure ends the search: the keys that were found stay.
             while let Ok(Some(page)) = pages.next().await
-                && is_last()
+                && is_latest()
             {
                 self.table.update(|table| {
                     if let Some(listing) = table.listing_mut() {
@@ -284,8 +284,8 @@ impl Keys {
             self.unwatch();
         }
         // Without a leader this would fail again. The keys are read once there is a leader.
-        if may_pass(error) && self.page.led.get_untracked() {
-            self.read_after(RETRY);
+        if is_transient(error) && self.page.led.get_untracked() {
+            self.read_after(RETRY_DELAY);
         }
     }
 }
@@ -297,8 +297,8 @@ pub(super) fn clear(timer: &mut Option<TimeoutHandle>) {
     }
 }
 
-/// Whether an error is temporary: the request may succeed later, without anyone changing it.
-fn may_pass(error: &Error) -> bool {
+/// Whether the same request may succeed later.
+fn is_transient(error: &Error) -> bool {
     error.code() == api::Code::Unavailable
 }
 

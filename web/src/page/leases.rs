@@ -1,4 +1,4 @@
-//! The leases of the cluster, with the time that each has left.
+//! The leases of the cluster, with their remaining TTLs.
 
 use api::Bytes;
 use api::lease::{
@@ -11,24 +11,21 @@ use wasm_bindgen_futures::spawn_local;
 use super::Page;
 use crate::browser::time;
 
-/// The pause between two reads of the leases.
-const POLL_MS: u32 = 1000;
+const POLL_INTERVAL_MS: u32 = 1000;
 
-/// The most leases that are shown.
-const SHOWN: usize = 50;
+const SHOWN_MAX: usize = 50;
 
-/// One lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Lease {
     pub(crate) id: i64,
-    /// The seconds that are left, and those that it was granted for.
+    /// The remaining TTL, in seconds.
     pub(crate) left: i64,
     pub(crate) granted: i64,
-    /// The keys that are deleted when it ends.
+    /// The attached keys.
     pub(crate) keys: Vec<Bytes>,
 }
 
-/// The leases on show. Copies share the same state.
+/// The list of leases. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct Leases {
     page: Page,
@@ -48,19 +45,19 @@ impl Leases {
             count: RwSignal::default(),
             error: RwSignal::default(),
         };
-        spawn_local(async move { while leases.look().await.is_some() {} });
+        spawn_local(async move { while leases.poll().await.is_some() {} });
         leases
     }
 
-    /// Reads the leases once. Returns nothing when they are no longer shown.
-    async fn look(self) -> Option<()> {
+    /// Reads the leases, then sleeps for the interval. Returns `None` once the list is unmounted.
+    async fn poll(self) -> Option<()> {
         let list = self.page.ask(&Request::LeaseLeases(LeaseLeasesRequest {})).await.result;
         let mut all = Vec::new();
         if let Ok(Response::LeaseLeases(list)) = list {
             self.count.try_set(list.leases.len());
-            for lease in list.leases.into_iter().take(SHOWN) {
-                let ask = LeaseTimeToLiveRequest { id: lease.id, keys: true };
-                let answer = self.page.ask(&Request::LeaseTimeToLive(ask)).await.result;
+            for lease in list.leases.into_iter().take(SHOWN_MAX) {
+                let request = LeaseTimeToLiveRequest { id: lease.id, keys: true };
+                let answer = self.page.ask(&Request::LeaseTimeToLive(request)).await.result;
                 if let Ok(Response::LeaseTimeToLive(answer)) = answer
                     && answer.ttl >= 0
                 {
@@ -73,7 +70,7 @@ impl Leases {
                 return None;
             }
         }
-        time::sleep(POLL_MS).await;
+        time::sleep(POLL_INTERVAL_MS).await;
         self.all.try_with_untracked(|_| ())
     }
 
@@ -82,7 +79,7 @@ impl Leases {
         self.send(LeaseGrantRequest { ttl, id: 0 }.into());
     }
 
-    /// Ends a lease, and deletes its keys.
+    /// Revokes a lease, which deletes its keys.
     pub(crate) fn revoke(self, id: i64) {
         self.send(LeaseRevokeRequest { id }.into());
     }

@@ -1,4 +1,4 @@
-//! The locks by which the tabs of this browser know of each other's members.
+//! The Web Locks that show the tabs of this browser which members the other tabs run.
 
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
@@ -10,8 +10,8 @@ use crate::browser::time;
 use crate::rules::lifecycle::Lifecycle;
 use crate::rules::plan;
 
-/// How often the page asks which locks other tabs hold. The browser does not report changes.
-const LOCKS_MS: u32 = 1000;
+/// How often the page queries the locks of other tabs. The browser does not report changes.
+const POLL_INTERVAL_MS: u32 = 1000;
 
 impl Page {
     pub(super) fn lock_name(self, member: &str) -> String {
@@ -22,12 +22,12 @@ impl Page {
         format!("kvorum-at-work/{}/{member}", self.address().cluster)
     }
 
-    /// Looks at the locks of other tabs regularly, as long as the page is open.
+    /// Polls the locks of other tabs, as long as the page is open.
     pub(super) fn watch_locks(self) {
         spawn_local(async move {
             loop {
                 self.refresh_locks().await;
-                time::sleep(LOCKS_MS).await;
+                time::sleep(POLL_INTERVAL_MS).await;
             }
         });
     }
@@ -39,18 +39,18 @@ impl Page {
         let held = held.collect();
         if self.locked.with_untracked(|locked| *locked != held) {
             self.locked.set(held);
-            // A tab that took or freed a lock may have made or removed a directory.
+            // A tab that acquired or released a lock may have created or removed a directory.
             self.list_directories().await;
         }
     }
 
-    /// Takes or frees the lock by which other tabs know that a member is at work.
-    pub(super) fn update_work_lock(self, name: &str, before: bool) {
-        let now = self.at_work(name);
-        if before && !now {
+    /// Acquires or releases the lock that marks a member as active for other tabs.
+    pub(super) fn update_work_lock(self, name: &str, was_active: bool) {
+        let is_active = self.at_work(name);
+        if was_active && !is_active {
             self.set_work_lock(name, None);
         }
-        if now && !before {
+        if is_active && !was_active {
             let name = name.to_owned();
             spawn_local(async move {
                 let lock = locks::take(&self.work_lock_name(&name), LOCK_WAIT_MS).await;
@@ -75,7 +75,7 @@ impl Page {
             .with_untracked(|lifecycles| lifecycles.get(name).is_some_and(Lifecycle::at_work))
     }
 
-    /// Why the name cannot go to another cluster now, as far as this browser knows.
+    /// The reason why the name cannot be rebound now, if other tabs run members.
     pub(super) async fn rebind_obstacle(self) -> Option<String> {
         let prefix = self.work_lock_name("");
         let held = locks::held(&prefix).await;

@@ -9,8 +9,8 @@ use wasm_bindgen_futures::spawn_local;
 use super::Page;
 use crate::browser::storage;
 
-/// The entry of the tab's storage by which a page hands its login to the next one.
-const HANDED_OVER: &str = "kvorum-login";
+/// The key in session storage by which a page passes its login to the next page.
+const STORAGE_KEY: &str = "kvorum-login";
 
 /// The user of the page. The password stays in this page's memory, because tokens expire.
 #[derive(Clone, Copy, Default)]
@@ -65,16 +65,16 @@ impl Page {
     pub(crate) fn go_to(self, address: &str) {
         let login = self.credentials().zip(self.login.user.get_untracked());
         let login = login.map(|(credentials, user)| format!("{} {user}", credentials.token));
-        storage::keep_in_tab(HANDED_OVER, login.as_deref());
+        storage::keep_in_tab(STORAGE_KEY, login.as_deref());
         // This fails only if the page is being closed.
         let _ = window().location().set_href(address);
     }
 
     /// Takes the token that the previous page has handed over, and removes it from the storage.
     pub(super) fn take_login(self) {
-        let login = storage::kept_in_tab(HANDED_OVER).unwrap_or_default();
+        let login = storage::kept_in_tab(STORAGE_KEY).unwrap_or_default();
         if let Some((token, user)) = login.split_once(' ') {
-            storage::keep_in_tab(HANDED_OVER, None);
+            storage::keep_in_tab(STORAGE_KEY, None);
             self.login.user.set(Some(user.into()));
             self.ask_as(Some(Credentials::token(token.into())));
         }

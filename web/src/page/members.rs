@@ -1,4 +1,4 @@
-//! The members of this page: taking their locks, starting and ending their Workers.
+//! The members of this page: acquires their locks, and starts and terminates their Workers.
 
 use litemap::LiteMap;
 
@@ -15,32 +15,32 @@ use crate::rules::lifecycle::{Lifecycle, MemberEvent, Phase, Reaction, Storage};
 use crate::rules::plan::{self, Binding, Membership, Verdict};
 use crate::rules::source::Source;
 
-/// How long a page waits for a lock that is about to be freed: by a tab that is closing, or that
-/// hands the member over.
+/// How long a page waits for a lock that is about to be released, by a tab that is closing or
+/// handing the member over.
 pub(super) const LOCK_WAIT_MS: u32 = 2000;
 
-/// How long a member may take to leave in order. This is less than [`LOCK_WAIT_MS`], so that a page
-/// that waits for the lock still gets it if the Worker hangs.
-const LEAVE_MS: u32 = 1500;
+/// How long a member may take to shut down gracefully. This is less than [`LOCK_WAIT_MS`], so that
+/// a page that waits for the lock still gets it if the Worker hangs.
+const LEAVE_TIMEOUT_MS: u32 = 1500;
 
-/// What this page holds of a member. Dropping it ends the Worker, then frees the lock.
+/// A member's Worker and locks. Dropping this terminates the Worker, then releases the locks.
 pub(crate) struct Host {
     // Fields are dropped in this order.
     worker: Option<Worker>,
-    /// Whether the Worker was told to start the member.
+    /// Whether [`ToWorker::Start`] was sent to the Worker.
     is_started: bool,
-    /// A branch has no lock, because it also runs on insecure pages, which get none.
+    /// `None` for a branch, which also runs in insecure contexts, where there are no Web Locks.
     _lock: Option<Held>,
-    /// The lock by which the other tabs know that the member is at work.
+    /// The lock that marks the member as active for other tabs.
     pub(super) at_work: Option<Held>,
-    /// A bell that rings when the member has left.
+    /// Fires when the member has left.
     leaving: Option<Bell>,
-    /// Counts the member's Workers: messages of an older one are ignored.
-    run: u32,
+    /// Incremented for each Worker, so that messages of an older one are ignored.
+    worker_number: u32,
 }
 
 impl Page {
-    /// Takes the members that the address asks for, or says why not. This is done when the page is
+    /// Acquires the members that the URL selects, or sets `cannot_host`. This runs when the page is
     /// loaded, and when another cluster gets the name.
     pub(super) fn start_members(self) {
         if !window().is_secure_context() {
@@ -52,31 +52,30 @@ impl Page {
             self.invited.update_value(|keys| drop(keys.insert(member.clone(), key.clone())));
         }
         if address.member.is_none() {
-            self.take_joined();
+            self.acquire_joined_members();
         }
-        // A user who goes back to this page does not ask for a member that has moved to another
-        // tab.
-        let ask = address.member.is_some() && !visit::is_history_navigation();
+        // Navigating back to this page must not reclaim a member that has moved to another tab.
+        let request_handover = address.member.is_some() && !visit::is_history_navigation();
         for name in address.members() {
             self.taking.update_value(|taking| *taking += 1);
             spawn_local(async move {
-                self.take(name, ask).await;
+                self.take(name, request_handover).await;
                 self.taking.update_value(|taking| *taking -= 1);
                 self.reroute();
-                // The first reports may have come while the lock was taken.
+                // The first reports may have arrived while the page waited for the lock.
                 self.start_latecomer();
             });
         }
     }
 
-    /// Takes the members that have joined the cluster in this browser.
-    fn take_joined(self) {
+    /// Acquires the members that have joined the cluster from this browser.
+    fn acquire_joined_members(self) {
         spawn_local(async move {
             self.list_directories().await;
             let address = self.address();
-            let here =
+            let stored =
                 self.directories.with_untracked(|all| all.keys().cloned().collect::<Vec<_>>());
-            for name in here.into_iter().filter(|name| address.joins(name)) {
+            for name in stored.into_iter().filter(|name| address.joins(name)) {
                 self.take(name, false).await;
             }
         });
@@ -88,34 +87,34 @@ impl Page {
         self.unbind();
         self.backup.set_value(backup.map(|bytes| Backup { bytes: bytes.into(), token: None }));
         self.wants_memory.set_value(in_memory);
-        self.hold(name.into(), None, Lifecycle::default());
+        self.add_host(name.into(), None, Lifecycle::default());
         self.start_worker(name);
     }
 
-    /// The button `Run here`: takes a member, if its lock is free.
+    /// The button `Run here`: acquires a member, if its lock is free.
     pub(crate) fn run_here(self, name: &str) {
         let name = name.to_owned();
         spawn_local(async move { self.take(name, false).await });
     }
 
-    /// Takes a member's lock, and starts the member if it may run here. If `ask`, the page that
-    /// holds the lock is asked to hand the member over.
-    pub(super) async fn take(self, name: String, ask: bool) {
+    /// Acquires a member's lock, and starts the member if it may run here. With `request_handover`,
+    /// the page that holds the lock is asked to release it.
+    pub(super) async fn take(self, name: String, request_handover: bool) {
         if self.hosts.with_value(|hosts| hosts.contains_key(&name)) {
             return;
         }
         let lock = locks::take(&self.lock_name(&name), LOCK_WAIT_MS);
-        if ask {
+        if request_handover {
             self.broadcast(&TabMessage::HandOver(name.clone()));
         }
         if let Some(lock) = lock.await {
-            self.hold(name, Some(lock), Lifecycle::default());
+            self.add_host(name, Some(lock), Lifecycle::default());
             self.consider().await;
         }
         self.refresh_locks().await;
     }
 
-    /// The hub has answered: members that waited for that may start.
+    /// Starts the members that were waiting for the hub's answer.
     pub(super) fn consider_members(self) {
         spawn_local(async move {
             self.replace_ended().await;
@@ -123,8 +122,8 @@ impl Page {
         });
     }
 
-    /// Starts the members that wait for it, or lets go of them. Members that were started before
-    /// the hub was reached may turn out to be of another cluster: those are ended, too.
+    /// Starts or releases the members in [`Phase::Held`]. Also terminates members that were started
+    /// before the hub was reached, and turn out to belong to another cluster.
     pub(super) async fn consider(self) {
         self.list_directories().await;
         if self.source == Source::UntrustedHub && self.key.with_value(String::is_empty) {
@@ -133,16 +132,16 @@ impl Page {
         }
         let (binding, directories) =
             (self.binding.get_untracked(), self.directories.get_untracked());
-        for name in self.in_phase(&Phase::Held) {
+        for name in self.members_in_phase(&Phase::Held) {
             let address = self.address();
-            let asked = address.member.as_ref() == Some(&name) && address.joins(&name);
+            let is_requested = address.member.as_ref() == Some(&name) && address.joins(&name);
             let invited = self.invited.with_value(|keys| keys.contains_key(&name));
             let membership =
                 (address.member.as_ref() == Some(&name)).then(|| self.membership_of(&name));
             match plan::verdict(&name, &address.initial, binding, &directories, membership) {
-                // A member that joins never forms a cluster: the cluster that runs admits it, or
-                // not.
-                _ if asked || invited => self.start_worker(&name),
+                // A joining member never forms a cluster, so starting it is safe: the existing
+                // cluster admits or refuses it.
+                _ if is_requested || invited => self.start_worker(&name),
                 Verdict::Start => self.start_worker(&name),
                 Verdict::AwaitHub => {}
                 Verdict::Leave => self.terminate_worker(&name),
@@ -163,8 +162,8 @@ impl Page {
         self.remote.with_untracked(|reports| plan::membership(name, reports.values()))
     }
 
-    /// Starts the member that the address names if it was away when the cluster formed. The reports
-    /// of other members tell that.
+    /// Starts the member that the URL names, if the reports of other members show that it was
+    /// absent when the cluster formed.
     pub(super) fn start_latecomer(self) {
         let Some(name) = self.address().member else { return };
         let is_busy = self.taking.get_value() > 0 || self.phase(&name).is_some();
@@ -188,23 +187,23 @@ impl Page {
         }
     }
 
-    fn in_phase(self, phase: &Phase) -> Vec<String> {
+    fn members_in_phase(self, phase: &Phase) -> Vec<String> {
         self.lifecycles.with_untracked(|lifecycles| {
             let found = lifecycles.iter().filter(|(_, lifecycle)| lifecycle.phase == *phase);
             found.map(|(name, _)| name.clone()).collect()
         })
     }
 
-    /// Keeps a member's lock, and creates its Worker. The Worker loads its module while the page
-    /// finds out whether the member may start.
-    fn hold(self, name: String, lock: Option<Held>, lifecycle: Lifecycle) {
+    /// Stores a member's lock, and creates its Worker. The Worker loads its module while the page
+    /// decides whether the member may start.
+    fn add_host(self, name: String, lock: Option<Held>, lifecycle: Lifecycle) {
         let host = Host {
             worker: None,
             is_started: false,
             _lock: lock,
             at_work: None,
             leaving: None,
-            run: 0,
+            worker_number: 0,
         };
         self.hosts.update_value(|hosts| drop(hosts.insert(name.clone(), host)));
         self.lifecycles.update(|lifecycles| drop(lifecycles.insert(name.clone(), lifecycle)));
@@ -213,28 +212,28 @@ impl Page {
 
     fn load_worker(self, name: &str) {
         self.end_worker(name);
-        let Some(run) = self.run_of(name) else { return };
+        let Some(worker_number) = self.worker_number_of(name) else { return };
         let (page, owner) = (self, name.to_owned());
-        let on_message = move |from| page.handle_member(&owner, run, from);
+        let on_message = move |message| page.handle_worker_message(&owner, worker_number, message);
         match Worker::new(&format!("{} {name}", self.address().cluster), on_message) {
             Ok(worker) => self.hosts.update_value(|hosts| {
                 if let Some(host) = hosts.get_mut(name) {
                     host.worker = Some(worker);
                 }
             }),
-            Err(reason) => self.happen(name, MemberEvent::Crashed(reason)),
+            Err(reason) => self.apply_event(name, MemberEvent::Crashed(reason)),
         }
     }
 
     fn start_worker(self, name: &str) {
-        let loads = |hosts: &LiteMap<String, Host>| {
+        let is_preloaded = |hosts: &LiteMap<String, Host>| {
             hosts.get(name).is_some_and(|host| host.worker.is_some() && !host.is_started)
         };
-        if !self.hosts.with_value(loads) {
+        if !self.hosts.with_value(is_preloaded) {
             self.load_worker(name);
         }
         let address = self.address();
-        let within = !self.source.is_reached_by_others();
+        let is_browser_only = !self.source.is_reached_by_others();
         let invitation = self.invited.with_value(|keys| keys.get(name).cloned());
         let joins = invitation.is_some() || address.joins(name);
         let is_initial = address.initial.iter().any(|initial| initial == name);
@@ -247,7 +246,7 @@ impl Page {
             // A member that replaces an initial one is permanent.
             permanent: is_initial,
             key: self.key.get_value(),
-            relay: if within { String::new() } else { self.relay_url() },
+            relay: if is_browser_only { String::new() } else { self.relay_url() },
             build: self.build(),
             backup: self.backup.get_value().filter(|_| !joins),
             archives: self.archives(),
@@ -262,7 +261,7 @@ impl Page {
         });
         if started.flatten().is_some() {
             self.give_ports(name);
-            self.happen(name, MemberEvent::Started);
+            self.apply_event(name, MemberEvent::Started);
             self.set_stage(name);
         }
     }
@@ -270,8 +269,8 @@ impl Page {
     /// Gives a Worker new ports: to the relay in this browser, if the page has no hub, and to the
     /// other members of this page.
     fn give_ports(self, name: &str) {
-        let within = self.source == Source::Static;
-        let port = if within { shared::port(&self.secret.get_value()) } else { None };
+        let is_browser_only = self.source == Source::Static;
+        let port = if is_browser_only { shared::port(&self.secret.get_value()) } else { None };
         self.hosts.with_value(|hosts| {
             let Some(worker) = hosts.get(name).and_then(|host| host.worker.as_ref()) else {
                 return;
@@ -287,16 +286,17 @@ impl Page {
         });
     }
 
-    /// Handles a message from a Worker.
-    fn handle_member(self, name: &str, run: u32, from: FromWorker) {
-        if self.hosts.with_value(|hosts| hosts.get(name).is_none_or(|host| host.run != run)) {
+    fn handle_worker_message(self, name: &str, worker_number: u32, message: FromWorker) {
+        if self.hosts.with_value(|hosts| {
+            hosts.get(name).is_none_or(|host| host.worker_number != worker_number)
+        }) {
             return;
         }
-        match from {
+        match message {
             FromWorker::Report(report) => {
                 self.learn_cluster(report.cluster);
                 self.local.update(|reports| drop(reports.insert(name.into(), report)));
-                self.happen(name, MemberEvent::Reported);
+                self.apply_event(name, MemberEvent::Reported);
                 self.reroute();
             }
             FromWorker::Server { session, body } => self.member_answered(name, session, &body),
@@ -313,35 +313,35 @@ impl Page {
                 if storage == Storage::Files {
                     self.stores_here();
                 }
-                self.happen(name, MemberEvent::Stores(storage));
+                self.apply_event(name, MemberEvent::Stores(storage));
             }
             FromWorker::RecordedMessage(messages) => self.saw(name, messages),
-            FromWorker::Left => self.happen(name, MemberEvent::Left),
+            FromWorker::Left => self.apply_event(name, MemberEvent::Left),
             FromWorker::Paused => {
                 self.local.update(|reports| drop(reports.remove(name)));
-                self.happen(name, MemberEvent::Paused);
+                self.apply_event(name, MemberEvent::Paused);
             }
-            FromWorker::Halted(reason) => self.happen(name, MemberEvent::Halted(reason)),
+            FromWorker::Halted(reason) => self.apply_event(name, MemberEvent::Halted(reason)),
             FromWorker::Failed { reason, again } => {
-                self.happen(name, MemberEvent::Failed { reason, again });
+                self.apply_event(name, MemberEvent::Failed { reason, again });
             }
-            FromWorker::Crashed(reason) => self.happen(name, MemberEvent::Crashed(reason)),
+            FromWorker::Crashed(reason) => self.apply_event(name, MemberEvent::Crashed(reason)),
         }
     }
 
-    /// Applies an event to the member's state, and does what follows from it.
-    fn happen(self, name: &str, happening: MemberEvent) {
+    /// Applies an event to the member's lifecycle, and carries out the reaction.
+    fn apply_event(self, name: &str, event: MemberEvent) {
         let Some(mut lifecycle) = self.lifecycle_untracked(name) else { return };
         let before = lifecycle.clone();
-        let duty = lifecycle.after(time::now_ms() as u64, happening);
+        let reaction = lifecycle.after(time::now_ms() as u64, event);
         if lifecycle != before {
             self.lifecycles.update(|lifecycles| drop(lifecycles.insert(name.into(), lifecycle)));
         }
         self.update_work_lock(name, before.at_work());
         if before.phase == Phase::Leaving && self.phase(name) != Some(Phase::Leaving) {
-            self.has_left(name);
+            self.wake_leave_waiters(name);
         }
-        match duty {
+        match reaction {
             Reaction::None => {}
             Reaction::End => self.end_worker(name),
             Reaction::StartAfter(pause_ms) => {
@@ -353,18 +353,18 @@ impl Page {
     }
 
     fn start_after(self, name: String, pause_ms: u32) {
-        let run = self.run_of(&name);
+        let worker_number = self.worker_number_of(&name);
         spawn_local(async move {
             time::sleep(pause_ms).await;
             let crashed = matches!(self.phase(&name), Some(Phase::Crashed { .. }));
-            if crashed && self.run_of(&name) == run {
+            if crashed && self.worker_number_of(&name) == worker_number {
                 self.start_worker(&name);
             }
         });
     }
 
-    fn run_of(self, name: &str) -> Option<u32> {
-        self.hosts.with_value(|hosts| hosts.get(name).map(|host| host.run))
+    fn worker_number_of(self, name: &str) -> Option<u32> {
+        self.hosts.with_value(|hosts| hosts.get(name).map(|host| host.worker_number))
     }
 
     fn phase(self, name: &str) -> Option<Phase> {
@@ -378,13 +378,13 @@ impl Page {
             if let Some(host) = hosts.get_mut(name) {
                 host.worker = None;
                 host.is_started = false;
-                host.run += 1;
+                host.worker_number += 1;
             }
         });
         self.local.update(|reports| drop(reports.remove(name)));
     }
 
-    /// Ends the Worker and frees the lock.
+    /// Terminates a member's Worker, and releases its lock.
     pub(super) fn terminate_worker(self, name: &str) {
         let host = self.hosts.try_update_value(|hosts| hosts.remove(name)).flatten();
         drop(host);
@@ -395,19 +395,19 @@ impl Page {
         spawn_local(self.refresh_locks());
     }
 
-    /// The button `Stop`: has a member leave.
+    /// The button `Stop`: shuts a member down gracefully.
     pub(crate) fn stop(self, name: &str) {
         let name = name.to_owned();
         spawn_local(async move { self.leave(&name).await });
     }
 
-    /// The button `Crash`: ends the member in the middle of its work, and its Worker with it,
-    /// unless this one has the data in its memory.
+    /// The button `Crash`: kills a member without a shutdown. Its Worker is terminated too, unless
+    /// the Worker holds the data in memory.
     pub(crate) fn crash(self, name: &str) {
         if self.lifecycle_untracked(name).is_some_and(|lifecycle| lifecycle.in_memory()) {
             self.send_to_worker(name, &ToWorker::Crash);
         } else {
-            self.happen(name, MemberEvent::Killed);
+            self.apply_event(name, MemberEvent::Killed);
         }
     }
 
@@ -417,36 +417,37 @@ impl Page {
             // Its ports were closed when it paused.
             self.give_ports(name);
             self.send_to_worker(name, &ToWorker::Resume);
-            self.happen(name, MemberEvent::Resumed);
+            self.apply_event(name, MemberEvent::Resumed);
             self.set_stage(name);
         } else {
             self.start_worker(name);
         }
     }
 
-    /// Asks a member to leave in order and waits until it has, or has taken too long.
+    /// Asks a member to shut down gracefully, and waits for that or for a timeout.
     async fn leave(self, name: &str) {
         let Some(lifecycle) = self.lifecycle_untracked(name) else { return };
         if !lifecycle.runs() {
-            self.happen(name, MemberEvent::Left);
+            self.apply_event(name, MemberEvent::Left);
             return;
         }
-        let run = self.run_of(name);
+        let worker_number = self.worker_number_of(name);
         let message = if lifecycle.in_memory() { ToWorker::Pause } else { ToWorker::Stop };
         self.send_to_worker(name, &message);
-        self.happen(name, MemberEvent::Asked);
-        self.leaving(name).await;
-        if self.phase(name) == Some(Phase::Leaving) && self.run_of(name) == run {
-            // A Worker that does not answer is ended all the same: the log survives that. A member
-            // in memory goes on, because ending it would lose its data.
-            let late = if lifecycle.in_memory() { MemberEvent::Resumed } else { MemberEvent::Left };
-            self.happen(name, late);
+        self.apply_event(name, MemberEvent::Asked);
+        self.wait_until_left(name).await;
+        if self.phase(name) == Some(Phase::Leaving) && self.worker_number_of(name) == worker_number
+        {
+            // A Worker that does not answer is terminated anyway, which the log survives. An
+            // in-memory member keeps running, because terminating it would lose its data.
+            let timeout_event =
+                if lifecycle.in_memory() { MemberEvent::Resumed } else { MemberEvent::Left };
+            self.apply_event(name, timeout_event);
         }
     }
 
-    /// A member has left, or has given that up: wakes those who wait for it. A bell rings when it
-    /// is dropped.
-    fn has_left(self, name: &str) {
+    /// Wakes the tasks that wait for a member to leave, by dropping their signal.
+    fn wake_leave_waiters(self, name: &str) {
         self.hosts.update_value(|hosts| {
             if let Some(host) = hosts.get_mut(name) {
                 host.leaving = None;
@@ -454,11 +455,11 @@ impl Page {
         });
     }
 
-    /// Waits until a member has left, but at most `LEAVE_MS`.
-    async fn leaving(self, name: &str) {
+    /// Waits until a member has left, but at most [`LEAVE_TIMEOUT_MS`].
+    async fn wait_until_left(self, name: &str) {
         let left = self.hosts.try_update_value(|hosts| {
-            let bell = hosts.get_mut(name)?.leaving.get_or_insert_with(Bell::new);
-            Some(bell.rings_within(LEAVE_MS))
+            let left_signal = hosts.get_mut(name)?.leaving.get_or_insert_with(Bell::new);
+            Some(left_signal.rings_within(LEAVE_TIMEOUT_MS))
         });
         if let Some(left) = left.flatten() {
             left.await;
@@ -478,8 +479,8 @@ impl Page {
         });
     }
 
-    /// Hands a member over to another tab: the member leaves in order, its Worker ends, and then
-    /// the lock is free.
+    /// Hands a member over to another tab: shuts it down, terminates its Worker, and releases its
+    /// lock.
     pub(super) fn hand_over(self, name: String) {
         // A member in memory cannot move.
         if self.lifecycle_untracked(&name).is_none_or(|lifecycle| lifecycle.in_memory()) {
@@ -497,7 +498,7 @@ impl Page {
         });
     }
 
-    /// Ends all members of this page at once. Returns the state in which each of them was.
+    /// Terminates all members of this page at once. Returns their last lifecycles.
     pub(super) fn terminate_all_workers(self) -> LiteMap<String, Lifecycle> {
         let hosts = self.hosts.try_update_value(std::mem::take);
         drop(hosts);
@@ -507,7 +508,7 @@ impl Page {
         lifecycles
     }
 
-    /// The page is shown again: takes the members that it had, if they are still free.
+    /// Reacquires the members that the page had before it was hidden, if their locks are free.
     pub(super) fn take_again(self, before: LiteMap<String, Lifecycle>) {
         for (name, lifecycle) in before {
             if lifecycle.in_memory() {
@@ -518,20 +519,20 @@ impl Page {
                     return;
                 };
                 let held = if lifecycle.can_restart() { lifecycle } else { Lifecycle::default() };
-                self.hold(name, Some(lock), held);
+                self.add_host(name, Some(lock), held);
                 self.consider().await;
             });
         }
     }
 
-    /// The boots of this page's members, by which the hub knows them from others.
+    /// The boots of this page's members, by which the hub tells them from other members.
     pub(super) fn hosted_boots(self) -> Vec<(String, api::identity::Boot)> {
         self.local.with_untracked(|reports| {
             reports.iter().map(|(name, report)| (name.clone(), report.boot)).collect()
         })
     }
 
-    /// Notes that no cluster owns the name any more.
+    /// Records that no cluster owns the name any more.
     pub(super) fn unbind(self) {
         self.binding.set(Binding::Free);
     }

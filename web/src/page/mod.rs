@@ -10,7 +10,7 @@
 //!              └──────────────────────────────────┘
 //! ```
 //!
-//! [`Page`] is a handle: all copies are the same page. Its decisions are made in
+//! [`Page`] is a handle: all copies share the same state. The logic that needs no browser is in
 //! [`rules`](crate::rules).
 
 mod alarms;
@@ -85,7 +85,7 @@ pub(crate) use requests::PATIENCE;
 /// The link to the hub.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Link {
-    /// The first try is under way.
+    /// The page is connecting.
     #[default]
     Opening,
     /// The link is open.
@@ -94,23 +94,23 @@ pub(crate) enum Link {
     Down,
     /// There is no hub, and this browser has no relay for its tabs: this page is on its own.
     Alone,
-    /// The hub requires a newer page. The page does not try again.
+    /// The hub requires a newer build of the page. The page does not reconnect.
     OldBuild,
 }
 
-/// The page.
+/// The state of the page.
 #[derive(Clone, Copy)]
 pub(crate) struct Page {
     address: StoredValue<Address>,
-    /// A random secret, which only the hub and this page's Workers know.
+    /// A random secret that is shared only with the hub and this page's Workers.
     secret: StoredValue<String>,
-    /// Who serves the page.
+    /// The kind of server that the page comes from.
     pub(crate) source: Source,
     /// The members of the cluster, by name.
     names: Memo<Vec<String>>,
     /// The link to the hub.
     pub(crate) link: RwSignal<Link>,
-    /// Which cluster owns the name, as far as the hub has said.
+    /// The cluster that owns the cluster name, as last reported by the hub.
     pub(crate) binding: RwSignal<Binding>,
     /// Members that are connected to the hub.
     present: RwSignal<LiteMap<String, MemberIdentity>>,
@@ -118,63 +118,63 @@ pub(crate) struct Page {
     remote: RwSignal<LiteMap<String, MemberReport>>,
     /// Reports of members of this page.
     local: RwSignal<LiteMap<String, MemberReport>>,
-    /// Members of this page.
+    /// The lifecycles of the members of this page.
     lifecycles: RwSignal<LiteMap<String, Lifecycle>>,
     /// Members whose lock any page of this browser holds.
     locked: RwSignal<BTreeSet<String>>,
     /// The directories in this browser under the cluster's name.
     directories: RwSignal<Directories>,
-    /// Whether the browser refuses files to the page.
+    /// Whether the browser denies the page access to files.
     no_files: RwSignal<bool>,
-    /// The space in this browser, once a member of this page stores something.
+    /// The browser's storage estimate, once a member of this page has files.
     quota: RwSignal<Option<StorageEstimate>>,
     /// Why this page may not run members.
     cannot_host: RwSignal<Option<String>>,
     /// The alarms that a member reported last.
     alarms: RwSignal<Vec<AlarmMember>>,
-    /// The lines of the last status that a member gave, such as how recent the archive is.
+    /// The `errors` lines of the last Status response. They also describe the archive.
     status_lines: RwSignal<Vec<String>>,
     /// The name of the folder into which this browser's members archive; empty if there is none.
     pub(crate) folder: RwSignal<String>,
     /// Whether members that start here are to keep their data in memory.
     wants_memory: StoredValue<bool>,
-    /// Increased whenever requests take another route, or are made as another user.
+    /// Incremented whenever the route or the user of requests changes.
     pub(crate) reroutes: RwSignal<u32>,
-    /// Whether a member takes requests, judging by the last of them.
+    /// Whether a member is reachable, judging by the last request.
     pub(crate) reached: RwSignal<bool>,
-    /// Whether any member knows a leader.
+    /// Whether any member reports a leader.
     pub(crate) led: Memo<bool>,
-    /// The command of etcdctl that does the same as the last click, without the word `etcdctl`.
+    /// The etcdctl command that is equivalent to the user's last action, without `etcdctl`.
     pub(crate) command: RwSignal<String>,
-    /// The cluster that was in the memory of the page which this tab had before.
+    /// The in-memory cluster of the previous page in this tab, which was lost with that page.
     ended: StoredValue<Option<ClusterId>>,
     /// The members that the user has frozen, and the faults of links.
     pub(crate) stage: stage::Stage,
     /// The login of the page's user.
     pub(crate) login: login::Login,
-    /// What lessons know of the user, beside the state of the members.
+    /// The keys and request counts that lessons check.
     pub(crate) taught: taught::LessonFacts,
     hub: StoredValue<hub::Hub, LocalStorage>,
     hosts: StoredValue<LiteMap<String, members::Host>, LocalStorage>,
-    /// How many members' locks this page waits for: it may soon run these members.
+    /// The number of member locks that this page is waiting for.
     taking: StoredValue<u32>,
     requests: StoredValue<requests::Requests, LocalStorage>,
     channel: StoredValue<Option<Channel>, LocalStorage>,
     rebinding: StoredValue<Option<rebind::Resolver>, LocalStorage>,
     /// The keys of the invitations by which members of this page join, by name.
     invited: StoredValue<LiteMap<String, String>>,
-    /// The key of the private cluster that forms here, if others run the hub. All tabs of this
-    /// browser have the same one.
+    /// The key of the private cluster that forms here behind an untrusted hub. All tabs of this
+    /// browser share it.
     key: StoredValue<String>,
-    /// The backup that was read last. It is used only if the user confirms that.
+    /// The backup that was read last. It is restored only after the user confirms.
     chosen_backup: StoredValue<Option<Backup>, LocalStorage>,
-    /// The backup with which members that start here begin, until their cluster has formed.
+    /// The backup from which this page's members start, until their cluster has formed.
     backup: StoredValue<Option<Backup>, LocalStorage>,
 }
 
 impl Page {
-    /// Opens the page: connects to the hub, then takes the members that the address asks for. A
-    /// page from a server takes none, and a branch starts its member later.
+    /// Opens the page: connects to the hub, then acquires the members that the URL selects. A page
+    /// from a server runs no members, and a branch starts its member later.
     pub(crate) fn open(address: Address, source: Source) -> Self {
         let local = RwSignal::<LiteMap<String, MemberReport>>::default();
         let remote = RwSignal::<LiteMap<String, MemberReport>>::default();
@@ -248,7 +248,7 @@ impl Page {
         page
     }
 
-    /// What the page's address says.
+    /// The parsed URL of the page.
     pub(crate) fn address(self) -> Address {
         self.address.get_value()
     }
@@ -280,7 +280,7 @@ impl Page {
             lifecycle: self.lifecycle(name),
             lock_elsewhere: self.locked.with(|locked| locked.contains(name)),
             present: self.present.with(|present| present.contains_key(name)),
-            follows: self.follows(name),
+            follows: self.is_linked_to_leader(name),
             report: self.report(name),
             binding: self.binding.get(),
             is_home: self.is_home(name),
@@ -290,7 +290,7 @@ impl Page {
     }
 
     /// Whether the leader reports a link to this member.
-    fn follows(self, name: &str) -> bool {
+    fn is_linked_to_leader(self, name: &str) -> bool {
         let (local, remote) = (self.local.read(), self.remote.read());
         let leaders = local.values().chain(remote.values()).filter(|r| r.role == Role::Leader);
         leaders
@@ -319,14 +319,14 @@ impl Page {
         self.names().into_iter().map(|name| (name.clone(), self.card(&name))).collect()
     }
 
-    /// The members without a vote, from the report of a member that knows the leader.
+    /// The members without a vote, according to a member that reports a leader.
     fn observers(self) -> Vec<String> {
         let (local, remote) = (self.local.read(), self.remote.read());
         let found = local.values().chain(remote.values()).find(|report| report.leader.is_some());
         found.map_or_else(Vec::new, |report| report.observers.clone())
     }
 
-    /// Whether enough members run.
+    /// Counts the voters, and those that run.
     pub(crate) fn quorum(self) -> Quorum {
         Quorum::of(&self.cards(), &self.observers())
     }
@@ -357,7 +357,7 @@ impl Page {
         })
     }
 
-    /// Why a member of this page has its data in memory, if one has.
+    /// The reason why a member of this page keeps its data in memory, if any does.
     pub(crate) fn in_memory(self) -> Option<String> {
         self.lifecycles.with(|lifecycles| lifecycles.values().find_map(why_in_memory))
     }
@@ -369,7 +369,7 @@ impl Page {
             .filter(|text| !text.is_empty())
     }
 
-    /// The cluster, once it has formed.
+    /// The cluster's id, once it has formed.
     pub(crate) fn cluster_id(self) -> Option<ClusterId> {
         let (local, remote) = (self.local.get(), self.remote.get());
         card::cluster_id(self.binding.get(), local.values().chain(remote.values()))
@@ -377,16 +377,16 @@ impl Page {
 
     /// The newest revision that any member has reported.
     pub(crate) fn revision(self) -> Option<i64> {
-        let newest = |of: RwSignal<LiteMap<String, MemberReport>>| {
-            of.with(|reports| reports.values().map(|r| r.revision).max())
+        let newest = |signal: RwSignal<LiteMap<String, MemberReport>>| {
+            signal.with(|reports| reports.values().map(|r| r.revision).max())
         };
         newest(self.local).max(newest(self.remote))
     }
 
     /// The name of the member with this raft id, as far as it is known.
     pub(crate) fn name_of(self, raft_id: u64) -> Option<String> {
-        let reported = |of: RwSignal<LiteMap<String, MemberReport>>| {
-            of.with_untracked(|reports| {
+        let reported = |signal: RwSignal<LiteMap<String, MemberReport>>| {
+            signal.with_untracked(|reports| {
                 let found = reports.values().find(|r| r.raft.is_some_and(|id| id.0 == raft_id));
                 found.map(|report| report.name.clone())
             })
@@ -402,8 +402,8 @@ impl Page {
 
     /// The raft id of a member, as far as it is known.
     fn raft_id_of(self, name: &str) -> Option<u64> {
-        let reported = |of: RwSignal<LiteMap<String, MemberReport>>| {
-            of.with_untracked(|reports| reports.get(name)?.raft.map(|id| id.0))
+        let reported = |signal: RwSignal<LiteMap<String, MemberReport>>| {
+            signal.with_untracked(|reports| reports.get(name)?.raft.map(|id| id.0))
         };
         let present =
             || self.present.with_untracked(|present| present.get(name)?.formed.map(|f| f.1.0));
@@ -415,7 +415,7 @@ impl Page {
         self.name_of(raft_id).unwrap_or_else(|| format!("{raft_id:x}"))
     }
 
-    /// Notes which cluster owns the name, if no cluster did so far.
+    /// Binds the name to a reported cluster, if the name was free.
     fn learn_cluster(self, cluster: Option<ClusterId>) {
         if let (Some(cluster), Binding::Free) = (cluster, self.binding.get_untracked()) {
             self.binding.set(Binding::Bound(cluster));
@@ -423,17 +423,17 @@ impl Page {
     }
 }
 
-/// The names of the members, from reports of members that know the leader. Without such a report
-/// they are the last known names, or else the initial ones. Members of this page are shown in any
-/// case.
+/// The names of the members, from reports that name a leader. Without such a report, the last known
+/// names are used, or else the initial ones. Members of this page are always included.
 fn names<'a>(
     source: Source,
     (initial, known): (&[String], Option<&Vec<String>>),
     reports: &[&MemberReport],
     here: impl Iterator<Item = &'a String>,
 ) -> Vec<String> {
-    let is_led = |report: &&&MemberReport| source == Source::Server || report.leader.is_some();
-    let reported = native::names(reports.iter().filter(is_led).copied());
+    let knows_members =
+        |report: &&&MemberReport| source == Source::Server || report.leader.is_some();
+    let reported = native::names(reports.iter().filter(knows_members).copied());
     let mut names = match (reported.is_empty(), known, source) {
         (false, ..) => reported,
         (true, Some(known), _) => known.clone(),

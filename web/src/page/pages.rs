@@ -7,10 +7,10 @@ use api::session::{Request, Response};
 use super::Page;
 use crate::rules::scope::key_after;
 
-/// How many keys a page has at most. This becomes less if their values are large.
-const PAGE_KEYS: i64 = 1000;
+/// The initial limit of a page. It is lowered if the values are large.
+const KEYS_PER_PAGE: i64 = 1000;
 
-/// The pages that are still to be read.
+/// Reads a range page by page.
 pub(super) struct Pages {
     page: Page,
     rest: Option<RangeRequest>,
@@ -18,17 +18,17 @@ pub(super) struct Pages {
 
 impl Pages {
     pub(super) fn new(page: Page, range: RangeRequest) -> Self {
-        Self { page, rest: Some(RangeRequest { limit: PAGE_KEYS, ..range }) }
+        Self { page, rest: Some(RangeRequest { limit: KEYS_PER_PAGE, ..range }) }
     }
 
-    /// Reads the next page. Returns nothing after the last one.
+    /// Reads the next page. Returns `None` after the last one.
     pub(super) async fn next(&mut self) -> Result<Option<RangeResponse>, Error> {
         let Some(mut range) = self.rest.take() else { return Ok(None) };
         let read = loop {
             match self.page.ask(&Request::Range(range.clone())).await.result {
                 Ok(Response::Range(read)) => break read,
                 Ok(_) => return Err(Error::Unavailable("the answer is of another kind".into())),
-                // The values are large: a page of them may be more than a link carries.
+                // The response exceeds the size limit of a link.
                 Err(Error::Invalid(_)) if range.limit > 1 => range.limit = (range.limit / 4).max(1),
                 Err(error) => return Err(error),
             }

@@ -7,17 +7,16 @@ use leptos::prelude::*;
 
 use crate::rules::progress::Progress;
 
-/// Runs an action, unless it is still running, and shows in `progress` how it ends. `first` is
-/// shown at once.
+/// Runs an action, unless `progress` is busy. `progress` shows `initial_text`, then the result.
 pub(super) async fn follow(
     progress: RwSignal<Progress>,
-    first: &str,
+    initial_text: &str,
     action: Pin<Box<dyn Future<Output = Result<String, String>>>>,
 ) {
     if progress.with_untracked(Progress::is_busy) {
         return;
     }
-    progress.set(Progress::Busy(first.into()));
+    progress.set(Progress::Busy(initial_text.into()));
     progress.set(match action.await {
         Ok(text) => Progress::Done(text),
         Err(why) => Progress::Failed(why),

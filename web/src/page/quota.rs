@@ -7,26 +7,26 @@ use super::Page;
 use crate::browser::{storage, time, visit};
 use crate::rules::quota::{self, StorageEstimate};
 
-/// How often the page asks for the space. The browser does not report changes.
-const POLL_MS: u32 = 5000;
+/// How often the page queries the storage estimate. The browser does not report changes.
+const POLL_INTERVAL_MS: u32 = 5000;
 
 impl Page {
-    /// A member of this page stores data in the browser. The page asks the browser, once, to keep
-    /// the data, and then looks at the space regularly.
+    /// Requests persistent storage, and starts polling the storage estimate. Only the first call
+    /// has an effect.
     pub(super) fn stores_here(self) {
         if self.quota.with_untracked(Option::is_some) {
             return;
         }
         self.quota.set(Some(StorageEstimate::default()));
         spawn_local(async move {
-            // A browser that asks the user does not answer before the user does.
+            // If the browser prompts the user, this waits for the user's answer.
             storage::ask_to_keep().await;
             self.estimate_storage().await;
         });
         spawn_local(async move {
             loop {
                 self.estimate_storage().await;
-                time::sleep(POLL_MS).await;
+                time::sleep(POLL_INTERVAL_MS).await;
             }
         });
     }

@@ -25,28 +25,28 @@ use crate::browser::worker::Backup;
 use crate::browser::{js, reader, storage, time};
 use crate::rules::rebind::Rebind;
 
-/// Resolves the promise of the hub's answer: with nothing, or with the reason of its refusal.
+/// Resolves the promise of the hub's answer: with `undefined`, or with the reason for a refusal.
 pub(super) type Resolver = Function;
 
-/// How many times the page tries to remove the directories, and the pause between. A Worker that
-/// was ended frees its files a moment later.
-const REMOVALS: u32 = 30;
-const REMOVAL_PAUSE_MS: u32 = 100;
+/// The number of attempts to remove the directories, and their interval. A terminated Worker
+/// releases its files a moment later.
+const REMOVE_ATTEMPTS: u32 = 30;
+const REMOVE_RETRY_INTERVAL_MS: u32 = 100;
 
 impl Page {
-    /// Reads a backup of etcd, for a cluster that begins with it.
+    /// Reads a backup of etcd, as the initial data of a new cluster.
     pub(crate) async fn read_backup(self, file: &File) -> Result<(), String> {
         self.chosen_backup
             .set_value(Some(Backup { bytes: reader::backup(file).await?, token: None }));
         Ok(())
     }
 
-    /// Gives the name to another cluster. The error is for the person who asked.
+    /// Gives the name to another cluster. The error is for the user.
     pub(crate) async fn rebind(self, to: Rebind) -> Result<(), String> {
         if let Some(why) = self.rebind_obstacle().await {
             return Err(why);
         }
-        self.ask_hub().await?;
+        self.request_rebind().await?;
         self.broadcast(&TabMessage::Rebinding);
         drop(self.terminate_all_workers());
         let chosen = self.chosen_backup.get_value();
@@ -57,8 +57,7 @@ impl Page {
         };
         self.unbind();
         self.list_directories().await;
-        // The other tabs have ended their members. They load the page again even if the removal
-        // failed.
+        // The other tabs have terminated their members, so they reload even if the removal failed.
         self.broadcast(&TabMessage::Rebound);
         removed?;
         if to != Rebind::Wipe {
@@ -67,7 +66,7 @@ impl Page {
         Ok(())
     }
 
-    async fn ask_hub(self) -> Result<(), String> {
+    async fn request_rebind(self) -> Result<(), String> {
         match self.link.get_untracked() {
             Link::Up => {}
             Link::Alone => return Ok(()),
@@ -79,13 +78,13 @@ impl Page {
         answer.as_string().map_or(Ok(()), Err)
     }
 
-    /// The hub has answered, or the link to it was lost.
+    /// Completes a pending rebind request, when the hub has answered or the link was lost.
     pub(super) fn rebind_answered(self, result: Result<(), String>) {
-        let asker = self.rebinding.try_update_value(Option::take).flatten();
-        if let Some(asker) = asker {
+        let resolver = self.rebinding.try_update_value(Option::take).flatten();
+        if let Some(resolver) = resolver {
             let why = result.err().map_or(JsValue::UNDEFINED, JsValue::from);
             // The function only resolves a promise.
-            let _ = asker.call1(&JsValue::UNDEFINED, &why);
+            let _ = resolver.call1(&JsValue::UNDEFINED, &why);
         }
     }
 
@@ -95,12 +94,12 @@ impl Page {
         }
         let cluster = self.address().cluster;
         let mut last = Ok(());
-        for _ in 0..REMOVALS {
+        for _ in 0..REMOVE_ATTEMPTS {
             last = storage::remove(&cluster).await;
             if last.is_ok() {
                 break;
             }
-            time::sleep(REMOVAL_PAUSE_MS).await;
+            time::sleep(REMOVE_RETRY_INTERVAL_MS).await;
         }
         last.map_err(|why| format!("The old data could not be removed: {why}. Load the page anew."))
     }

@@ -26,8 +26,8 @@ use crate::rules::outcome::Answered;
 use crate::rules::route::{self, Route};
 use crate::rules::source::Source;
 
-/// How long a request waits: a little longer than etcd's own limit, so that the member's error
-/// comes first. While no member can be reached, it waits as long as the restart of a member takes.
+/// The total timeout is a little longer than etcd's own, so that the member's error arrives first.
+/// The wait for a reachable member is as long as the restart of a member takes.
 pub(crate) const PATIENCE: Timeouts = Timeouts { within: 10_000, wait: 1500 };
 
 /// The result of a request.
@@ -41,12 +41,12 @@ type OnAnswer = Box<dyn FnOnce(Answer)>;
 type OnWatch = Rc<dyn Fn(WatchResponse)>;
 type OnStream = Rc<dyn Fn(Result<WatchResponse, Error>)>;
 
-/// The requests, watches and streams that are under way.
+/// The requests, watches and streams in flight.
 #[derive(Default)]
 pub(crate) struct Requests {
     client: Client,
     route: Option<Route>,
-    /// The calls without an answer: when each began, its name in lessons, and its callback.
+    /// The pending calls: the start time, the kind that lessons count, and the callback.
     calls: LiteMap<CallId, (f64, &'static str, OnAnswer)>,
     watches: LiteMap<WatchId, OnWatch>,
     streams: LiteMap<StreamId, OnStream>,
@@ -54,31 +54,30 @@ pub(crate) struct Requests {
 }
 
 impl Page {
-    /// Sends a request. `then` runs once, with the answer.
+    /// Sends a request. `on_answer` is called exactly once.
     pub(crate) fn call(
         self,
         request: &Request,
         timeouts: Timeouts,
-        then: impl FnOnce(Answer) + 'static,
+        on_answer: impl FnOnce(Answer) + 'static,
     ) -> CallId {
-        self.call_as(self.credentials(), request, timeouts, then)
+        self.call_as(self.credentials(), request, timeouts, on_answer)
     }
 
-    /// As [`call`](Self::call), for another user than that of this page.
+    /// Like [`call`](Self::call), with explicit credentials.
     pub(crate) fn call_as(
         self,
         user: Option<Credentials>,
         request: &Request,
         timeouts: Timeouts,
-        then: impl FnOnce(Answer) + 'static,
+        on_answer: impl FnOnce(Answer) + 'static,
     ) -> CallId {
         let call = self.requests.try_update_value(|r| {
             let call = r.client.call_as(now(), user, request, timeouts);
-            r.calls.insert(call, (time::now_ms(), deed::name(request), Box::new(then)));
+            r.calls.insert(call, (time::now_ms(), deed::name(request), Box::new(on_answer)));
             call
         });
         self.drive();
-        // The page lives as long as its tab.
         call.expect("the page's state is never disposed of")
     }
 
@@ -87,7 +86,7 @@ impl Page {
         self.ask_within(request, PATIENCE).await
     }
 
-    /// As [`ask`](Self::ask), with another time limit.
+    /// Like [`request`](Self::request), with explicit timeouts.
     pub(super) async fn ask_within(self, request: &Request, timeouts: Timeouts) -> Answer {
         let slot = Rc::new(Cell::new(None));
         let answered = Promise::new(&mut |resolve, _| {
@@ -100,10 +99,10 @@ impl Page {
         });
         // The promise is never rejected.
         let _ = JsFuture::from(answered).await;
-        slot.take().expect("the promise is resolved once the answer is there")
+        slot.take().expect("the answer is stored before the promise resolves")
     }
 
-    /// Gives up a call, because nobody wants the answer any more.
+    /// Cancels a call. Its callback is dropped.
     pub(crate) fn abandon(self, call: CallId) {
         self.requests.update_value(|r| {
             r.client.abandon(call);
@@ -112,25 +111,24 @@ impl Page {
         self.drive();
     }
 
-    /// Who gave an answer, at which revision, and how fast.
+    /// The member that sent a response, its revision, and the latency.
     pub(crate) fn answered(self, response: &Response, millis: f64) -> Answered {
         let header = response.header();
         Answered { by: self.called(header.member_id), revision: header.revision, millis }
     }
 
-    /// Watches until [`unwatch`](Self::unwatch). The watch survives lost links and other routes.
+    /// Watches until [`unwatch`](Self::unwatch). The watch survives reconnects and route changes.
     pub(crate) fn watch(
         self,
         create: WatchCreateRequest,
-        each: impl Fn(WatchResponse) + 'static,
+        callback: impl Fn(WatchResponse) + 'static,
     ) -> WatchId {
         let watch = self.requests.try_update_value(|r| {
             let watch = r.client.watch(now(), create);
-            r.watches.insert(watch, Rc::new(each));
+            r.watches.insert(watch, Rc::new(callback));
             watch
         });
         self.drive();
-        // The page lives as long as its tab.
         watch.expect("the page's state is never disposed of")
     }
 
@@ -147,14 +145,13 @@ impl Page {
     /// the stream.
     pub(super) fn open_stream(
         self,
-        each: impl Fn(Result<WatchResponse, Error>) + 'static,
+        callback: impl Fn(Result<WatchResponse, Error>) + 'static,
     ) -> StreamId {
         let stream = self.requests.try_update_value(|r| {
             let stream = r.client.open();
-            r.streams.insert(stream, Rc::new(each));
+            r.streams.insert(stream, Rc::new(callback));
             stream
         });
-        // The page lives as long as its tab.
         stream.expect("the page's state is never disposed of")
     }
 
@@ -184,12 +181,12 @@ impl Page {
         self.reroutes.update(|n| *n = n.wrapping_add(1));
     }
 
-    /// Chooses the best route for requests, and switches to it if it is another one.
+    /// Switches to the best route for requests.
     pub(super) fn reroute(self) {
-        // No member answers through an untrusted hub. A page without members uses it all the same,
-        // and shows the error that comes back.
+        // An untrusted hub cannot carry requests. A page without members uses it anyway, and shows
+        // the resulting error.
         let has_members = !self.lifecycles.with_untracked(LiteMap::is_empty);
-        let is_closed = self.source == Source::UntrustedHub && has_members;
+        let is_hub_unusable = self.source == Source::UntrustedHub && has_members;
         // While members of this page start, requests wait for them: the hub would answer that there
         // are no members.
         let is_coming = self
@@ -197,7 +194,7 @@ impl Page {
             .with_untracked(|lifecycles| lifecycles.values().any(Lifecycle::is_coming))
             || self.taking.get_value() > 0 && self.present.with_untracked(LiteMap::is_empty);
         let is_opening = is_coming && !self.has_route();
-        let hub_up = self.link.get_untracked() == Link::Up && !is_closed && !is_opening;
+        let hub_up = self.link.get_untracked() == Link::Up && !is_hub_unusable && !is_opening;
         let chosen = self.local.with_untracked(|reports| {
             self.lifecycles.with_untracked(|lifecycles| {
                 let running = reports.values().filter(|report| {
@@ -212,7 +209,7 @@ impl Page {
         if self.requests.with_value(|r| r.route == chosen) {
             return;
         }
-        // The old member may live on, so its sessions are ended over the old route.
+        // The old member may keep running, so its sessions are closed over the old route.
         if self.requests.with_value(|r| r.route.is_some()) {
             let reason = "the member that held the request does not serve any more";
             self.requests.update_value(|r| r.client.handle(now(), Input::Leave { reason }));
@@ -233,17 +230,17 @@ impl Page {
         self.requests.with_value(|r| r.route.is_some())
     }
 
-    /// A member of this page answered.
+    /// Handles an answer from a member of this page.
     pub(super) fn member_answered(self, name: &str, session: u64, body: &[u8]) {
-        self.take_answer(&Route::Local(name.into()), Input::Message { session, body });
+        self.handle_answer(&Route::Local(name.into()), Input::Message { session, body });
     }
 
-    /// A member behind the hub answered.
+    /// Handles an answer from a member behind the hub.
     pub(super) fn hub_answered(self, answer: Input<'_>) {
-        self.take_answer(&Route::Hub, answer);
+        self.handle_answer(&Route::Hub, answer);
     }
 
-    fn take_answer(self, from: &Route, answer: Input<'_>) {
+    fn handle_answer(self, from: &Route, answer: Input<'_>) {
         self.requests.update_value(|r| {
             if r.route.as_ref() == Some(from) {
                 r.client.handle(now(), answer);
@@ -252,7 +249,7 @@ impl Page {
         self.drive();
     }
 
-    /// Carries out what the client wants done, then sets its timer.
+    /// Carries out the client's outputs, then sets its timer.
     fn drive(self) {
         while let Some(output) = self.requests.try_update_value(|r| r.client.poll()).flatten() {
             self.handle_output(output);
@@ -275,26 +272,26 @@ impl Page {
                 if let Err(error) = &result {
                     self.check_login(error);
                 }
-                if let Some((asked, deed, then)) = call {
-                    self.taught.count(deed::count(deed, &result));
-                    then(Answer { result, millis: time::now_ms() - asked });
+                if let Some((sent_ms, kind, on_answer)) = call {
+                    self.taught.count(deed::count(kind, &result));
+                    on_answer(Answer { result, millis: time::now_ms() - sent_ms });
                     // A better route may have waited for this answer.
                     self.reroute();
                 }
             }
             Output::Watch { watch, response } => {
-                let each = self.requests.with_value(|r| r.watches.get(&watch).cloned());
-                if let Some(each) = each {
-                    each(response);
+                let callback = self.requests.with_value(|r| r.watches.get(&watch).cloned());
+                if let Some(callback) = callback {
+                    callback(response);
                 }
             }
             Output::Stream { stream, result } => {
-                let each = self.requests.with_value(|r| r.streams.get(&stream).cloned());
+                let callback = self.requests.with_value(|r| r.streams.get(&stream).cloned());
                 if result.is_err() {
                     self.requests.update_value(|r| drop(r.streams.remove(&stream)));
                 }
-                if let Some(each) = each {
-                    each(result);
+                if let Some(callback) = callback {
+                    callback(result);
                 }
             }
         }

@@ -13,12 +13,11 @@ use super::PATIENCE;
 use super::keys::{Keys, TYPING, clear, now};
 use crate::rules::key_table::KeyTable;
 
-/// The least time between two drawings of the list, while many changes arrive.
+/// The minimum interval between two redraws of the list.
 pub(super) const DRAW_MS: u64 = 100;
 
-/// How long to wait before values are read: rows that only pass by while the user scrolls need
-/// none.
-const SCROLLING: Duration = Duration::from_millis(40);
+/// The delay before values are read, so that rows that only scroll past cause no reads.
+const VALUE_READ_DELAY: Duration = Duration::from_millis(40);
 
 impl Keys {
     /// Handles a response of the watch.
@@ -46,13 +45,13 @@ impl Keys {
         } else {
             self.work.update_value(|work| {
                 let pause = Duration::from_millis(wait);
-                let timer = || set_timeout_with_handle(move || self.draw_late(), pause).ok();
+                let timer = || set_timeout_with_handle(move || self.draw_on_timer(), pause).ok();
                 work.draw_timer = work.draw_timer.take().or_else(timer);
             });
         }
     }
 
-    fn draw_late(self) {
+    fn draw_on_timer(self) {
         self.work.update_value(|work| work.draw_timer = None);
         self.draw();
     }
@@ -84,7 +83,7 @@ impl Keys {
         });
     }
 
-    /// The user has scrolled: other rows are visible.
+    /// Records which rows are visible after the user has scrolled.
     pub(crate) fn scrolled(self, sight: (usize, usize)) {
         if self.sight.get_untracked() != sight {
             self.table.update_untracked(|table| {
@@ -98,11 +97,11 @@ impl Keys {
 
     pub(super) fn see_soon(self) {
         self.work.update_value(|work| {
-            let late = move || {
+            let on_timer = move || {
                 self.work.update_value(|work| work.see_timer = None);
-                self.see();
+                self.read_visible_values();
             };
-            let timer = || set_timeout_with_handle(late, SCROLLING).ok();
+            let timer = || set_timeout_with_handle(on_timer, VALUE_READ_DELAY).ok();
             work.see_timer = work.see_timer.take().or_else(timer);
         });
     }
@@ -110,7 +109,7 @@ impl Keys {
     /// Reads the values of visible rows, each with a request of its own: together they may be more
     /// than an answer can hold. The reads are serializable, because the member that has listed the
     /// keys also has their values, and need not ask the leader.
-    fn see(self) {
+    fn read_visible_values(self) {
         let (from, count) = self.sight.get_untracked();
         let lacking = self.table.try_update_untracked(|table| {
             let listing = table.listing_mut()?;
@@ -124,12 +123,12 @@ impl Keys {
         for key in lacking.flatten().unwrap_or_default() {
             let is_new = self.work.try_update_value(|work| work.values.insert(key.clone()));
             if is_new == Some(true) {
-                self.ask_value(key, revision);
+                self.read_value(key, revision);
             }
         }
     }
 
-    fn ask_value(self, key: Bytes, revision: i64) {
+    fn read_value(self, key: Bytes, revision: i64) {
         let request = RangeRequest {
             key: key.clone(),
             revision,

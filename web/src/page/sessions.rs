@@ -1,5 +1,6 @@
-//! Sessions of other parts of this page, such as its terminal. They send what a client sends to a
-//! member, and the page's own client makes their requests.
+//! Serves sessions of other parts of this page, such as the terminal. They speak the protocol
+//! between client and member over a message port, and the page's own client forwards their
+//! requests.
 
 use api::Message;
 use api::session::{Answer, Call, ClientMessage, ServerMessage};
@@ -24,7 +25,9 @@ impl Page {
                     Some(error) => reply(Err(error)),
                     None => {
                         let Call { credentials, request, .. } = call;
-                        self.call_as(credentials, &request, PATIENCE, move |it| reply(it.result));
+                        self.call_as(credentials, &request, PATIENCE, move |answer| {
+                            reply(answer.result)
+                        });
                     }
                 }
             }

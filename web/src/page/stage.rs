@@ -1,5 +1,5 @@
-//! Experiments with the members of this page: their messages are watched, their links get faults,
-//! and members are frozen. Their hosts do all of that; the members know nothing of it.
+//! Experiments with the members of this page: recording their messages, injecting faults into their
+//! links, and freezing them. The Workers implement all this outside of the nodes.
 
 use std::collections::BTreeSet;
 
@@ -16,12 +16,10 @@ type OnMessage = Box<dyn Fn(RecordedMessage)>;
 /// The frozen members of this page, and the faults of links. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct Stage {
-    /// Members that are frozen.
     pub(crate) frozen: RwSignal<BTreeSet<String>>,
-    /// The links that have faults.
     pub(crate) faults: RwSignal<Vec<Fault>>,
-    /// Gets the messages of this page's members. Without a listener, Workers do not report them.
-    watcher: StoredValue<Option<OnMessage>, LocalStorage>,
+    /// Receives the messages of this page's members. Without a listener, Workers report none.
+    listener: StoredValue<Option<OnMessage>, LocalStorage>,
 }
 
 impl Default for Stage {
@@ -29,22 +27,22 @@ impl Default for Stage {
         Self {
             frozen: RwSignal::default(),
             faults: RwSignal::default(),
-            watcher: StoredValue::new_local(None),
+            listener: StoredValue::new_local(None),
         }
     }
 }
 
 impl Page {
-    /// Passes on each message that a member of this page sends or gets. `None` ends that.
+    /// Sets or removes the listener for messages that this page's members send or receive.
     pub(crate) fn watch_messages(self, on_message: Option<OnMessage>) {
         let on = on_message.is_some();
-        self.stage.watcher.set_value(on_message);
+        self.stage.listener.set_value(on_message);
         for name in self.hosted() {
             self.send_to_worker(&name, &ToWorker::Watch(on));
         }
     }
 
-    /// Freezes a member, or lets it go on.
+    /// Freezes or thaws a member.
     pub(crate) fn freeze(self, name: &str, frozen: bool) {
         self.send_to_worker(name, if frozen { &ToWorker::Freeze } else { &ToWorker::Thaw });
         self.stage.frozen.update(|all| {
@@ -65,11 +63,11 @@ impl Page {
     /// Sets the fault of the link between two members, or removes it.
     pub(crate) fn trouble(self, a: &str, b: &str, kind: Option<FaultKind>) {
         self.stage.faults.update(|faults| {
-            let is_it = |fault: &Fault| {
+            let is_same_link = |fault: &Fault| {
                 let (x, y) = &fault.between;
                 (x == a && y == b) || (x == b && y == a)
             };
-            faults.retain(|fault| !is_it(fault));
+            faults.retain(|fault| !is_same_link(fault));
             faults.extend(kind.map(|kind| Fault { between: (a.into(), b.into()), kind }));
         });
         for name in [a, b] {
@@ -77,7 +75,7 @@ impl Page {
         }
     }
 
-    /// Starts, thaws and mends whatever the user has stopped, frozen or cut in this page.
+    /// Removes all faults of links, and thaws and restarts all members of this page.
     pub(crate) fn mend(self) {
         for fault in self.stage.faults.get_untracked() {
             self.trouble(&fault.between.0, &fault.between.1, None);
@@ -100,7 +98,7 @@ impl Page {
     /// Prepares a new Worker. It is not frozen, and gets the settings that the others have.
     pub(super) fn set_stage(self, name: &str) {
         self.stage.frozen.update(|frozen| frozen.retain(|other| other != name));
-        if self.stage.watcher.with_value(Option::is_some) {
+        if self.stage.listener.with_value(Option::is_some) {
             self.send_to_worker(name, &ToWorker::Watch(true));
         }
         if self.stage.faults.with_untracked(|faults| !faults.is_empty()) {
@@ -108,8 +106,8 @@ impl Page {
         }
     }
 
-    /// Sends a member the faults of its links. One end of a link disturbs both directions: the
-    /// first one that is in this page.
+    /// Sends a member the faults of its links. Each fault is applied in both directions by one end:
+    /// the first one that is in this page.
     fn send_faults(self, name: &str) {
         let hosted = self.hosted();
         let own = |fault: &Fault| {
@@ -121,7 +119,7 @@ impl Page {
         self.send_to_worker(name, &ToWorker::Trouble(faults));
     }
 
-    /// The names that frames have for a member: its name until it has greeted, then its raft id.
+    /// A member's names in frames: its name before the handshake, and its raft id afterwards.
     fn called_in_frames(self, name: &str) -> Vec<String> {
         let mut names = vec![name.to_owned()];
         names.extend(self.raft_id_of(name).map(|id| format!("#{id}")));
@@ -132,22 +130,22 @@ impl Page {
         self.lifecycles.with_untracked(|lifecycles| lifecycles.keys().cloned().collect())
     }
 
-    /// A member of this page has reported messages.
-    pub(super) fn saw(self, by: &str, messages: Vec<(String, String, MessageKind, f64)>) {
+    /// Passes the messages that `reporter` has recorded to the listener.
+    pub(super) fn saw(self, reporter: &str, messages: Vec<(String, String, MessageKind, f64)>) {
         let hosted = self.hosted();
-        let name = |called: &str| match called.strip_prefix('#') {
+        let name = |frame_name: &str| match frame_name.strip_prefix('#') {
             Some(id) => id.parse().ok().and_then(|id| self.name_of(id)),
-            None => Some(called.to_owned()),
+            None => Some(frame_name.to_owned()),
         };
         for (from, to, kind, at) in messages {
             let (Some(from), Some(to)) = (name(&from), name(&to)) else { continue };
             // If both members are in this page, both report the message. Then the sender's report
             // counts.
-            if from == by || !hosted.contains(&from) {
-                let seen = RecordedMessage { from, to, kind, at };
-                self.stage.watcher.with_value(|on_message| {
+            if from == reporter || !hosted.contains(&from) {
+                let recorded = RecordedMessage { from, to, kind, at };
+                self.stage.listener.with_value(|on_message| {
                     if let Some(on_message) = on_message {
-                        on_message(seen);
+                        on_message(recorded);
                     }
                 });
             }

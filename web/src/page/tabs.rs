@@ -1,5 +1,4 @@
-//! Messages between the tabs of this browser, and what a page does when the user leaves it or comes
-//! back.
+//! Handles messages from other tabs of this browser, and navigation away from and back to the page.
 
 use litemap::LiteMap;
 
@@ -15,20 +14,21 @@ use crate::rules::plan::Binding;
 impl Page {
     /// Listens to the other tabs.
     pub(super) fn join_tabs(self) {
-        let channel = Channel::open(&self.address().cluster, move |word| self.handle(word));
+        let channel =
+            Channel::open(&self.address().cluster, move |message| self.handle_tab_message(message));
         self.channel.set_value(channel);
     }
 
-    pub(super) fn broadcast(self, word: &TabMessage) {
+    pub(super) fn broadcast(self, message: &TabMessage) {
         self.channel.with_value(|channel| {
             if let Some(channel) = channel {
-                channel.send(word);
+                channel.send(message);
             }
         });
     }
 
-    fn handle(self, word: TabMessage) {
-        match word {
+    fn handle_tab_message(self, message: TabMessage) {
+        match message {
             TabMessage::HandOver(name) => self.hand_over(name),
             TabMessage::Rebinding => drop(self.terminate_all_workers()),
             TabMessage::Rebound => {
@@ -40,10 +40,9 @@ impl Page {
         }
     }
 
-    /// A browser may keep a page that the user has left, to show it again soon. The page's Workers
-    /// are frozen then, and still hold their locks and files. So a page lets go of everything when
-    /// it is left. It also stops listening to the other tabs, because a browser does not keep a
-    /// page that it would have to wake for a message.
+    /// Supports the back/forward cache. The Workers of a cached page are frozen, but would still
+    /// hold their locks and files, so the page releases everything on `pagehide`. It also closes
+    /// the channel to other tabs, because browsers do not cache a page that a message could wake.
     pub(super) fn follow_visits(self) {
         let before: StoredValue<LiteMap<String, Lifecycle>> = StoredValue::new(LiteMap::new());
         let left = window_event_listener_untyped("pagehide", move |_| {
@@ -53,9 +52,9 @@ impl Page {
         });
         let shown = window_event_listener_untyped("pageshow", move |event| {
             use wasm_bindgen::JsCast;
-            let kept =
+            let is_restored =
                 event.dyn_ref::<PageTransitionEvent>().is_some_and(PageTransitionEvent::persisted);
-            if kept {
+            if is_restored {
                 // Another cluster may have got the name meanwhile.
                 self.binding.set(Binding::Unknown);
                 self.connect();

@@ -1,5 +1,4 @@
-//! What lessons know beside the state of the members: the keys that they mention, and the requests
-//! that the user has made.
+//! Collects facts for lessons: the keys that a lesson mentions, and counts of the user's requests.
 
 use std::time::Duration;
 
@@ -15,35 +14,37 @@ use super::{PATIENCE, Page};
 use crate::rules::lesson::Facts;
 use crate::rules::live;
 
-/// The facts of lessons that only this page knows. Copies share the same state.
+/// The lesson facts that do not come from members' reports. Copies share the same state.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct LessonFacts {
     keys: RwSignal<LiteMap<Vec<u8>, KeyValue>>,
     /// How many requests of each kind were made from this page.
-    deeds: RwSignal<LiteMap<&'static str, u64>>,
+    request_counts: RwSignal<LiteMap<&'static str, u64>>,
     watches: StoredValue<Vec<WatchId>>,
-    /// Counts the lessons: answers about keys of an older one are ignored.
+    /// Incremented for each lesson, so that answers about the keys of an older one are ignored.
     lesson: StoredValue<u64>,
 }
 
-/// The pause before a cluster that did not answer is asked again.
-const AGAIN: Duration = Duration::from_secs(1);
+/// The delay before a failed read is retried.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 impl LessonFacts {
     /// Counts a request.
-    pub(crate) fn count(self, deed: &'static str) {
-        self.deeds.update(|deeds| *deeds.entry(deed).or_default() += 1);
+    pub(crate) fn count(self, kind: &'static str) {
+        self.request_counts.update(|request_counts| *request_counts.entry(kind).or_default() += 1);
     }
 
-    /// Adds everything that is known here to the facts.
+    /// Adds the request counts and the keys to `facts`.
     pub(crate) fn add_to(self, facts: &mut Facts) {
-        self.deeds.with(|deeds| deeds.iter().for_each(|(name, count)| facts.set(*name, count)));
+        self.request_counts.with(|request_counts| {
+            request_counts.iter().for_each(|(name, count)| facts.set(*name, count))
+        });
         self.keys.with(|keys| keys.values().for_each(|kv| live::add_key(facts, kv)));
     }
 }
 
 impl Page {
-    /// Watches these keys, and no longer the ones before.
+    /// Replaces the set of watched keys.
     pub(crate) fn follow_keys(self, keys: Vec<String>) {
         for watch in self.taught.watches.try_update_value(std::mem::take).unwrap_or_default() {
             self.unwatch(watch);
@@ -51,18 +52,18 @@ impl Page {
         self.taught.keys.update(LiteMap::clear);
         self.taught.lesson.update_value(|lesson| *lesson += 1);
         for key in keys {
-            self.follow_key(key.into_bytes(), self.taught.lesson.get_value());
+            self.watch_key(key.into_bytes(), self.taught.lesson.get_value());
         }
     }
 
-    fn follow_key(self, key: Vec<u8>, lesson: u64) {
+    fn watch_key(self, key: Vec<u8>, lesson: u64) {
         let range = RangeRequest { key: key.clone().into(), ..RangeRequest::default() };
         self.call(&Request::Range(range), PATIENCE, move |answer| {
             if self.taught.lesson.get_value() != lesson {
                 return;
             }
             let Ok(Response::Range(found)) = answer.result else {
-                return set_timeout(move || self.follow_key(key, lesson), AGAIN);
+                return set_timeout(move || self.watch_key(key, lesson), RETRY_DELAY);
             };
             let start_revision = found.header.revision + 1;
             self.taught.keys.update(|keys| {

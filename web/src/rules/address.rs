@@ -1,8 +1,10 @@
-//! Parses the page's address: `/`, `/?member=2`, `/?cluster=NAME`, or `/?member=2&members=1,2,a,b`
-//! if some members of the cluster do not run in tabs. `hub=http://HOST:PORT` names a hub other than
-//! the page's host. `/#join=KEY` follows an invitation; browsers do not send the fragment to
-//! servers. `&from=NAME` after the key names the person who invites. A member that is not an
-//! initial one has joined later.
+//! Parses the page's URL.
+//!
+//! * `cluster=NAME` selects the cluster.
+//! * `member=2` runs only this member. If it is not an initial member, it joins the cluster.
+//! * `members=1,2,a,b` lists the initial members, if some of them do not run in tabs.
+//! * `hub=http://HOST:PORT` selects a hub other than the page's host.
+//! * `#join=KEY&from=NAME` is an invitation. Browsers do not send the fragment to servers.
 
 use std::collections::BTreeSet;
 
@@ -28,15 +30,14 @@ pub struct Address {
     pub initial: Vec<String>,
     /// The hub to join, if it is not the host of the page: `HOST:PORT` with `ws://` or `wss://`.
     pub hub: Option<String>,
-    /// The key of the invitation by which its member joins, as in links.
+    /// The key of the invitation by which the page's member joins.
     pub join: Option<String>,
     /// The person who has made the invitation, if the link contains a name.
     pub from: Option<String>,
 }
 
 impl Address {
-    /// Parses the query and the fragment of the page's address. The error is a sentence for the
-    /// user.
+    /// Parses the query and the fragment of the page's URL. The error is for the user.
     pub fn parse(query: &str) -> Result<Self, String> {
         let initial = MEMBERS.map(String::from).to_vec();
         let cluster = DEFAULT_CLUSTER.into();
@@ -44,12 +45,12 @@ impl Address {
             Self { cluster, member: None, initial, hub: None, join: None, from: None };
         for pair in query.trim_start_matches('?').split(['&', '#']) {
             match pair.split_once('=') {
-                Some(("cluster", name)) => address.cluster = plain_name("cluster", name)?,
-                Some(("member", name)) => address.member = Some(plain_name("member", name)?),
+                Some(("cluster", name)) => address.cluster = validate_name("cluster", name)?,
+                Some(("member", name)) => address.member = Some(validate_name("member", name)?),
                 Some(("members", names)) => address.initial = member_names(names)?,
                 Some(("hub", url)) => address.hub = Some(hub_url(url)?),
-                Some(("join", key)) => address.join = Some(invitation(key)?),
-                Some(("from", name)) => address.from = person(name),
+                Some(("join", key)) => address.join = Some(validate_invitation(key)?),
+                Some(("from", name)) => address.from = sanitize_person_name(name),
                 // Other modules read the other parameters.
                 _ => {}
             }
@@ -71,24 +72,23 @@ impl Address {
         !self.initial.iter().any(|name| name == member)
     }
 
-    /// The address with which others join by this key. With `from`, it tells them who invites them.
+    /// The relative URL of the invitation with this key. `from` is the inviter's name, or empty.
     pub fn of_invitation(&self, key: &str, from: &str) -> String {
-        let from = person(from)
+        let from = sanitize_person_name(from)
             .map_or_else(String::new, |name| format!("&from={}", link::escaped(name.as_bytes())));
-        format!("?cluster={}{}#join={key}{from}", self.cluster, self.same_hub())
+        format!("?cluster={}{}#join={key}{from}", self.cluster, self.hub_parameter())
     }
 
-    /// Welcomes an invited user with the name of the cluster. `origin` is the address of the page
-    /// without its query.
+    /// The greeting for an invited user. `origin` is the page's URL without its query.
     pub fn welcome(&self, origin: &str) -> Option<String> {
         self.join.as_ref()?;
         let origin = self.hub.as_deref().unwrap_or(origin);
         let host = origin.split_once("://").map_or(origin, |(_, host)| host).trim_end_matches('/');
-        let who = self
+        let greeting = self
             .from
             .as_deref()
             .map_or("You are invited".into(), |name| format!("{name} invites you"));
-        Some(format!("{who} to the cluster “{}” at {host}.", self.cluster))
+        Some(format!("{greeting} to the cluster “{}” at {host}.", self.cluster))
     }
 
     /// Whether the address names a hub on the user's own machine.
@@ -125,7 +125,7 @@ impl Address {
         }
     }
 
-    /// The address of a page that runs only one member of the same cluster.
+    /// The relative URL of a page that runs only one member of the same cluster.
     pub fn of_member(&self, name: &str) -> String {
         let mut address = format!("?member={name}");
         if self.is_mixed() {
@@ -134,47 +134,44 @@ impl Address {
         if self.cluster != DEFAULT_CLUSTER {
             address += &format!("&cluster={}", self.cluster);
         }
-        address + &self.same_hub()
+        address + &self.hub_parameter()
     }
 
-    /// The address of a page of another cluster.
+    /// The relative URL of the page of another cluster.
     pub fn of_cluster(&self, name: &str) -> String {
-        format!("?cluster={name}{}", self.same_hub())
+        format!("?cluster={name}{}", self.hub_parameter())
     }
 
-    fn same_hub(&self) -> String {
+    fn hub_parameter(&self) -> String {
         self.hub.as_ref().map_or_else(String::new, |hub| format!("&hub={hub}"))
     }
 }
 
-/// Checks a name. Names become parts of paths, locks and addresses, so they consist of simple
-/// characters.
-fn plain_name(what: &str, name: &str) -> Result<String, String> {
+/// Names become parts of paths, lock names and URLs, so only a few characters are allowed.
+fn validate_name(kind: &str, name: &str) -> Result<String, String> {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     if name.is_empty() || !name.chars().all(plain) || name.chars().all(|c| c == '.') {
-        return Err(format!("A {what}'s name has letters, digits, '-', '_' and '.' only."));
+        return Err(format!("A {kind}'s name has letters, digits, '-', '_' and '.' only."));
     }
     if name.len() > NAME_CHARS {
-        return Err(format!("A {what}'s name has at most {NAME_CHARS} characters."));
+        return Err(format!("A {kind}'s name has at most {NAME_CHARS} characters."));
     }
     Ok(name.into())
 }
 
-/// Checks the key of an invitation.
-fn invitation(key: &str) -> Result<String, String> {
-    let wrong = "This invitation is not whole: copy all of the link.";
-    Invitation::read(key).map(|_| key.to_owned()).ok_or_else(|| wrong.to_owned())
+fn validate_invitation(key: &str) -> Result<String, String> {
+    let error = "This invitation is not whole: copy all of the link.";
+    Invitation::read(key).map(|_| key.to_owned()).ok_or_else(|| error.to_owned())
 }
 
-/// Checks the name of a person, which must be short and without characters that separate
-/// parameters.
-fn person(name: &str) -> Option<String> {
-    let fits = |c: &char| !c.is_control() && !matches!(c, '#' | '%');
-    let name: String = name.replace('&', "+").chars().filter(fits).take(NAME_CHARS).collect();
+/// Truncates a person's name, and removes characters that would break the URL.
+fn sanitize_person_name(name: &str) -> Option<String> {
+    let is_allowed = |c: &char| !c.is_control() && !matches!(c, '#' | '%');
+    let name: String = name.replace('&', "+").chars().filter(is_allowed).take(NAME_CHARS).collect();
     Some(name.trim().to_owned()).filter(|name| !name.is_empty())
 }
 
-/// Parses a hub's address as users write it, and changes its scheme to that of WebSockets.
+/// Parses a hub's URL, and converts its scheme to `ws` or `wss`.
 fn hub_url(url: &str) -> Result<String, String> {
     let (scheme, host) = url.split_once("://").unwrap_or(("http", url));
     let scheme = match scheme {
@@ -190,9 +187,9 @@ fn hub_url(url: &str) -> Result<String, String> {
     Ok(format!("{scheme}://{host}"))
 }
 
-/// Parses names with commas between them, and sorts them.
+/// Parses comma-separated names, and sorts them.
 fn member_names(names: &str) -> Result<Vec<String>, String> {
-    let names = names.split(',').map(|name| plain_name("member", name));
+    let names = names.split(',').map(|name| validate_name("member", name));
     let names: BTreeSet<String> = names.collect::<Result<_, _>>()?;
     match names.len() {
         ..=MEMBERS_MAX => Ok(names.into_iter().collect()),
@@ -207,7 +204,7 @@ mod tests {
     use super::*;
 
     fn parse(query: &str) -> Address {
-        Address::parse(query).expect("the query is good")
+        Address::parse(query).expect("the query is valid")
     }
 
     #[test]
@@ -252,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invited_user_reads_who_invites_to_what() {
+    fn the_greeting_names_the_inviter_and_the_cluster() {
         let key = "0123456789abcdef0123456789abcdef";
         let invited = |from: &str| {
             // The page receives its address without escapes.
@@ -289,8 +286,8 @@ mod tests {
             Address::parse(&format!("?member=1&members={}", names.join(",")))
         };
         assert!(many(MEMBERS_MAX).is_ok() && many(MEMBERS_MAX + 1).is_err());
-        for wrong in ["?members=1,2,a", "?member=3&members=1,2,a", "?member=1&members=1,a/b"] {
-            assert!(Address::parse(wrong).is_err(), "{wrong}");
+        for invalid in ["?members=1,2,a", "?member=3&members=1,2,a", "?member=1&members=1,a/b"] {
+            assert!(Address::parse(invalid).is_err(), "{invalid}");
         }
     }
 
@@ -305,8 +302,8 @@ mod tests {
             assert!(parse(&format!("?hub={own}")).has_own_hub(), "{own}");
         }
         assert!(!parse("?hub=https://a.example").has_own_hub() && !parse("").has_own_hub());
-        for wrong in ["", "http://", "ftp://a", "http://a/b", "a?b", "user@a"] {
-            assert!(hub(wrong).is_err(), "{wrong}");
+        for invalid in ["", "http://", "ftp://a", "http://a/b", "a?b", "user@a"] {
+            assert!(hub(invalid).is_err(), "{invalid}");
         }
         let address = parse("?hub=https://a.example&cluster=lab");
         for other in [address.of_member("2"), address.of_cluster("b")] {

@@ -1,11 +1,12 @@
-//! What the page says about an archive, and when it offers a backup instead.
+//! Describes the state of the archive, and decides when to offer the user a backup instead.
 
-/// The least time between two offers of a backup.
-const OFFER_PAUSE_MS: f64 = 60.0 * 60.0 * 1000.0;
+/// The minimum interval between two offers of a backup.
+const OFFER_INTERVAL_MS: f64 = 60.0 * 60.0 * 1000.0;
 
-/// Splits the status line of an archive: the time until which it is complete, and why it fails.
+/// Parses the archive's status line into the time up to which it is complete, and its error.
 pub fn read_status(line: &str) -> (Option<&str>, Option<&str>) {
-    let (state, failure) = line.split_once("; ").map_or((line, None), |it| (it.0, Some(it.1)));
+    let (state, failure) =
+        line.split_once("; ").map_or((line, None), |parts| (parts.0, Some(parts.1)));
     (state.strip_prefix("archived until "), failure)
 }
 
@@ -20,16 +21,16 @@ pub fn age(seconds: Option<u64>) -> String {
     format!("Every change older than {age} is archived.")
 }
 
-/// The text by which the browser remembers an offer.
+/// Encodes the time and the revision of an offer, for local storage.
 pub fn offered(now_ms: f64, revision: i64) -> String {
     format!("{} {revision}", now_ms as i64)
 }
 
 /// Whether to offer a backup. `last` is from [`offered`], or empty if the user wants no offers.
 pub fn is_offer_due(last: &str, now_ms: f64, revision: i64) -> bool {
-    last.split_once(' ').is_some_and(|(then_ms, saved)| {
-        let then_ms: i64 = then_ms.parse().unwrap_or(0);
-        saved.parse() != Ok(revision) && now_ms - then_ms as f64 >= OFFER_PAUSE_MS
+    last.split_once(' ').is_some_and(|(offered_ms, saved_revision)| {
+        let offered_ms: i64 = offered_ms.parse().unwrap_or(0);
+        saved_revision.parse() != Ok(revision) && now_ms - offered_ms as f64 >= OFFER_INTERVAL_MS
     })
 }
 
@@ -40,10 +41,10 @@ mod tests {
     #[test]
     fn a_backup_is_offered_after_an_hour_with_changes() {
         let last = offered(5.0, 7);
-        assert!(is_offer_due(&last, 5.0 + OFFER_PAUSE_MS, 8));
-        assert!(!is_offer_due(&last, 4.0 + OFFER_PAUSE_MS, 8));
-        assert!(!is_offer_due(&last, 5.0 + OFFER_PAUSE_MS, 7));
-        assert!(!is_offer_due("", 5.0 + OFFER_PAUSE_MS, 8));
+        assert!(is_offer_due(&last, 5.0 + OFFER_INTERVAL_MS, 8));
+        assert!(!is_offer_due(&last, 4.0 + OFFER_INTERVAL_MS, 8));
+        assert!(!is_offer_due(&last, 5.0 + OFFER_INTERVAL_MS, 7));
+        assert!(!is_offer_due("", 5.0 + OFFER_INTERVAL_MS, 8));
     }
 
     #[test]

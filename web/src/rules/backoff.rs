@@ -1,6 +1,6 @@
-//! Pauses between attempts, which grow with each failure.
+//! Exponential backoff.
 
-/// The first and the longest pause, in milliseconds.
+/// The range of the pauses between attempts, in milliseconds.
 #[derive(Clone, Copy, Debug)]
 pub struct Backoff {
     /// The pause before the second attempt.

@@ -12,7 +12,7 @@ use crate::rules::draft::Draft;
 /// The versions of an edited key. Version 0 means that the key does not exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Basis {
-    /// The version that the user has seen.
+    /// The last version that the user has seen.
     pub seen: KeyValue,
     /// The newest known version.
     pub now: KeyValue,
@@ -24,13 +24,13 @@ pub fn absent(key: Bytes, revision: i64) -> KeyValue {
 }
 
 impl Basis {
-    /// The newest version, which the user has seen.
+    /// The basis of a user who has seen the newest version, `kv`.
     pub fn of(kv: KeyValue) -> Self {
         Self { seen: kv.clone(), now: kv }
     }
 
-    /// Handles a change of the key. Returns true if the fields should show it, because the user has
-    /// not edited them.
+    /// Handles a change of the key. Returns true if the editor's fields should show the new value,
+    /// because the user has not edited them.
     pub fn merge(&mut self, kv: KeyValue, fields: &Draft) -> bool {
         if kv.mod_revision <= self.now.mod_revision {
             return false;
@@ -60,11 +60,11 @@ impl Basis {
 /// A transaction that puts a key if it is unchanged since the user saw it, and otherwise reads it.
 pub fn put(seen: &KeyValue, value: Bytes) -> TxnRequest {
     let key = seen.key.clone();
-    let is_there = seen.version > 0;
-    let revision = if is_there { seen.mod_revision } else { 0 };
+    let exists = seen.version > 0;
+    let revision = if exists { seen.mod_revision } else { 0 };
     let unchanged = TargetUnion::ModRevision(revision);
     // The key keeps its lease.
-    let ignore_lease = is_there && seen.lease != 0;
+    let ignore_lease = exists && seen.lease != 0;
     let put = PutRequest { key: key.clone(), value, ignore_lease, ..PutRequest::default() };
     let read = RangeRequest { key: key.clone(), ..RangeRequest::default() };
     TxnRequest {
@@ -74,7 +74,7 @@ pub fn put(seen: &KeyValue, value: Bytes) -> TxnRequest {
     }
 }
 
-/// The current version after such a transaction.
+/// The current version of the key, given the answer to a [`put`].
 pub fn after(seen: &KeyValue, value: Bytes, answer: &TxnResponse) -> KeyValue {
     let revision = answer.header.revision;
     if answer.succeeded {

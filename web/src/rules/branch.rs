@@ -7,10 +7,10 @@ use api::{Error, Message as _};
 
 use super::link;
 
-/// The most bytes of keys and values that a branch begins with. A tab holds them several times.
+/// The most bytes of keys and values in a new branch. The tab holds several copies in memory.
 pub const BYTES_MAX: usize = 200 * 1000 * 1000;
 
-/// What a branch is a copy of, and what was sent back from it.
+/// The origin of a branch, and the changes that were sent back to the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Record {
     /// The name of the branch, which is also that of its directory in this browser.
@@ -21,20 +21,22 @@ pub struct Record {
     pub revision: i64,
     /// The prefix of the copied keys.
     pub folder: String,
-    /// For each time that changes were sent back: the branch's revision then, and the revision that
-    /// they got in the cluster.
+    /// One pair each time changes were sent back: the branch's revision, and the resulting revision
+    /// of the cluster.
     pub sent: Vec<(i64, i64)>,
 }
 
 impl Record {
-    /// The record as a line, for the browser's local storage.
+    /// Encodes the record as a line, for the browser's local storage.
     pub fn line(&self) -> String {
         let Self { name, cluster, revision, folder, sent } = self;
         let line = format!("{name} {cluster} {revision} {}", link::escaped(folder.as_bytes()));
-        sent.iter().fold(line, |line, (here, there)| format!("{line} {here} {there}")) + "\n"
+        sent.iter()
+            .fold(line, |line, (in_branch, in_cluster)| format!("{line} {in_branch} {in_cluster}"))
+            + "\n"
     }
 
-    /// Reads such a line.
+    /// Parses a [`line`](Self::line).
     pub fn read(line: &str) -> Option<Self> {
         let mut fields = line.split(' ');
         let mut record = Self {
@@ -44,20 +46,20 @@ impl Record {
             folder: link::unescaped_text(fields.next()?)?,
             sent: Vec::new(),
         };
-        while let Some(here) = fields.next() {
-            record.sent.push((here.parse().ok()?, fields.next()?.parse().ok()?));
+        while let Some(in_branch) = fields.next() {
+            record.sent.push((in_branch.parse().ok()?, fields.next()?.parse().ok()?));
         }
         Some(record)
     }
 
-    /// What was copied, as text.
+    /// Describes the copied keys and their revision.
     pub fn describe(&self) -> String {
         let keys = if self.folder.is_empty() { "all keys" } else { &self.folder };
         format!("{keys} at revision {}", self.revision)
     }
 }
 
-/// The address of a new branch.
+/// The relative URL of a new branch.
 pub fn address(folder: &str, at: &str) -> String {
     let [folder, at] = [folder, at.trim()].map(|text| link::escaped(text.as_bytes()));
     format!("?branch&folder={folder}&at={at}")
@@ -68,7 +70,7 @@ pub fn backup(pairs: Vec<KeyValue>, revision: i64, leases: Vec<GrantedLease>) ->
     let mut order: Vec<(i64, usize)> =
         pairs.iter().map(|pair| pair.mod_revision).zip(0..).collect();
     order.sort_unstable();
-    let changes = order.chunk_by(|a, b| a.0 == b.0).flat_map(|same| same.iter().zip(0_u64..));
+    let changes = order.chunk_by(|a, b| a.0 == b.0).flat_map(|group| group.iter().zip(0_u64..));
     let rows = changes.map(|(&(main, index), sub)| HistoryRow {
         // This is the key of a change in etcd's database.
         key: [&main.to_be_bytes()[..], b"_", &sub.to_be_bytes()].concat().into(),
@@ -80,7 +82,7 @@ pub fn backup(pairs: Vec<KeyValue>, revision: i64, leases: Vec<GrantedLease>) ->
         .encode_to_vec()
 }
 
-/// The error for a request that would keep a branch from showing its changes.
+/// The error for a request that branches do not support.
 pub fn refusal(request: &Request) -> Option<Error> {
     let why = match request {
         Request::Compact(_) => "needs its history to show what has changed",
@@ -103,7 +105,7 @@ mod tests {
         assert_eq!(record.line(), format!("{line}\n"));
         assert_eq!(Record::read(line), Some(record));
         assert_eq!(
-            Record::read("b 1 7 ").map(|it| it.describe()).unwrap(),
+            Record::read("b 1 7 ").map(|parsed| parsed.describe()).unwrap(),
             "all keys at revision 7"
         );
         assert_eq!(Record::read("b 1"), None);

@@ -21,27 +21,27 @@ pub type Words = Vec<String>;
 /// Builds the transaction. The error is for the user.
 pub fn txn(guards: &[Words], then: &[Words], otherwise: &[Words]) -> Result<TxnRequest, String> {
     Ok(TxnRequest {
-        compare: guards.iter().map(|words| guard(words)).collect::<Result<_, _>>()?,
-        success: then.iter().map(|words| operation(words)).collect::<Result<_, _>>()?,
-        failure: otherwise.iter().map(|words| operation(words)).collect::<Result<_, _>>()?,
+        compare: guards.iter().map(|fields| guard(fields)).collect::<Result<_, _>>()?,
+        success: then.iter().map(|fields| operation(fields)).collect::<Result<_, _>>()?,
+        failure: otherwise.iter().map(|fields| operation(fields)).collect::<Result<_, _>>()?,
     })
 }
 
-fn guard(words: &[String]) -> Result<Compare, String> {
-    let [key, target, result, operand] = words else {
+fn guard(fields: &[String]) -> Result<Compare, String> {
+    let [key, target, result, operand] = fields else {
         return Err("A comparison lacks words.".into());
     };
     let number = || {
-        let wrong = |_| {
+        let not_a_number = |_| {
             format!("“{}” is not a number, which “{target}” is held against.", text::short(operand))
         };
         match operand.trim() {
             "" => Ok(0),
-            number => number.parse::<i64>().map_err(wrong),
+            number => number.parse::<i64>().map_err(not_a_number),
         }
     };
     let operand = match target.as_str() {
-        "value" => TargetUnion::Value(bytes_of(operand)),
+        "value" => TargetUnion::Value(to_bytes(operand)),
         "changed at" => TargetUnion::ModRevision(number()?),
         "created at" => TargetUnion::CreateRevision(number()?),
         _ => TargetUnion::Version(number()?),
@@ -52,24 +52,24 @@ fn guard(words: &[String]) -> Result<Compare, String> {
         ">" => CompareResult::Greater,
         _ => CompareResult::Equal,
     };
-    Ok(Compare::new(key_of(key)?, result, operand))
+    Ok(Compare::new(parse_key(key)?, result, operand))
 }
 
-fn operation(words: &[String]) -> Result<RequestOp, String> {
-    let [verb, key, value] = words else { return Err("An operation lacks words.".into()) };
-    let key = key_of(key)?;
+fn operation(fields: &[String]) -> Result<RequestOp, String> {
+    let [verb, key, value] = fields else { return Err("An operation lacks words.".into()) };
+    let key = parse_key(key)?;
     Ok(match verb.as_str() {
         "get" => RequestOp::Range(RangeRequest { key, ..RangeRequest::default() }),
         "delete" => RequestOp::DeleteRange(DeleteRangeRequest { key, ..<_>::default() }),
-        _ => RequestOp::Put(PutRequest { key, value: bytes_of(value), ..PutRequest::default() }),
+        _ => RequestOp::Put(PutRequest { key, value: to_bytes(value), ..PutRequest::default() }),
     })
 }
 
-fn key_of(text: &str) -> Result<Bytes, String> {
-    if text.is_empty() { Err("Each line needs a key.".into()) } else { Ok(bytes_of(text)) }
+fn parse_key(text: &str) -> Result<Bytes, String> {
+    if text.is_empty() { Err("Each line needs a key.".into()) } else { Ok(to_bytes(text)) }
 }
 
-fn bytes_of(text: &str) -> Bytes {
+fn to_bytes(text: &str) -> Bytes {
     Bytes::copy_from_slice(text.as_bytes())
 }
 
@@ -100,18 +100,18 @@ pub fn describe(answer: &TxnResponse) -> Vec<String> {
 mod tests {
     use super::*;
 
-    fn words(line: &str) -> Words {
+    fn fields(line: &str) -> Words {
         line.split('|').map(String::from).collect()
     }
 
     #[test]
     fn the_form_becomes_a_transaction() {
         let txn = txn(
-            &[words("a|version|=|1"), words("b|value|≠|x y")],
-            &[words("put|a|2"), words("delete|b|")],
-            &[words("get|a|")],
+            &[fields("a|version|=|1"), fields("b|value|≠|x y")],
+            &[fields("put|a|2"), fields("delete|b|")],
+            &[fields("get|a|")],
         );
-        let txn = txn.expect("it is good");
+        let txn = txn.expect("the form is valid");
         assert_eq!(txn.compare[0].operand(), TargetUnion::Version(1));
         assert_eq!(txn.compare[1].operand(), TargetUnion::Value("x y".into()));
         assert_eq!((txn.success.len(), txn.failure.len()), (2, 1));
@@ -119,8 +119,8 @@ mod tests {
 
     #[test]
     fn errors_are_reported() {
-        let wrong = |guard: &str, op: &str| txn(&[words(guard)], &[words(op)], &[]).unwrap_err();
-        assert!(wrong("a|version|=|x", "get|a|").contains("“x” is not a number"));
-        assert!(wrong("a|version|=|", "get||").contains("needs a key"));
+        let error = |guard: &str, op: &str| txn(&[fields(guard)], &[fields(op)], &[]).unwrap_err();
+        assert!(error("a|version|=|x", "get|a|").contains("“x” is not a number"));
+        assert!(error("a|version|=|", "get||").contains("needs a key"));
     }
 }

@@ -1,13 +1,12 @@
 //! Shows bytes as text, and parses them back.
 //!
 //! Text is shown as it is. Other bytes and invisible characters are written as escapes: `\xff` is a
-//! byte, `
-//! `, `\r` and `\t` have their usual meaning, and `\\` is a backslash. [`unescape`] returns exactly
-//! the bytes that were passed to [`escape`].
+//! byte, `\n`, `\r` and `\t` have their usual meaning, and `\\` is a backslash. [`unescape`] is the
+//! inverse of [`escape`].
 
 use std::fmt::Write as _;
 
-/// The most characters of a value in a row.
+/// The most characters of a value that a row of the key list shows.
 const HEAD_CHARS: usize = 200;
 
 /// Bytes as readable text.
@@ -40,19 +39,19 @@ pub fn key_text(key: &[u8]) -> Option<&str> {
 
 /// The value as text, if a multi-line field can contain it unchanged and show all of it.
 pub fn value_text(value: &[u8]) -> Option<&str> {
-    std::str::from_utf8(value).ok().filter(|text| !text.chars().any(is_unseen))
+    std::str::from_utf8(value).ok().filter(|text| !text.chars().any(is_invisible))
 }
 
 /// The beginning of a value, as long as a row can show.
 pub fn head(value: &[u8]) -> Readable {
     // A character has at most four bytes.
     let start = &value[..value.len().min(HEAD_CHARS * 4)];
-    let whole = match std::str::from_utf8(start) {
+    let complete = match std::str::from_utf8(start) {
         // If the cut has split a character, its first part is omitted.
         Err(e) if start.len() < value.len() && e.error_len().is_none() => &start[..e.valid_up_to()],
         _ => start,
     };
-    let mut shown = readable_value(whole);
+    let mut shown = readable_value(complete);
     if let Some((cut, _)) = shown.text.char_indices().nth(HEAD_CHARS) {
         shown.text.truncate(cut);
     }
@@ -68,13 +67,13 @@ pub fn blanks(text: &str) -> (&str, &str, &str) {
 
 /// Whether a character is invisible: a control character other than a line end or a tab, a
 /// character without width, or one that changes the direction of the text.
-fn is_unseen(c: char) -> bool {
-    let turns = matches!(
+fn is_invisible(c: char) -> bool {
+    let changes_direction = matches!(
         c,
         '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}'
     );
     let has_no_width = matches!(c, '\u{200b}' | '\u{2060}' | '\u{feff}');
-    turns || has_no_width || (c.is_control() && !matches!(c, '\n' | '\t'))
+    changes_direction || has_no_width || (c.is_control() && !matches!(c, '\n' | '\t'))
 }
 
 /// Writes bytes as text with escapes.
@@ -87,7 +86,7 @@ pub fn escape(bytes: &[u8]) -> String {
                 '\n' => text.push_str(r"\n"),
                 '\r' => text.push_str(r"\r"),
                 '\t' => text.push_str(r"\t"),
-                c if is_unseen(c) => push_hex(&mut text, c.encode_utf8(&mut [0; 4]).as_bytes()),
+                c if is_invisible(c) => push_hex(&mut text, c.encode_utf8(&mut [0; 4]).as_bytes()),
                 c => text.push(c),
             }
         }
@@ -110,7 +109,7 @@ pub fn unescape(text: &str) -> Result<Vec<u8>, String> {
     while let Some(at) = rest.find('\\') {
         bytes.extend_from_slice(&rest.as_bytes()[..at]);
         let escape = &rest[at + 1..];
-        let (byte, length) = read_escape(escape).ok_or_else(|| no_escape(escape))?;
+        let (byte, length) = read_escape(escape).ok_or_else(|| invalid_escape_error(escape))?;
         bytes.push(byte);
         rest = &escape[length..];
     }
@@ -134,7 +133,7 @@ fn hex(digit: u8) -> Option<u8> {
     char::from(digit).to_digit(16).map(|value| value as u8)
 }
 
-fn no_escape(text: &str) -> String {
+fn invalid_escape_error(text: &str) -> String {
     let shown: String = text.chars().take(if text.starts_with('x') { 3 } else { 1 }).collect();
     format!(
         r"\{shown} is not an escape. A byte is \x and two digits from 0 to f, a backslash is \\."
@@ -154,9 +153,7 @@ mod tests {
 
     #[test]
     fn characters_that_a_field_changes_are_escaped() {
-        // A single-line field removes line ends, and a multi-line field changes \r
-        //  to
-        // .
+        // A single-line field removes line ends, and a multi-line field changes `\r\n` to `\n`.
         assert_eq!(readable_key(b"nl\nkey").text, r"nl\nkey");
         assert_eq!(readable_value(b"a\r\nb").text, r"a\r\nb");
         assert_eq!(value_text(b"a\n\tb"), Some("a\n\tb"));
@@ -184,8 +181,8 @@ mod tests {
     fn invalid_escapes_are_named() {
         assert_eq!(unescape(r"a\x4Ab\t"), Ok(b"a\x4ab\t".to_vec()));
         for (text, named) in [(r"\q", r"\q is"), (r"\xf", r"\xf is"), (r"\xzé", r"\xzé is")] {
-            let wrong = unescape(text).expect_err(text);
-            assert!(wrong.starts_with(named), "{wrong}");
+            let error = unescape(text).expect_err(text);
+            assert!(error.starts_with(named), "{error}");
         }
         assert!(unescape("at the end \\").is_err());
     }

@@ -1,4 +1,4 @@
-//! The card that shows the state of a member.
+//! Derives a member's card: the box on the page with the member's state and buttons.
 
 use api::identity::ClusterId;
 use api::report::{MemberReport, Role};
@@ -7,7 +7,7 @@ use crate::rules::lifecycle::{Lifecycle, Phase, Storage};
 use crate::rules::plan::Binding;
 use crate::rules::text;
 
-/// Everything that is known about a member.
+/// The inputs from which a member's card is derived.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Facts {
     /// The member's state in this page, if this page holds its lock.
@@ -16,21 +16,21 @@ pub struct Facts {
     pub lock_elsewhere: bool,
     /// Whether the member is connected to the hub.
     pub present: bool,
-    /// Whether the leader has a link to it, perhaps by another relay than that of this page.
+    /// Whether the leader has a link to the member, possibly through another relay.
     pub follows: bool,
     /// The newest report of the member's current run.
     pub report: Option<MemberReport>,
-    /// The cluster that owns the name.
+    /// The cluster to which the hub has bound the cluster name.
     pub binding: Binding,
     /// Whether the member's data is or was in this browser.
     pub is_home: bool,
-    /// Whether this browser gives the page no files.
+    /// Whether this browser denies the page access to files.
     pub no_files: bool,
     /// Whether this page may run members at all.
     pub may_host: bool,
 }
 
-/// The state of a card. Attributes contain its name.
+/// The state of a member, as its card shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
     /// The member leads.
@@ -41,7 +41,7 @@ pub enum State {
     Candidate,
     /// The member does not run.
     Stopped,
-    /// The member waits for something before it can run.
+    /// The member is starting or stopping, or waits for the hub or its peers.
     Waiting,
     /// The member's peers or the hub refuse it.
     Refused,
@@ -64,13 +64,13 @@ pub enum Location {
     Server,
     /// In another server.
     OtherServer,
-    /// In a server, but it is not known in which one.
+    /// In an unknown server.
     SomeServer,
-    /// Nowhere.
+    /// The member does not run.
     Nowhere,
 }
 
-/// A card.
+/// The contents of a member's card.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Card {
     /// The member's state.
@@ -135,8 +135,8 @@ pub(super) fn state_text(state: State, text: &str, note: Option<String>) -> Stat
 /// Creates the card of a member.
 pub fn card(facts: &Facts) -> Card {
     let (state, text, note) = match &facts.lifecycle {
-        Some(lifecycle) => hosted(lifecycle, facts.report.as_ref()),
-        None => unhosted(facts),
+        Some(lifecycle) => hosted_state(lifecycle, facts.report.as_ref()),
+        None => unhosted_state(facts),
     };
     let location = location(facts);
     let nowhere = location == Location::Nowhere;
@@ -161,7 +161,7 @@ pub fn card(facts: &Facts) -> Card {
 }
 
 /// The state of a member whose lock this page holds.
-fn hosted(lifecycle: &Lifecycle, report: Option<&MemberReport>) -> StateText {
+fn hosted_state(lifecycle: &Lifecycle, report: Option<&MemberReport>) -> StateText {
     match &lifecycle.phase {
         Phase::Held => state_text(State::Waiting, "waiting", Some("Waits for the hub.".into())),
         Phase::Starting => state_text(State::Waiting, "starting", None),
@@ -180,12 +180,12 @@ fn hosted(lifecycle: &Lifecycle, report: Option<&MemberReport>) -> StateText {
             state_text(State::Stopped, "stopped", Some(note.into()))
         }
         Phase::Crashed { reason } => {
-            let note = format!("{} It is started again in a moment.", full_stop(reason));
+            let note = format!("{} It is started again in a moment.", as_sentence(reason));
             state_text(State::Waiting, "crashed", Some(note))
         }
-        Phase::Halted(reason) => state_text(State::Stopped, "halted", Some(full_stop(reason))),
+        Phase::Halted(reason) => state_text(State::Stopped, "halted", Some(as_sentence(reason))),
         Phase::Failed(reason) => {
-            state_text(State::Stopped, "cannot start", Some(full_stop(reason)))
+            state_text(State::Stopped, "cannot start", Some(as_sentence(reason)))
         }
         Phase::Lost => state_text(State::Lost, "lost", Some(LOST.into())),
     }
@@ -206,13 +206,13 @@ pub(super) fn reported(report: &MemberReport) -> StateText {
             let note = format!("Waits for {}.", text::members(awaited));
             state_text(State::Waiting, "waiting", Some(note))
         }
-        Role::Refused(reason) => state_text(State::Refused, "refused", Some(full_stop(reason))),
-        Role::Halted(reason) => state_text(State::Stopped, "halted", Some(full_stop(reason))),
+        Role::Refused(reason) => state_text(State::Refused, "refused", Some(as_sentence(reason))),
+        Role::Halted(reason) => state_text(State::Stopped, "halted", Some(as_sentence(reason))),
     }
 }
 
 /// The state of a member that does not run in this page.
-fn unhosted(facts: &Facts) -> StateText {
+fn unhosted_state(facts: &Facts) -> StateText {
     if facts.present {
         return match &facts.report {
             Some(report) => reported(report),
@@ -230,12 +230,12 @@ fn unhosted(facts: &Facts) -> StateText {
         };
     }
     match facts.binding {
-        Binding::Bound(_) if !facts.is_home => not_here(facts.no_files),
+        Binding::Bound(_) if !facts.is_home => without_local_data(facts.no_files),
         _ => state_text(State::Stopped, "not running", None),
     }
 }
 
-fn not_here(no_files: bool) -> StateText {
+fn without_local_data(no_files: bool) -> StateText {
     if no_files {
         return state_text(State::Lost, "lost", Some(LOST.into()));
     }
@@ -254,7 +254,7 @@ fn location(facts: &Facts) -> Location {
     }
 }
 
-fn full_stop(reason: &str) -> String {
+fn as_sentence(reason: &str) -> String {
     let text = text::sentence(reason);
     if text.ends_with(['.', '!', '?']) { text } else { text + "." }
 }
@@ -376,9 +376,9 @@ mod tests {
 
     #[test]
     fn remote_members_show_the_reports_from_the_hub() {
-        let far = card(&Facts { follows: true, ..facts() });
-        assert_eq!((far.state, far.location), (State::Follower, Location::OtherBrowser));
-        assert!(!far.remove, "it runs");
+        let remote = card(&Facts { follows: true, ..facts() });
+        assert_eq!((remote.state, remote.location), (State::Follower, Location::OtherBrowser));
+        assert!(!remote.remove, "it runs");
         let elsewhere = Facts { present: true, report: report(Role::Follower), ..facts() };
         assert_eq!(card(&elsewhere).location, Location::OtherBrowser);
         let tab = Facts { lock_elsewhere: true, ..elsewhere };

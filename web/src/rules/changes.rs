@@ -37,7 +37,7 @@ impl Change {
         }
     }
 
-    /// The transaction that takes this change back in the branch.
+    /// The transaction that reverts this change in the branch.
     pub fn revert(&self) -> TxnRequest {
         TxnRequest { success: vec![self.write(self.base.as_ref())], ..<_>::default() }
     }
@@ -85,8 +85,8 @@ impl Changes {
         self.keys.values().filter(|change| change.differs())
     }
 
-    /// Writes all changes if the cluster still has the expected version of each key. Otherwise it
-    /// reads these keys.
+    /// A transaction that writes all changes if the cluster still has the expected version of each
+    /// key, and otherwise reads these keys.
     pub fn txn(&self) -> TxnRequest {
         let mut txn = TxnRequest::default();
         for change in self.iter() {
@@ -101,10 +101,11 @@ impl Changes {
     /// A warning if the changes exceed etcd's default limits for a transaction.
     pub fn excess(&self) -> Option<String> {
         let count = self.iter().count();
-        let (has, limit, flag) = if count > limits::TXN_OPS {
+        let (amount, limit, flag) = if count > limits::TXN_OPS {
             (text::keys(count as u64), limits::TXN_OPS.to_string(), "max-txn-ops")
         } else {
-            let bytes = Some(self.txn().encoded_len()).filter(|it| *it > limits::REQUEST_BYTES)?;
+            let bytes =
+                Some(self.txn().encoded_len()).filter(|length| *length > limits::REQUEST_BYTES)?;
             (
                 text::size(bytes as u64),
                 text::size(limits::REQUEST_BYTES as u64),
@@ -112,13 +113,13 @@ impl Changes {
             )
         };
         Some(format!(
-            "These changes have {has}, and a transaction holds {limit}. The cluster will refuse \
+            "These changes have {amount}, and a transaction holds {limit}. The cluster will refuse \
              them, unless it runs with a higher --{flag}."
         ))
     }
 }
 
-/// The keys because of which [`Changes::txn`] has failed.
+/// The keys whose comparisons in [`Changes::txn`] have failed.
 pub fn conflicts(txn: &TxnRequest, answer: &TxnResponse) -> Vec<Bytes> {
     let conflict = |(compare, read): (&Compare, &ResponseOp)| match read {
         ResponseOp::Range(read) if compare.operand() == mod_revision(read.kvs.first()) => None,

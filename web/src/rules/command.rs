@@ -1,4 +1,4 @@
-//! The command of etcdctl that does the same as an action of the user.
+//! Formats the etcdctl commands that are equivalent to the user's actions.
 
 use api::kv::{
     Compare, CompareResult, CompareTarget, KeyValue, RequestOp, TargetUnion, TxnRequest,
@@ -8,23 +8,23 @@ use crate::rules::bytes;
 use crate::rules::scope::Scope;
 
 /// The most characters of a value in a command. A longer value is passed as a file.
-const VALUE_CHARS: usize = 1000;
+const VALUE_CHARS_MAX: usize = 1000;
 
 /// The command that lists keys.
 pub fn list(scope: &Scope) -> String {
     let keys = match scope.prefix.as_str() {
         "" => "get \"\" --from-key".into(),
-        prefix => format!("get {} --prefix", word(prefix.as_bytes())),
+        prefix => format!("get {} --prefix", quote(prefix.as_bytes())),
     };
-    format!("{keys} --keys-only{}", at(scope.revision, scope.serializable))
+    format!("{keys} --keys-only{}", read_flags(scope.revision, scope.serializable))
 }
 
 /// The command that reads one key.
 pub fn get(key: &[u8], revision: Option<i64>, serializable: bool) -> String {
-    format!("get {}{}", word(key), at(revision, serializable))
+    format!("get {}{}", quote(key), read_flags(revision, serializable))
 }
 
-fn at(revision: Option<i64>, serializable: bool) -> String {
+fn read_flags(revision: Option<i64>, serializable: bool) -> String {
     let revision = revision.map_or_else(String::new, |revision| format!(" --rev={revision}"));
     revision + if serializable { " --consistency=s" } else { "" }
 }
@@ -32,28 +32,28 @@ fn at(revision: Option<i64>, serializable: bool) -> String {
 /// The command that puts a key.
 pub fn put(kv: &KeyValue) -> String {
     let flag = if kv.lease != 0 { " --ignore-lease" } else { "" };
-    match bytes::escape(&kv.value).len() > VALUE_CHARS {
-        true => format!("put{flag} {} < FILE", word(&kv.key)),
-        false => format!("put{flag} {}", text(&[&kv.key, &kv.value])),
+    match bytes::escape(&kv.value).len() > VALUE_CHARS_MAX {
+        true => format!("put{flag} {} < FILE", quote(&kv.key)),
+        false => format!("put{flag} {}", arguments(&[&kv.key, &kv.value])),
     }
 }
 
 /// The command that deletes a key, or all keys that start with it.
 pub fn delete(key: &[u8], prefix: bool) -> String {
-    format!("del {}{}", text(&[key]), if prefix { " --prefix" } else { "" })
+    format!("del {}{}", arguments(&[key]), if prefix { " --prefix" } else { "" })
 }
 
 /// The command that watches the keys with a prefix.
 pub fn watch(prefix: &str, revision: i64) -> String {
-    format!("watch {} --prefix --rev={revision}", word(prefix.as_bytes()))
+    format!("watch {} --prefix --rev={revision}", quote(prefix.as_bytes()))
 }
 
 /// The command for a transaction, which etcdctl reads line by line.
 pub fn txn(txn: &TxnRequest) -> String {
     let compares = txn.compare.iter().map(|compare| guard(compare) + "\n");
     let ops = |ops: &[RequestOp]| ops.iter().map(|op| operation(op) + "\n").collect::<String>();
-    let (then, or) = (ops(&txn.success), ops(&txn.failure));
-    format!("txn <<'END'\n{}\n{then}\n{or}\nEND", compares.collect::<String>())
+    let (then, otherwise) = (ops(&txn.success), ops(&txn.failure));
+    format!("txn <<'END'\n{}\n{then}\n{otherwise}\nEND", compares.collect::<String>())
 }
 
 fn guard(compare: &Compare) -> String {
@@ -82,24 +82,24 @@ fn guard(compare: &Compare) -> String {
 }
 
 fn operation(op: &RequestOp) -> String {
-    let word = |bytes: &[u8]| format!("\"{}\"", bytes::escape(bytes).replace('"', "\\\""));
+    let quote = |bytes: &[u8]| format!("\"{}\"", bytes::escape(bytes).replace('"', "\\\""));
     match op {
-        RequestOp::Range(range) => format!("get {}", word(&range.key)),
-        RequestOp::Put(put) => format!("put {} {}", word(&put.key), word(&put.value)),
-        RequestOp::DeleteRange(delete) => format!("del {}", word(&delete.key)),
+        RequestOp::Range(range) => format!("get {}", quote(&range.key)),
+        RequestOp::Put(put) => format!("put {} {}", quote(&put.key), quote(&put.value)),
+        RequestOp::DeleteRange(delete) => format!("del {}", quote(&delete.key)),
         RequestOp::Txn(_) | RequestOp::Nothing => String::new(),
     }
 }
 
 /// The arguments after the flags. If one begins with a dash, `--` prevents it from being parsed as
 /// a flag.
-fn text(all: &[&[u8]]) -> String {
-    let dash = if all.iter().any(|word| word.starts_with(b"-")) { "-- " } else { "" };
-    dash.to_owned() + &all.iter().map(|bytes| word(bytes)).collect::<Vec<_>>().join(" ")
+fn arguments(all: &[&[u8]]) -> String {
+    let dash = if all.iter().any(|argument| argument.starts_with(b"-")) { "-- " } else { "" };
+    dash.to_owned() + &all.iter().map(|bytes| quote(bytes)).collect::<Vec<_>>().join(" ")
 }
 
 /// One argument, quoted for a shell.
-fn word(bytes: &[u8]) -> String {
+fn quote(bytes: &[u8]) -> String {
     let plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"_./:@%+=,-".contains(byte);
     match std::str::from_utf8(bytes) {
         Ok(text) if !text.is_empty() && bytes.iter().all(plain) => text.into(),
@@ -126,7 +126,7 @@ mod tests {
         assert_eq!(put(&kv(b"k", b"it's \xff")), r"put k $'it\'s \xff'");
         assert_eq!(put(&kv(b"k", b"")), "put k ''");
         assert_eq!(delete(b"app/", true), "del app/ --prefix");
-        let scope = Scope::parse("", "7", true).expect("it is good");
+        let scope = Scope::parse("", "7", true).expect("the scope is valid");
         assert_eq!(list(&scope), "get \"\" --from-key --keys-only --rev=7 --consistency=s");
     }
 

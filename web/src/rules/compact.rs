@@ -4,8 +4,7 @@ use api::{Code, Error};
 
 use crate::rules::outcome;
 
-/// Whether the outcome of a compaction is unknown. It can be determined by a second request for the
-/// same revision.
+/// Whether the outcome of a compaction is unknown. Repeating the request resolves that.
 pub fn is_unknown(result: Result<(), &Error>) -> bool {
     result.is_err_and(|error| error.code() == Code::Unavailable)
 }

@@ -1,9 +1,9 @@
-//! The names under which lessons count the requests of this page.
+//! Classifies the requests of this page, so that lessons can count them.
 
 use api::error::Error;
 use api::session::{Request, Response};
 
-/// The name under which lessons count a request: `gets`, `old gets` and so on.
+/// The kind of a request: `gets`, `old gets` and so on.
 pub fn name(request: &Request) -> &'static str {
     match request {
         Request::Range(range) if range.serializable => "serializable gets",
@@ -20,7 +20,7 @@ pub fn name(request: &Request) -> &'static str {
     }
 }
 
-/// The name to count once the request is answered.
+/// The counter to increment for an answered request. `name` is the request's kind.
 pub fn count(name: &'static str, result: &Result<Response, Error>) -> &'static str {
     match result {
         Ok(Response::Txn(txn)) if !txn.succeeded => "refused transactions",

@@ -4,10 +4,10 @@ use crate::rules::{bytes, json};
 
 /// The most lines of a value that are compared with the other's. If there are more, all lines are
 /// shown as replaced.
-const LINES: usize = 1000;
+const LINES_MAX: usize = 1000;
 
 /// The number of equal lines around a difference.
-const AROUND: usize = 2;
+const CONTEXT_LINES: usize = 2;
 
 /// A line of the comparison.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,15 +38,16 @@ pub fn diff(old: &[u8], new: &[u8]) -> Vec<Line> {
     let tail = old_rest.iter().rev().zip(new_rest.iter().rev()).take_while(|(a, b)| a == b).count();
     let same = |line: &&str| Line::Same((*line).into());
     let mut lines: Vec<Line> = old[..head].iter().map(same).collect();
-    lines.extend(changed(&old_rest[..old_rest.len() - tail], &new_rest[..new_rest.len() - tail]));
+    lines
+        .extend(diff_lines(&old_rest[..old_rest.len() - tail], &new_rest[..new_rest.len() - tail]));
     lines.extend(old[old.len() - tail..].iter().map(same));
-    fold(lines)
+    collapse(lines)
 }
 
 /// Finds the longest common subsequence. All other lines are old or new.
-fn changed(old: &[&str], new: &[&str]) -> Vec<Line> {
+fn diff_lines(old: &[&str], new: &[&str]) -> Vec<Line> {
     let (rows, columns) = (old.len(), new.len());
-    let is_long = rows > LINES || columns > LINES;
+    let is_long = rows > LINES_MAX || columns > LINES_MAX;
     // The length of the longest common subsequence of `old[a..]` and `new[b..]`, for each `a` and
     // `b`.
     let mut common = vec![0_u16; if is_long { 0 } else { (rows + 1) * (columns + 1) }];
@@ -78,11 +79,11 @@ fn changed(old: &[&str], new: &[&str]) -> Vec<Line> {
 }
 
 /// Omits equal lines that are not near a difference.
-fn fold(lines: Vec<Line>) -> Vec<Line> {
+fn collapse(lines: Vec<Line>) -> Vec<Line> {
     let differs: Vec<bool> = lines.iter().map(|line| !matches!(line, Line::Same(_))).collect();
     let near = |at: usize| {
-        let end = (at + AROUND + 1).min(differs.len());
-        differs[at.saturating_sub(AROUND)..end].contains(&true)
+        let end = (at + CONTEXT_LINES + 1).min(differs.len());
+        differs[at.saturating_sub(CONTEXT_LINES)..end].contains(&true)
     };
     let mut folded = Vec::new();
     for (at, line) in lines.into_iter().enumerate() {

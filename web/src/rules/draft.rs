@@ -1,5 +1,5 @@
-//! The form for a put, with a key and a value, as text or with escapes. In both cases it keeps the
-//! exact bytes.
+//! The editor's key and value fields. They show bytes as plain text or with escapes, and convert
+//! back to exactly the same bytes.
 
 use api::Bytes;
 use api::kv::KeyValue;
@@ -24,7 +24,7 @@ pub enum Field {
     Key,
     /// The value.
     Value,
-    /// The choice of escapes.
+    /// The checkbox that turns escapes on.
     Escapes,
 }
 
@@ -59,7 +59,7 @@ impl Draft {
         if !self.escapes {
             return Ok(Bytes::copy_from_slice(text.as_bytes()));
         }
-        bytes::unescape(text).map(Bytes::from).map_err(|wrong| (field, wrong))
+        bytes::unescape(text).map(Bytes::from).map_err(|error| (field, error))
     }
 
     /// Converts both fields to text with or without escapes.
@@ -112,7 +112,7 @@ mod tests {
         assert_eq!(draft(b"json", br"a\x41").value, r"a\x41");
         let binary = draft(b"bin", b"\\\xff");
         assert_eq!((binary.value.as_str(), binary.escapes), (r"\\\xff", true));
-        let (field, _) = binary.respelled(false).expect_err("it is not text");
+        let (field, _) = binary.respelled(false).expect_err("the value is not text");
         assert_eq!(field, Field::Escapes);
     }
 

@@ -23,10 +23,10 @@ const VERSION: u32 = 1;
 
 /// The longest line in bytes: the largest request that a member accepts, in base64, which is a
 /// third longer.
-pub const LINE_BYTES: usize = (REQUEST_BYTES + REQUEST_OVERHEAD_BYTES) * 4 / 3 + 1024;
+pub const LINE_BYTES_MAX: usize = (REQUEST_BYTES + REQUEST_OVERHEAD_BYTES) * 4 / 3 + 1024;
 
 /// The beginning of the last line, which no other line has.
-const LAST_LINE: &[u8] = b"{\"keys\"";
+const LAST_LINE_PREFIX: &[u8] = b"{\"keys\"";
 
 #[derive(Serialize, Deserialize)]
 struct Head<'a> {
@@ -94,37 +94,37 @@ impl Writer {
         self.line(&End { keys, sha256 })
     }
 
-    fn line(&mut self, of: &impl Serialize) -> String {
-        let mut line = serde_json::to_string(of).expect("strings and numbers are always JSON");
+    fn line(&mut self, record: &impl Serialize) -> String {
+        let mut line = serde_json::to_string(record).expect("strings and numbers are always JSON");
         line.push('\n');
         self.hash.update(&line);
         line
     }
 }
 
-/// Reads a file in pieces. Errors are sentences with the number of the line.
+/// Parses a file incrementally. Errors are messages for the user, with the line number.
 #[derive(Default)]
 pub struct Reader {
     hash: Sha256,
     /// The beginning of an incomplete line.
-    part: Vec<u8>,
+    partial_line: Vec<u8>,
     lines: u64,
     keys: u64,
     ended: bool,
 }
 
 impl Reader {
-    /// Handles more bytes of the file. Returns the pairs in the lines that are now complete.
+    /// Consumes more bytes of the file. Returns the pairs in the lines that are now complete.
     pub fn take(&mut self, bytes: &[u8]) -> Result<Vec<(Bytes, Bytes)>, String> {
         let mut pairs = Vec::new();
         let mut rest = bytes;
         while let Some(end) = rest.iter().position(|byte| *byte == b'\n') {
-            self.part.extend_from_slice(&rest[..=end]);
+            self.partial_line.extend_from_slice(&rest[..=end]);
             rest = &rest[end + 1..];
             pairs.extend(self.read_line()?);
         }
-        self.part.extend_from_slice(rest);
-        match self.part.len() > LINE_BYTES {
+        self.partial_line.extend_from_slice(rest);
+        match self.partial_line.len() > LINE_BYTES_MAX {
             true => Err(format!("Line {} is longer than any key can be.", self.lines + 1)),
             false => Ok(pairs),
         }
@@ -132,41 +132,41 @@ impl Reader {
 
     /// Parses a complete line.
     fn read_line(&mut self) -> Result<Option<(Bytes, Bytes)>, String> {
-        let line = std::mem::take(&mut self.part);
+        let line = std::mem::take(&mut self.partial_line);
         self.lines += 1;
-        let line = as_written(&line, self.lines);
-        self.line(&line).map_err(|why| self.wrong(&why))
+        let line = normalize_line(&line, self.lines);
+        self.parse_line(&line).map_err(|why| self.error_at_line(&why))
     }
 
-    /// Ends the file. Returns the number of keys.
+    /// Checks that the file is complete. Returns the number of keys.
     pub fn end(mut self) -> Result<u64, String> {
         // An editor may have removed the line end of the last line. No other line may be the end.
-        if self.part.starts_with(LAST_LINE) && self.part.ends_with(b"}") {
+        if self.partial_line.starts_with(LAST_LINE_PREFIX) && self.partial_line.ends_with(b"}") {
             self.read_line()?;
         }
         match (self.ended, self.lines) {
-            (true, _) if self.part.is_empty() => Ok(self.keys),
+            (true, _) if self.partial_line.is_empty() => Ok(self.keys),
             (false, 0) => Err("This is not an export fileed cluster.".into()),
             _ => Err("The file is cut off: its last line is missing. Export it again.".into()),
         }
     }
 
-    fn wrong(&self, why: &str) -> String {
+    fn error_at_line(&self, why: &str) -> String {
         match self.lines {
             1 => format!("This is not an export fileed cluster: {why}."),
             line => format!("Line {line} is damaged: {why}."),
         }
     }
 
-    fn line(&mut self, line: &[u8]) -> Result<Option<(Bytes, Bytes)>, String> {
+    fn parse_line(&mut self, line: &[u8]) -> Result<Option<(Bytes, Bytes)>, String> {
         if self.ended {
             let is_blank = line.trim_ascii().is_empty();
             return if is_blank { Ok(None) } else { Err("it comes after the end".into()) };
         }
         if self.lines == 1 {
-            self.head(line)?;
-        } else if line.starts_with(LAST_LINE) {
-            return self.last(line).map(|()| None);
+            self.check_first_line(line)?;
+        } else if line.starts_with(LAST_LINE_PREFIX) {
+            return self.check_last_line(line).map(|()| None);
         }
         self.hash.update(line);
         if self.lines == 1 {
@@ -178,7 +178,7 @@ impl Reader {
         Ok(Some((bytes(&pair.key)?.into(), bytes(&pair.value)?.into())))
     }
 
-    fn head(&self, line: &[u8]) -> Result<(), String> {
+    fn check_first_line(&self, line: &[u8]) -> Result<(), String> {
         if line.starts_with(b"\xff\xfe") || line.starts_with(b"\xfe\xff") {
             return Err("it was saved as UTF-16. Save it as UTF-8".into());
         }
@@ -193,7 +193,7 @@ impl Reader {
         }
     }
 
-    fn last(&mut self, line: &[u8]) -> Result<(), String> {
+    fn check_last_line(&mut self, line: &[u8]) -> Result<(), String> {
         let end: End =
             serde_json::from_slice(line).map_err(|_| "it is not a valid last line".to_owned())?;
         if end.keys != self.keys.to_string() {
@@ -209,7 +209,7 @@ impl Reader {
 
 /// Restores a line as it was exported. Editors and mail programs on Windows may have added a byte
 /// order mark to the first line, and a carriage return to each.
-fn as_written(line: &[u8], number: u64) -> Cow<'_, [u8]> {
+fn normalize_line(line: &[u8], number: u64) -> Cow<'_, [u8]> {
     let unmarked = line.strip_prefix(b"\xef\xbb\xbf").filter(|_| number == 1).unwrap_or(line);
     match unmarked.strip_suffix(b"\n").unwrap_or(unmarked) {
         text if text.ends_with(b"\r") => [&text[..text.len() - 1], b"\n"].concat().into(),
@@ -302,20 +302,20 @@ mod tests {
         }
         let utf16: Vec<u8> =
             format!("\u{feff}{file}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-        let message = read(&utf16, 64).expect_err("refuses");
+        let message = read(&utf16, 64).expect_err("the file is invalid");
         assert!(message.contains("saved as UTF-16"), "{message}");
     }
 
     #[test]
     fn other_files_are_refused_with_a_reason() {
-        let message = |file: &str| read(file.as_bytes(), 64).expect_err("refuses");
+        let message = |file: &str| read(file.as_bytes(), 64).expect_err("the file is invalid");
         assert_eq!(message(""), "This is not an export fileed cluster.");
         assert!(message("PK\x03\x04\n").starts_with("This is not an export fileed cluster: "));
         let newer = file().replace("\"version\":1,\"cl", "\"version\":2,\"cl");
         assert!(message(&newer).contains("version 2"), "{}", message(&newer));
         let cut = file().lines().take(2).map(|line| format!("{line}\n")).collect::<String>();
         assert!(message(&cut).contains("cut off"), "{}", message(&cut));
-        let long = "x".repeat(LINE_BYTES + 1);
+        let long = "x".repeat(LINE_BYTES_MAX + 1);
         assert_eq!(message(&long), "Line 1 is longer than any key can be.");
     }
 }

@@ -10,10 +10,10 @@ pub enum Step {
     Stored {
         /// The key.
         key: String,
-        /// Whether the members have it in memory, because the browser refuses files.
+        /// Whether the members store the key in memory, because the browser denies files.
         in_memory: bool,
     },
-    /// The leader is not crashed yet, because too few others have a vote.
+    /// The crash is postponed until enough other members are voters.
     Joining,
     /// The leader has crashed, and the other members elect a new one.
     Electing,

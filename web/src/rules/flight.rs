@@ -9,9 +9,9 @@ use crate::rules::scene::{Kind, Message};
 pub const FLIGHT_MS: f64 = 550.0;
 /// The shortest interval between two drawn heartbeats on the same path. More would hide other
 /// messages.
-const HEARTBEAT_MS: f64 = 1100.0;
+const HEARTBEAT_INTERVAL_MS: f64 = 1100.0;
 /// The most messages that are drawn at the same time.
-const FLYING: usize = 60;
+const IN_FLIGHT_MAX: usize = 60;
 
 /// A recorded message.
 #[derive(Clone, Debug, PartialEq)]
@@ -29,12 +29,12 @@ pub struct RecordedMessage {
 /// The messages that are being drawn.
 #[derive(Clone, Debug, Default)]
 pub struct Flights {
-    /// Each message with its number and the start of its animation.
-    flying: VecDeque<(u64, f64, RecordedMessage)>,
-    count: u64,
+    /// Each message with its id and the start time of its animation.
+    in_flight: VecDeque<(u64, f64, RecordedMessage)>,
+    last_id: u64,
     /// The time of the last drawn heartbeat, by sender and receiver.
     heartbeats: Vec<(String, String, f64)>,
-    still: bool,
+    reduced_motion: bool,
 }
 
 fn is_heartbeat(kind: Kind) -> bool {
@@ -42,46 +42,53 @@ fn is_heartbeat(kind: Kind) -> bool {
 }
 
 impl Flights {
-    /// If `still` is set, messages appear and disappear halfway instead of moving.
-    pub fn new(still: bool) -> Self {
-        Self { still, ..Self::default() }
+    /// With `reduced_motion`, messages are shown in the middle of their link instead of moving.
+    pub fn new(reduced_motion: bool) -> Self {
+        Self { reduced_motion, ..Self::default() }
     }
 
     /// Handles a recorded message. Returns false if it is not drawn.
-    pub fn take(&mut self, now: f64, seen: RecordedMessage) -> bool {
-        if self.flying.len() >= FLYING || (is_heartbeat(seen.kind) && !self.is_due(now, &seen)) {
+    pub fn take(&mut self, now: f64, recorded: RecordedMessage) -> bool {
+        if self.in_flight.len() >= IN_FLIGHT_MAX
+            || (is_heartbeat(recorded.kind) && !self.is_due(now, &recorded))
+        {
             return false;
         }
-        self.count += 1;
-        self.flying.push_back((self.count, now, seen));
+        self.last_id += 1;
+        self.in_flight.push_back((self.last_id, now, recorded));
         true
     }
 
-    fn is_due(&mut self, now: f64, seen: &RecordedMessage) -> bool {
-        if self.still {
+    fn is_due(&mut self, now: f64, recorded: &RecordedMessage) -> bool {
+        if self.reduced_motion {
             return false;
         }
-        let same_path =
-            |(from, to, _): &&mut (String, String, f64)| *from == seen.from && *to == seen.to;
+        let same_path = |(from, to, _): &&mut (String, String, f64)| {
+            *from == recorded.from && *to == recorded.to
+        };
         match self.heartbeats.iter_mut().find(same_path) {
-            Some((.., last)) if now < *last + HEARTBEAT_MS => return false,
+            Some((.., last)) if now < *last + HEARTBEAT_INTERVAL_MS => return false,
             Some((.., last)) => *last = now,
-            None => self.heartbeats.push((seen.from.clone(), seen.to.clone(), now)),
+            None => self.heartbeats.push((recorded.from.clone(), recorded.to.clone(), now)),
         }
         true
     }
 
     /// The current positions of the messages. Messages that have arrived are removed.
     pub fn messages(&mut self, now: f64) -> Vec<Message> {
-        self.flying.retain(|(_, begun, _)| now < begun + FLIGHT_MS);
-        let message = |(id, begun, seen): &(u64, f64, RecordedMessage)| Message {
+        self.in_flight.retain(|(_, started, _)| now < started + FLIGHT_MS);
+        let message = |(id, started, recorded): &(u64, f64, RecordedMessage)| Message {
             id: *id,
-            from: seen.from.clone(),
-            to: seen.to.clone(),
-            kind: seen.kind,
-            progress: if self.still { 0.5 } else { ((now - begun) / FLIGHT_MS).clamp(0.0, 1.0) },
+            from: recorded.from.clone(),
+            to: recorded.to.clone(),
+            kind: recorded.kind,
+            progress: if self.reduced_motion {
+                0.5
+            } else {
+                ((now - started) / FLIGHT_MS).clamp(0.0, 1.0)
+            },
         };
-        self.flying.iter().map(message).collect()
+        self.in_flight.iter().map(message).collect()
     }
 }
 
@@ -89,14 +96,14 @@ impl Flights {
 mod tests {
     use super::*;
 
-    fn seen(kind: Kind) -> RecordedMessage {
+    fn recorded(kind: Kind) -> RecordedMessage {
         RecordedMessage { from: "1".into(), to: "2".into(), kind, at: 0.0 }
     }
 
     #[test]
     fn a_message_is_drawn_until_it_arrives() {
         let mut flights = Flights::default();
-        assert!(flights.take(10.0, seen(Kind::Append)));
+        assert!(flights.take(10.0, recorded(Kind::Append)));
         let halfway = flights.messages(10.0 + FLIGHT_MS / 2.0);
         assert_eq!((halfway.len(), halfway[0].progress), (1, 0.5));
         assert!(flights.messages(10.0 + FLIGHT_MS).is_empty());
@@ -105,10 +112,11 @@ mod tests {
     #[test]
     fn only_some_heartbeats_and_bursts_are_drawn() {
         let mut flights = Flights::default();
-        assert!(flights.take(0.0, seen(Kind::Heartbeat)));
-        assert!(!flights.take(100.0, seen(Kind::Heartbeat)));
-        assert!(flights.take(HEARTBEAT_MS, seen(Kind::Heartbeat)));
-        let drawn = (0..2 * FLYING).filter(|_| flights.take(1.0, seen(Kind::Append))).count();
-        assert_eq!(drawn, FLYING - 2);
+        assert!(flights.take(0.0, recorded(Kind::Heartbeat)));
+        assert!(!flights.take(100.0, recorded(Kind::Heartbeat)));
+        assert!(flights.take(HEARTBEAT_INTERVAL_MS, recorded(Kind::Heartbeat)));
+        let drawn =
+            (0..2 * IN_FLIGHT_MAX).filter(|_| flights.take(1.0, recorded(Kind::Append))).count();
+        assert_eq!(drawn, IN_FLIGHT_MAX - 2);
     }
 }

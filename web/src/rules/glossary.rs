@@ -1,7 +1,7 @@
 //! A glossary of terms for students.
 
 /// The terms in the singular, with their explanations.
-const WORDS: &[(&str, &str)] = &[
+const TERMS: &[(&str, &str)] = &[
     (
         "applied",
         "A committed entry is applied when a member has changed its store by it. Reads see what is \
@@ -96,8 +96,8 @@ const WORDS: &[(&str, &str)] = &[
 
 /// The explanation of a term, if there is one.
 pub fn meaning(word: &str) -> Option<&'static str> {
-    let at = WORDS.binary_search_by(|(known, _)| (*known).cmp(word)).ok()?;
-    Some(WORDS[at].1)
+    let at = TERMS.binary_search_by(|(known, _)| (*known).cmp(word)).ok()?;
+    Some(TERMS[at].1)
 }
 
 #[cfg(test)]
@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn every_term_is_found() {
-        for (word, text) in WORDS {
+        for (word, text) in TERMS {
             assert_eq!(meaning(word), Some(*text), "{word} is out of order");
         }
         assert_eq!(meaning("quora"), None);

@@ -19,7 +19,7 @@ const BATCH_BYTES: usize = REQUEST_BYTES / 2;
 /// A key and its value.
 pub type Pair = (Bytes, Bytes);
 
-/// Pairs that wait to be put.
+/// Buffers pairs, and splits them into batches that fit into a transaction.
 #[derive(Default)]
 pub struct Waiting(Vec<Pair>);
 
@@ -29,12 +29,12 @@ impl Waiting {
         self.0.extend(pairs);
     }
 
-    /// The pairs of the next transaction. Unless `all` is set, only a full transaction is returned.
-    pub fn next(&mut self, all: bool) -> Option<Vec<Pair>> {
+    /// The pairs of the next transaction. Only full batches are returned, unless `flush` is set.
+    pub fn next(&mut self, flush: bool) -> Option<Vec<Pair>> {
         let count = fitting(self.0.iter().map(|(key, value)| key.len() + value.len()));
         let full = count == TXN_OPS || count < self.0.len();
         match self.0.is_empty() {
-            false if full || all => Some(self.0.drain(..count.max(1)).collect()),
+            false if full || flush => Some(self.0.drain(..count.max(1)).collect()),
             _ => None,
         }
     }
@@ -52,7 +52,7 @@ pub fn fitting(sizes: impl Iterator<Item = usize>) -> usize {
 }
 
 /// A transaction that puts the pairs if none of their keys exists, and otherwise reads the keys.
-/// With `over`, it always puts them.
+/// With `overwrite`, it puts them unconditionally.
 pub fn txn(pairs: &[Pair], over: bool) -> TxnRequest {
     let absent =
         |(key, _): &Pair| Compare::new(key.clone(), CompareResult::Equal, TargetUnion::Version(0));
@@ -70,17 +70,17 @@ pub fn txn(pairs: &[Pair], over: bool) -> TxnRequest {
     }
 }
 
-/// Checks that the cluster has the pairs. The error is a sentence.
+/// Checks the answer to a [`txn`]: the cluster must now have the pairs. The error is for the user.
 pub fn are_in(pairs: &[Pair], answer: &TxnResponse) -> Result<(), String> {
     if answer.succeeded {
         return Ok(());
     }
     for ((key, value), found) in pairs.iter().zip(&answer.responses) {
         let ResponseOp::Range(found) = found else { continue };
-        let is = found.kvs.first().map(|kv| &kv.value);
-        if is != Some(value) {
+        let stored = found.kvs.first().map(|kv| &kv.value);
+        if stored != Some(value) {
             let name = text::short(&bytes::readable_key(key).text);
-            let how = if is.is_some() { "has another value" } else { "was deleted" };
+            let how = if stored.is_some() { "has another value" } else { "was deleted" };
             return Err(format!("Somebody else changes this cluster: “{name}” {how} by now."));
         }
     }
@@ -100,12 +100,12 @@ mod tests {
     fn transactions_use_the_limits() {
         let mut waiting = Waiting::default();
         waiting.push((0..TXN_OPS + 1).map(|n| pair(n, 1)).collect());
-        assert_eq!(waiting.next(false).map(|some| some.len()), Some(TXN_OPS));
+        assert_eq!(waiting.next(false).map(|batch| batch.len()), Some(TXN_OPS));
         assert_eq!(waiting.next(false), None);
-        assert_eq!(waiting.next(true).map(|some| some.len()), Some(1));
+        assert_eq!(waiting.next(true).map(|batch| batch.len()), Some(1));
         assert_eq!(waiting.next(true), None);
         waiting.push((0..3).map(|n| pair(n, BATCH_BYTES / 2)).collect());
-        assert_eq!(waiting.next(false).map(|some| some.len()), Some(1));
+        assert_eq!(waiting.next(false).map(|batch| batch.len()), Some(1));
         let large = pair(9, 2 * BATCH_BYTES);
         let mut waiting = Waiting::default();
         waiting.push(vec![large.clone(), pair(1, 1)]);
@@ -131,7 +131,7 @@ mod tests {
         assert!(message.contains("“k2” has another value"), "{message}");
         let mut gone = found(&pairs);
         gone.responses[0] = ResponseOp::Range(RangeResponse::default());
-        let message = are_in(&pairs, &gone).expect_err("gone");
+        let message = are_in(&pairs, &gone).expect_err("a key was deleted");
         assert!(message.contains("“k1” was deleted"), "{message}");
     }
 }

@@ -1,28 +1,28 @@
-//! Checks and formats JSON. The order of names and the notation of numbers do not change.
+//! Validates and formats JSON. The order of keys and the notation of numbers do not change.
 
 use serde::de::IgnoredAny;
 
 /// The error in a text that looks like JSON. `None` if it is valid, or not JSON at all.
 pub fn wrong(text: &str) -> Option<String> {
-    let error = looks_like(text).then(|| serde_json::from_str::<IgnoredAny>(text).err())??;
+    let error = looks_like_json(text).then(|| serde_json::from_str::<IgnoredAny>(text).err())??;
     Some(format!("No valid JSON: {error}."))
 }
 
-fn looks_like(text: &str) -> bool {
+fn looks_like_json(text: &str) -> bool {
     text.trim_start().starts_with(['{', '['])
 }
 
-/// Formats an object or a list with a line for each part. `None` for any other text.
+/// Pretty-prints an object or an array. `None` for any other text.
 pub fn pretty(text: &str) -> Option<String> {
-    if !looks_like(text) || wrong(text).is_some() {
+    if !looks_like_json(text) || wrong(text).is_some() {
         return None;
     }
     let mut out = String::with_capacity(text.len() * 2);
     let (mut depth, mut rest) = (0, text.trim());
     while let Some(first) = rest.chars().next() {
-        let length = if first == '"' { quoted(rest) } else { first.len_utf8() };
-        let (token, behind) = rest.split_at(length);
-        rest = behind.trim_start();
+        let length = if first == '"' { string_length(rest) } else { first.len_utf8() };
+        let (token, after) = rest.split_at(length);
+        rest = after.trim_start();
         match first {
             '{' | '[' if rest.starts_with(['}', ']']) => {
                 out.push(first);
@@ -32,16 +32,16 @@ pub fn pretty(text: &str) -> Option<String> {
             '{' | '[' => {
                 depth += 1;
                 out.push(first);
-                line(&mut out, depth);
+                new_line(&mut out, depth);
             }
             '}' | ']' => {
                 depth -= 1;
-                line(&mut out, depth);
+                new_line(&mut out, depth);
                 out.push(first);
             }
             ',' => {
                 out.push(first);
-                line(&mut out, depth);
+                new_line(&mut out, depth);
             }
             ':' => out.push_str(": "),
             _ => out.push_str(token),
@@ -51,7 +51,7 @@ pub fn pretty(text: &str) -> Option<String> {
 }
 
 /// The length of the string at the beginning of a text, including its quotes.
-fn quoted(text: &str) -> usize {
+fn string_length(text: &str) -> usize {
     let mut escaped = false;
     for (at, byte) in text.bytes().enumerate().skip(1) {
         match byte {
@@ -64,7 +64,7 @@ fn quoted(text: &str) -> usize {
     text.len()
 }
 
-fn line(out: &mut String, depth: usize) {
+fn new_line(out: &mut String, depth: usize) {
     out.push('\n');
     out.push_str(&"  ".repeat(depth));
 }
@@ -76,7 +76,7 @@ mod tests {
     #[test]
     fn only_white_space_changes() {
         let text = r#" {"b":1.10,"a":[true, {"x\" {":null}],"e":{ },"n":12345678901234567890} "#;
-        let pretty = pretty(text).expect("it is good");
+        let pretty = pretty(text).expect("the JSON is valid");
         let lines = [
             "{",
             "  \"b\": 1.10,",
@@ -97,7 +97,7 @@ mod tests {
     #[test]
     fn invalid_json_is_reported() {
         assert_eq!((wrong("value1"), pretty("value1"), pretty("12")), (None, None, None));
-        let why = wrong("{\"a\": 1,}").expect("there is a comma too many");
+        let why = wrong("{\"a\": 1,}").expect("the trailing comma is an error");
         assert!(why.contains("line 1 column 9"), "{why}");
         assert_eq!(pretty("{\"a\": 1,}"), None);
     }

@@ -25,7 +25,7 @@ use crate::rules::tree::{Meta, Row, RowKind};
 /// The table's state.
 #[derive(Clone, Debug, PartialEq)]
 pub struct KeyTable {
-    asked: Result<Scope, String>,
+    requested: Result<Scope, String>,
     shown: Option<Shown>,
     error: Option<String>,
     /// A search text, which all visible keys contain.
@@ -41,7 +41,7 @@ struct Shown {
     answered: Answered,
 }
 
-/// A row of the list.
+/// A row of the table, with its id and value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
     /// The name of the folder, or the key with a byte 0 after it. The byte distinguishes them,
@@ -65,7 +65,7 @@ fn id(row: &Row) -> Bytes {
 pub struct Connectivity {
     /// Whether the page can reach a member.
     pub reached: bool,
-    /// Whether any member knows a leader.
+    /// Whether any member reports a leader.
     pub led: bool,
 }
 
@@ -94,7 +94,7 @@ pub struct Caption {
 impl Default for KeyTable {
     fn default() -> Self {
         Self {
-            asked: Ok(Scope::default()),
+            requested: Ok(Scope::default()),
             shown: None,
             error: None,
             search: String::new(),
@@ -104,21 +104,20 @@ impl Default for KeyTable {
 }
 
 impl KeyTable {
-    /// Records a request of the user: a scope, or an error in the input. Rows of another scope stay
-    /// with their own caption until the answer arrives. Returns true if the request differs from
-    /// the previous one.
-    pub fn ask(&mut self, asked: Result<Scope, String>) -> bool {
-        let other = asked != self.asked;
-        match &asked {
-            Err(wrong) => {
+    /// Records the scope that the user has requested, or the error in the input. The old rows and
+    /// their caption stay until the answer arrives. Returns true if the request has changed.
+    pub fn ask(&mut self, requested: Result<Scope, String>) -> bool {
+        let is_changed = requested != self.requested;
+        match &requested {
+            Err(message) => {
                 self.shown = None;
-                self.error = Some(wrong.clone());
+                self.error = Some(message.clone());
             }
-            Ok(_) if other => self.error = None,
+            Ok(_) if is_changed => self.error = None,
             Ok(_) => {}
         }
-        self.asked = asked;
-        other
+        self.requested = requested;
+        is_changed
     }
 
     /// Shows the first keys of the requested scope.
@@ -131,8 +130,11 @@ impl KeyTable {
 
     /// Records a failed read. Rows of the same scope stay, because they are still correct.
     pub fn failed(&mut self, error: &str) {
-        let what = self.asked.as_ref().map_or_else(|_| String::new(), |asked| asked.read() + ": ");
-        self.error = Some(what + error);
+        let context = self
+            .requested
+            .as_ref()
+            .map_or_else(|_| String::new(), |requested| requested.read() + ": ");
+        self.error = Some(context + error);
         if !self.fits() {
             self.shown = None;
         }
@@ -174,7 +176,7 @@ impl KeyTable {
 
     /// Whether the rows belong to the requested scope.
     pub fn fits(&self) -> bool {
-        self.scope() == self.asked.as_ref().ok()
+        self.scope() == self.requested.as_ref().ok()
     }
 
     /// The scope of the visible rows.
@@ -189,7 +191,7 @@ impl KeyTable {
 
     /// Whether the input is not a valid scope.
     pub fn mistyped(&self) -> bool {
-        self.asked.is_err()
+        self.requested.is_err()
     }
 
     /// Whether the rows belong to a scope that is no longer requested.
@@ -202,7 +204,7 @@ impl KeyTable {
         self.scope().is_some_and(|scope| scope.revision.is_none())
     }
 
-    /// The next read: the scope, the first key that was not read yet, and the revision.
+    /// The scope, start key and revision of the next part to read.
     pub fn wanted(&self) -> Option<(Scope, Bytes, i64)> {
         let shown = self.shown.as_ref()?;
         let (from, revision) = shown.listing.wanted()?;
@@ -235,7 +237,7 @@ impl KeyTable {
         }
     }
 
-    /// The newest version of a key, if it is in the list.
+    /// The metadata of a key's newest version, if the key is listed.
     pub fn meta(&self, key: &[u8]) -> Option<Meta> {
         self.listing().filter(|_| self.may_delete())?.meta(key)
     }
@@ -250,35 +252,40 @@ impl KeyTable {
     }
 
     /// The caption above the rows.
-    pub fn caption(&self, touch: Connectivity) -> Option<Caption> {
+    pub fn caption(&self, connectivity: Connectivity) -> Option<Caption> {
         let Shown { scope, listing, answered } = self.shown.as_ref()?;
         let copy = scope.serializable.then(|| format!(" in member {}’s own copy", answered.by));
         let keys = text::sentence(&scope.keys()) + &copy.unwrap_or_default();
         let newest = listing.newest_revision();
         let behind = |why| (Kind::Behind, format!("{keys} as of revision {newest}. {why}"));
         let (kind, text) = match scope.revision {
-            Some(then) => {
-                let text = format!("{keys} as they were at revision {then}. They do not change.");
+            Some(revision) => {
+                let text =
+                    format!("{keys} as they were at revision {revision}. They do not change.");
                 (Kind::Past, text)
             }
-            None if !touch.reached => behind("No member is reached, so changes are not seen."),
-            None if !touch.led => behind("There is no leader, so newer changes may be missing."),
+            None if !connectivity.reached => {
+                behind("No member is reached, so changes are not seen.")
+            }
+            None if !connectivity.led => {
+                behind("There is no leader, so newer changes may be missing.")
+            }
             None => (Kind::Live, format!("{keys}, live since revision {}.", answered.revision)),
         };
-        let (by, took) = (&answered.by, text::millis(answered.millis));
-        Some(Caption { kind, text, answered: format!("Answered by member {by} in {took}.") })
+        let (by, elapsed) = (&answered.by, text::millis(answered.millis));
+        Some(Caption { kind, text, answered: format!("Answered by member {by} in {elapsed}.") })
     }
 
     /// A text with the number of keys.
     pub fn count(&self) -> Option<String> {
         let listing = self.listing()?;
         let (read, all) = listing.count();
-        let (keys, some) = (text::keys(all as u64), text::number(read as u64));
+        let (keys, read_count) = (text::keys(all as u64), text::number(read as u64));
         Some(match listing.tree().keys() {
             _ if all == 0 => return None,
             found if listing.is_search() => format!("{} of {keys}", text::number(found as u64)),
-            _ if read >= KEYS => format!("The first {some} of {keys}: a prefix shows others"),
-            _ if read < all => format!("{some} of {keys}"),
+            _ if read >= KEYS => format!("The first {read_count} of {keys}: a prefix shows others"),
+            _ if read < all => format!("{read_count} of {keys}"),
             _ => keys,
         })
     }
@@ -310,7 +317,7 @@ mod tests {
     const CONNECTED: Connectivity = Connectivity { reached: true, led: true };
 
     fn scope(prefix: &str, revision: &str) -> Scope {
-        Scope::parse(prefix, revision, false).expect("it is good")
+        Scope::parse(prefix, revision, false).expect("the scope is valid")
     }
 
     fn page(keys: &[&str], more: bool) -> RangeResponse {
@@ -370,10 +377,10 @@ mod tests {
 
     #[test]
     fn an_invalid_revision_removes_the_rows() {
-        for wrong in ["abc", "-5", "0"] {
+        for invalid in ["abc", "-5", "0"] {
             let mut table = table(scope("", "4"));
-            table.ask(Scope::parse("", wrong, false));
-            assert_eq!((caption_of(&table), table.may_delete()), (None, false), "{wrong}");
+            table.ask(Scope::parse("", invalid, false));
+            assert_eq!((caption_of(&table), table.may_delete()), (None, false), "{invalid}");
             assert!(table.mistyped() && table.error().is_some());
         }
     }
@@ -382,7 +389,7 @@ mod tests {
     fn an_error_disappears_with_the_next_request_or_answer() {
         let mut table = table(scope("", ""));
         table.failed("timed out");
-        assert_eq!(table.rows(), 1, "they are what is asked for, and true");
+        assert_eq!(table.rows(), 1, "rows of the requested scope stay");
         table.ask(Ok(scope("", "")));
         assert_eq!(table.error(), Some("Read all keys: timed out"));
         table.ask(Ok(scope("b", "")));
@@ -394,10 +401,10 @@ mod tests {
         let mut table = table(scope("", ""));
         let kv = KeyValue { key: "b".into(), mod_revision: 12, version: 1, ..KeyValue::default() };
         table.apply(vec![Event { kind: EventType::Put.into(), kv, prev_kv: None }]);
-        for touch in
+        for connectivity in
             [Connectivity { reached: false, led: true }, Connectivity { reached: true, led: false }]
         {
-            let caption = table.caption(touch).expect("there are rows");
+            let caption = table.caption(connectivity).expect("there are rows");
             assert_eq!(caption.kind, Kind::Behind);
             assert!(caption.text.starts_with("All keys as of revision 12."), "{}", caption.text);
         }
@@ -405,7 +412,7 @@ mod tests {
 
     #[test]
     fn a_serializable_read_is_labelled() {
-        let table = table(Scope::parse("", "", true).expect("it is good"));
+        let table = table(Scope::parse("", "", true).expect("the scope is valid"));
         let caption = table.caption(CONNECTED).expect("there are rows");
         assert_eq!(caption.text, "All keys in member 2’s own copy, live since revision 9.");
         assert_eq!(caption.answered, "Answered by member 2 in 3.0 ms.");

@@ -6,7 +6,7 @@
 const MAGIC: &[u8] = b"k8s\0";
 
 /// The deepest nesting of messages that is read.
-const DEPTH: usize = 24;
+const DEPTH_MAX: usize = 24;
 
 /// The names of an object's fields. The fields after the metadata depend on its kind.
 const OBJECT: &[(u64, &str)] = &[(1, "metadata"), (2, "spec"), (3, "status")];
@@ -35,34 +35,34 @@ enum Field<'a> {
 
 /// Formats an object; `None` if the value is not one.
 pub fn readable(value: &[u8]) -> Option<String> {
-    let unknown = message(value.strip_prefix(MAGIC)?)?;
+    let envelope = decode_message(value.strip_prefix(MAGIC)?)?;
     let part = |wanted: u64| {
-        unknown.iter().find_map(|(number, field)| match field {
+        envelope.iter().find_map(|(number, field)| match field {
             Field::Bytes(bytes) if *number == wanted => Some(*bytes),
             _ => None,
         })
     };
-    let mut fields = message(part(1)?)?.into_iter().filter_map(|(_, field)| match field {
+    let mut fields = decode_message(part(1)?)?.into_iter().filter_map(|(_, field)| match field {
         Field::Bytes(word) => std::str::from_utf8(word).ok(),
         Field::Number(_) => None,
     });
     let (version, kind) = (fields.next()?, fields.next()?);
     let mut text = format!("apiVersion: {version}\nkind: {kind}\n");
     let names = if matches!(kind, "ConfigMap" | "Secret") { DATA } else { OBJECT };
-    write_fields(&mut text, &message(part(2)?)?, names, 0);
+    write_fields(&mut text, &decode_message(part(2)?)?, names, 0);
     Some(text)
 }
 
 /// Decodes the fields of a message; `None` if the bytes are invalid.
-fn message(mut bytes: &[u8]) -> Option<Vec<(u64, Field<'_>)>> {
+fn decode_message(mut bytes: &[u8]) -> Option<Vec<(u64, Field<'_>)>> {
     let mut fields = Vec::new();
     while !bytes.is_empty() {
-        let tag = number(&mut bytes)?;
+        let tag = read_varint(&mut bytes)?;
         let field = match tag & 7 {
-            0 => Field::Number(number(&mut bytes)?),
+            0 => Field::Number(read_varint(&mut bytes)?),
             1 => Field::Number(u64::from_le_bytes(take(&mut bytes, 8)?.try_into().ok()?)),
             2 => {
-                let length = usize::try_from(number(&mut bytes)?).ok()?;
+                let length = usize::try_from(read_varint(&mut bytes)?).ok()?;
                 Field::Bytes(take(&mut bytes, length)?)
             }
             5 => Field::Number(u32::from_le_bytes(take(&mut bytes, 4)?.try_into().ok()?).into()),
@@ -79,7 +79,7 @@ fn take<'a>(bytes: &mut &'a [u8], length: usize) -> Option<&'a [u8]> {
     Some(taken)
 }
 
-fn number(bytes: &mut &[u8]) -> Option<u64> {
+fn read_varint(bytes: &mut &[u8]) -> Option<u64> {
     let mut number = 0;
     for shift in (0..64).step_by(7) {
         let byte = take(bytes, 1)?[0];
@@ -91,7 +91,7 @@ fn number(bytes: &mut &[u8]) -> Option<u64> {
     None
 }
 
-fn text_of(bytes: &[u8]) -> Option<&str> {
+fn as_text(bytes: &[u8]) -> Option<&str> {
     let text = std::str::from_utf8(bytes).ok()?;
     text.chars().all(|c| !c.is_control() || c == '\n' || c == '\t').then_some(text)
 }
@@ -127,18 +127,18 @@ fn write_field(
         Field::Number(number) => return line(out, &format!("{indent}{name}: {number}")),
         Field::Bytes(bytes) => *bytes,
     };
-    if let Some(text) = text_of(bytes) {
+    if let Some(text) = as_text(bytes) {
         let text = text.trim_end().replace('\n', &format!("\n{indent}  "));
         return line(out, &format!("{indent}{name}: {text}"));
     }
-    let fields = if depth < DEPTH { message(bytes) } else { None };
+    let fields = if depth < DEPTH_MAX { decode_message(bytes) } else { None };
     match fields.as_deref() {
         // The entry of a map, or another message with a name and a value.
         Some([(1, Field::Bytes(key)), (2, value)])
-            if text_of(key).is_some_and(|k| !k.is_empty()) =>
+            if as_text(key).is_some_and(|k| !k.is_empty()) =>
         {
             line(out, &format!("{indent}{name}:"));
-            write_field(out, text_of(key).unwrap_or_default(), value, &[], depth + 1);
+            write_field(out, as_text(key).unwrap_or_default(), value, &[], depth + 1);
         }
         Some(fields) => {
             line(out, &format!("{indent}{name}:"));

@@ -28,13 +28,13 @@ pub enum Storage {
 /// The phase of a member in this page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// Not started yet, because the hub has not reported which cluster owns the name.
+    /// The page holds the lock, but waits for the hub to report which cluster owns the name.
     Held,
     /// The member's Worker is started, but the member has not reported yet.
     Starting,
     /// The member runs and reports.
     Running,
-    /// The member was asked to leave in order.
+    /// The member was asked to shut down gracefully.
     Leaving,
     /// The user has stopped the member, and its Worker has ended.
     Stopped,
@@ -79,11 +79,11 @@ pub enum MemberEvent {
     Reported,
     /// The member has reported where its data is.
     Stores(Storage),
-    /// The member has left in order.
+    /// The member has shut down gracefully.
     Left,
     /// The member has paused.
     Paused,
-    /// The member has continued after a pause.
+    /// The member has resumed after a pause.
     Resumed,
     /// The member has stopped itself.
     Halted(String),
@@ -103,11 +103,11 @@ pub enum MemberEvent {
 /// The reaction of the page to an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reaction {
-    /// Nothing.
+    /// Do nothing.
     None,
     /// Terminate the Worker.
     End,
-    /// Terminate the Worker, and start another one after this pause.
+    /// Terminate the Worker, and start another one after this many milliseconds.
     StartAfter(u32),
 }
 
@@ -168,8 +168,8 @@ impl Lifecycle {
     }
 
     /// Applies an event at a time in milliseconds. Returns the reaction of the page.
-    pub fn after(&mut self, now: u64, happening: MemberEvent) -> Reaction {
-        match happening {
+    pub fn after(&mut self, now: u64, event: MemberEvent) -> Reaction {
+        match event {
             MemberEvent::Started => {
                 self.runs_since = None;
                 self.set(Phase::Starting)
@@ -186,7 +186,7 @@ impl Lifecycle {
                 Reaction::None
             }
             MemberEvent::Left => self.end(Phase::Stopped),
-            // A member in memory is killed within its Worker, because its data would be lost.
+            // An in-memory member crashes inside its Worker, which has to keep the data.
             MemberEvent::Killed if self.can_crash() && !self.in_memory() => self.end(Phase::Killed),
             MemberEvent::Killed => Reaction::None,
             MemberEvent::Paused => self.set(Phase::Paused),
@@ -343,8 +343,8 @@ mod tests {
         let mut lifecycle = Lifecycle::default();
         assert!(!lifecycle.at_work(), "held");
         let crash = MemberEvent::Crashed("trap".into());
-        for happening in [MemberEvent::Started, crash, MemberEvent::Started, MemberEvent::Asked] {
-            lifecycle.after(0, happening);
+        for event in [MemberEvent::Started, crash, MemberEvent::Started, MemberEvent::Asked] {
+            lifecycle.after(0, event);
             assert!(lifecycle.at_work(), "{lifecycle:?}");
         }
         lifecycle.after(0, MemberEvent::Left);

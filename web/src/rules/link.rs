@@ -8,7 +8,7 @@ pub fn to(key: &[u8], revision: Option<i64>) -> String {
     format!("#key={}{revision}", escaped(key))
 }
 
-/// The key and the revision in such a fragment.
+/// Parses the key and the revision from a fragment.
 pub fn read(hash: &str) -> Option<(Bytes, Option<i64>)> {
     let value = |name: &str| {
         let mut pairs = hash.trim_start_matches('#').split('&').filter_map(|p| p.split_once('='));
@@ -18,7 +18,7 @@ pub fn read(hash: &str) -> Option<(Bytes, Option<i64>)> {
     Some((key.into(), value("revision").and_then(|revision| revision.parse().ok())))
 }
 
-/// Escapes bytes for an address.
+/// Percent-encodes bytes for a URL.
 pub fn escaped(bytes: &[u8]) -> String {
     let mut text = String::new();
     for byte in bytes {
@@ -32,7 +32,7 @@ pub fn escaped(bytes: &[u8]) -> String {
     text
 }
 
-/// Reads an escaped text; `None` if an escape is incomplete, or the bytes are not text.
+/// Percent-decodes a text; `None` if an escape is incomplete, or the result is not UTF-8.
 pub fn unescaped_text(text: &str) -> Option<String> {
     String::from_utf8(unescaped(text)?).ok()
 }
@@ -40,10 +40,10 @@ pub fn unescaped_text(text: &str) -> Option<String> {
 fn unescaped(text: &str) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     let mut rest = text.as_bytes();
-    while let [first, behind @ ..] = rest {
+    while let [first, after @ ..] = rest {
         let length = if *first == b'%' { 3 } else { 1 };
         bytes.push(match first {
-            b'%' => u8::from_str_radix(std::str::from_utf8(behind.get(..2)?).ok()?, 16).ok()?,
+            b'%' => u8::from_str_radix(std::str::from_utf8(after.get(..2)?).ok()?, 16).ok()?,
             byte => *byte,
         });
         rest = &rest[length..];

@@ -23,18 +23,16 @@ use crate::rules::tree::{Meta, Row, RowKind, Tree};
 pub const KEYS: usize = 1_000_000;
 
 /// The number of keys up to which all folders are initially open.
-const FEW: i64 = 200;
+const OPEN_FOLDERS_UP_TO: i64 = 200;
 
-/// The number of values that are kept for rows that are no longer visible.
-const VALUES: usize = 1000;
+/// The number of cached values above which those of invisible rows are evicted.
+const CACHED_VALUES_MAX: usize = 1000;
 
 /// The value of a row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Value {
     /// The beginning of the value.
     pub head: Readable,
-    /// The value's size in bytes.
-    pub size: usize,
     /// The revision at which the value was written.
     pub mod_revision: i64,
     /// The number of changes since the user last scrolled.
@@ -52,9 +50,9 @@ pub struct Listing {
     /// The revision at which the parts are read.
     revision: i64,
     /// Keys that were deleted since that revision. Later parts will still contain them.
-    gone: BTreeSet<Bytes>,
+    deleted: BTreeSet<Bytes>,
     /// The number of keys that were not read yet.
-    beyond: i64,
+    unread_count: i64,
     /// The newest known revision.
     newest: i64,
     values: LiteMap<Bytes, Value>,
@@ -71,21 +69,21 @@ struct Search {
 }
 
 impl Search {
-    fn finds(&self, key: &[u8], value: &[u8]) -> bool {
+    fn matches(&self, key: &[u8], value: &[u8]) -> bool {
         contains(key, &self.text) || (self.in_values && contains(value, &self.text))
     }
 }
 
 impl Listing {
-    /// Begins with the first part of a range, which also contains the number of all keys. `at` is
-    /// the requested revision.
+    /// Creates the listing from the first part of a range, which also has the total number of keys.
+    /// `at` is the requested revision.
     pub fn first(page: RangeResponse, at: Option<i64>) -> Self {
-        let few = page.count <= FEW;
+        let open_folders = page.count <= OPEN_FOLDERS_UP_TO;
         let revision = at.unwrap_or(page.header.revision);
         let mut listing =
-            Self { tree: Tree::new(few), revision, newest: revision, ..Self::default() };
+            Self { tree: Tree::new(open_folders), revision, newest: revision, ..Self::default() };
         let next = page.kvs.last().filter(|_| page.more).map(|kv| super::scope::key_after(&kv.key));
-        listing.beyond = page.count;
+        listing.unread_count = page.count;
         listing.more(page.kvs, next);
         listing.tree.unfold();
         listing
@@ -93,19 +91,19 @@ impl Listing {
 
     /// Adds the next part. `next` is the first key after it.
     pub fn more(&mut self, kvs: Vec<KeyValue>, next: Option<Bytes>) {
-        self.beyond = (self.beyond - kvs.len() as i64).max(0);
+        self.unread_count = (self.unread_count - kvs.len() as i64).max(0);
         for kv in kvs {
             let meta = Meta { mod_revision: kv.mod_revision, version: kv.version };
             let newer =
                 self.tree.get(&kv.key).is_some_and(|known| known.mod_revision > meta.mod_revision);
-            if !newer && !self.gone.contains(&kv.key) {
+            if !newer && !self.deleted.contains(&kv.key) {
                 self.put(&kv.key, meta);
             }
         }
         self.next = next;
         if self.next.is_none() {
-            self.gone.clear();
-            self.beyond = 0;
+            self.deleted.clear();
+            self.unread_count = 0;
         }
     }
 
@@ -126,11 +124,11 @@ impl Listing {
         }
         match kind {
             EventType::Put => {
-                self.gone.remove(&kv.key);
+                self.deleted.remove(&kv.key);
                 let meta = Meta { mod_revision: kv.mod_revision, version: kv.version };
                 self.tree.put(&kv.key, meta);
                 if let Some(search) = &mut self.search {
-                    match search.finds(&kv.key, &kv.value) {
+                    match search.matches(&kv.key, &kv.value) {
                         true => search.found.put(&kv.key, meta),
                         false => search.found.remove(&kv.key),
                     }
@@ -144,7 +142,7 @@ impl Listing {
                 }
                 self.values.remove(&kv.key);
                 if unread {
-                    self.gone.insert(Bytes::copy_from_slice(&kv.key));
+                    self.deleted.insert(Bytes::copy_from_slice(&kv.key));
                 }
             }
         }
@@ -166,8 +164,7 @@ impl Listing {
             return;
         }
         let changes = before.map_or(0, |before| before.changes) + u32::from(changed);
-        let (head, size) = (bytes::head(&kv.value), kv.value.len());
-        let value = Value { head, size, mod_revision: kv.mod_revision, changes };
+        let value = Value { head: bytes::head(&kv.value), mod_revision: kv.mod_revision, changes };
         // The key is copied, because it may be a part of a large buffer.
         self.values.insert(Bytes::copy_from_slice(&kv.key), value);
     }
@@ -177,11 +174,12 @@ impl Listing {
         self.values.get(key)
     }
 
-    /// The visible keys without a known value. Also removes old values if there are too many.
+    /// The keys of `rows` whose values are missing or outdated. Also evicts values if the cache is
+    /// full.
     pub fn lacking(&mut self, rows: &[Row]) -> Vec<Bytes> {
-        if self.values.len() > VALUES {
-            let seen: BTreeSet<&Bytes> = rows.iter().map(|row| &row.key).collect();
-            self.values.retain(|key, _| seen.contains(key));
+        if self.values.len() > CACHED_VALUES_MAX {
+            let visible: BTreeSet<&Bytes> = rows.iter().map(|row| &row.key).collect();
+            self.values.retain(|key, _| visible.contains(key));
         }
         let lacks = |row: &&Row| match row.what {
             RowKind::Key(meta) => {
@@ -192,13 +190,13 @@ impl Listing {
         rows.iter().filter(lacks).map(|row| row.key.clone()).collect()
     }
 
-    /// The user has scrolled, so earlier changes are no longer highlighted.
+    /// Resets the change counters, so that no row is highlighted.
     pub fn calm(&mut self) {
         self.values.iter_mut().for_each(|(_, value)| value.changes = 0);
     }
 
     /// Filters the keys by a text, ignoring case; an empty text shows all keys. With `in_values`,
-    /// [`found`](Self::found) adds the keys whose values contain the text.
+    /// [`add_value_matches`](Self::add_value_matches) adds the keys whose values contain the text.
     pub fn find(&mut self, text: &str, in_values: bool) {
         let text = text.to_ascii_lowercase();
         self.search = None;
@@ -213,19 +211,19 @@ impl Listing {
         }
     }
 
-    /// Handles pairs with their values, and adds those whose values contain the search text.
+    /// Adds the pairs whose values contain the search text to the results.
     pub fn found(&mut self, kvs: &[KeyValue]) {
         let Some(search) = &mut self.search else { return };
         for kv in kvs.iter().filter(|kv| contains(&kv.value, &search.text)) {
             let meta = Meta { mod_revision: kv.mod_revision, version: kv.version };
             // The values may arrive before their part of the list.
             let unread = self.next.as_ref().is_some_and(|next| kv.key >= *next);
-            let is_new = match self.tree.get(&kv.key) {
+            let is_current = match self.tree.get(&kv.key) {
                 Some(known) => known.mod_revision == meta.mod_revision,
-                None => unread && !self.gone.contains(&kv.key),
+                None => unread && !self.deleted.contains(&kv.key),
             };
             // Otherwise the key was deleted or changed after its value was read.
-            if is_new {
+            if is_current {
                 search.found.put(&kv.key, meta);
             }
         }
@@ -254,7 +252,7 @@ impl Listing {
     /// The number of keys that were read, and the number of keys in the range.
     pub fn count(&self) -> (usize, usize) {
         let read = self.tree.keys();
-        (read, read + usize::try_from(self.beyond).unwrap_or(0))
+        (read, read + usize::try_from(self.unread_count).unwrap_or(0))
     }
 
     /// The newest known revision.
@@ -264,13 +262,13 @@ impl Listing {
 }
 
 /// Whether bytes contain a text, ignoring case. The text must be in lower case.
-fn contains(key: &[u8], text: &str) -> bool {
+fn contains(haystack: &[u8], text: &str) -> bool {
     let text = text.as_bytes();
     let Some((first, rest)) = text.split_first() else { return true };
-    key.len() >= text.len()
-        && (0..=key.len() - text.len()).any(|at| {
-            key[at].to_ascii_lowercase() == *first
-                && key[at + 1..at + text.len()].eq_ignore_ascii_case(rest)
+    haystack.len() >= text.len()
+        && (0..=haystack.len() - text.len()).any(|at| {
+            haystack[at].to_ascii_lowercase() == *first
+                && haystack[at + 1..at + text.len()].eq_ignore_ascii_case(rest)
         })
 }
 
@@ -394,7 +392,7 @@ mod tests {
             let mut read = 10;
             while read < 100 || !events.is_empty() {
                 if random(10) == 0 && read < 100 {
-                    let (next, at) = listing.wanted().expect("there is more");
+                    let (next, at) = listing.wanted().expect("unread keys remain");
                     assert_eq!((&next[..2], at), (names[read - 1].as_bytes(), 2));
                     let kvs = names[read..read + 10].iter().map(|k| kv(k, 2, 1)).collect();
                     read += 10;

@@ -1,4 +1,4 @@
-//! The members of the page's cluster, for the diagram and for lessons.
+//! Converts the reports of real members to the diagram's types and to facts for lessons.
 
 use api::kv::KeyValue;
 use api::report::MemberReport;

@@ -1,5 +1,5 @@
-//! The cards of a native cluster, from the report of one server. The report describes the server's
-//! own member, and which others it reaches and which of them leads.
+//! The cards of a cluster of native servers. They are derived from one server's report, which has
+//! its own state, its links to its peers, and the leader.
 
 use std::collections::BTreeSet;
 
@@ -49,7 +49,7 @@ pub fn card(name: &str, server: Option<&MemberReport>) -> Card {
 fn peer(name: &str, report: &MemberReport) -> StateText {
     let link = report.peers.iter().find(|peer| peer.name == name).map(|peer| peer.link);
     let awaited = match &report.role {
-        Role::Waiting { awaited } => awaited.iter().any(|one| one == name),
+        Role::Waiting { awaited } => awaited.iter().any(|other| other == name),
         _ => false,
     };
     match link.unwrap_or(LinkState::Down) {
@@ -94,8 +94,8 @@ mod tests {
         let cards = ["a", "b", "c"].map(|name| card(name, Some(&report)));
         let states = cards.each_ref().map(|card| card.state);
         assert_eq!(states, [State::Follower, State::Leader, State::Follower]);
-        let places = cards.each_ref().map(|card| card.location);
-        assert_eq!(places, [Location::Server, Location::OtherServer, Location::OtherServer]);
+        let locations = cards.each_ref().map(|card| card.location);
+        assert_eq!(locations, [Location::Server, Location::OtherServer, Location::OtherServer]);
     }
 
     #[test]

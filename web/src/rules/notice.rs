@@ -1,4 +1,4 @@
-//! The notices above the cards, which describe problems.
+//! The notices about problems of the cluster, which are shown above the members' cards.
 
 use api::maintenance::AlarmType;
 
@@ -33,7 +33,7 @@ pub enum Notice {
     },
     /// The cluster's data is not in this browser, and the cluster does not run elsewhere.
     Away {
-        /// Whether this browser has the data of another cluster that had the name before.
+        /// Whether this browser has the data of an earlier cluster with the same name.
         older: bool,
     },
     /// Too few members run.
@@ -66,7 +66,7 @@ pub struct Situation {
     pub in_memory: Option<String>,
     /// Whether the cluster has formed.
     pub formed: bool,
-    /// Whether this browser has the data of another cluster that had the name before.
+    /// Whether this browser has the data of an earlier cluster with the same name.
     pub older: bool,
     /// The names of members without a vote.
     pub observers: Vec<String>,
@@ -77,64 +77,67 @@ pub struct Situation {
 }
 
 /// The notices to show, in the order of importance.
-pub fn notices(now: &Situation) -> Vec<Notice> {
+pub fn notices(situation: &Situation) -> Vec<Notice> {
     let mut notices = Vec::new();
-    if now.old_build {
+    if situation.old_build {
         notices.push(Notice::OldBuild);
     }
-    notices.extend(now.cannot_host.clone().map(Notice::CannotHost));
-    if now.asks_for_hub {
+    notices.extend(situation.cannot_host.clone().map(Notice::CannotHost));
+    if situation.asks_for_hub {
         notices.push(Notice::AsksForHub);
     }
     let here = |card: &Card| card.state.runs() && card.location == Location::Here;
-    let serves = now.cards.iter().filter(|(_, card)| here(card)).count() > now.cards.len() / 2;
-    if now.hub_down && !now.old_build {
+    let serves =
+        situation.cards.iter().filter(|(_, card)| here(card)).count() > situation.cards.len() / 2;
+    if situation.hub_down && !situation.old_build {
         notices.push(Notice::HubDown { serves });
     }
-    match about_members(now) {
-        Some(about) => notices.push(about),
+    match members_notice(situation) {
+        Some(notice) => notices.push(notice),
         // If writes are impossible, the user cannot clear alarms either.
-        None if now.hub_down && !serves => {}
-        None => notices.extend(about_alarms(&now.alarms)),
+        None if situation.hub_down && !serves => {}
+        None => notices.extend(alarm_notices(&situation.alarms)),
     }
-    notices.extend(now.in_memory.clone().map(Notice::InMemory));
+    notices.extend(situation.in_memory.clone().map(Notice::InMemory));
     notices
 }
 
 /// The notice about missing members, if there is one.
-fn about_members(now: &Situation) -> Option<Notice> {
-    let all = &now.cards;
+fn members_notice(situation: &Situation) -> Option<Notice> {
+    let all = &situation.cards;
     let running = all.iter().filter(|(_, card)| card.state.runs()).count();
-    let awaits = |card: &Card| matches!(card.state, State::Away | State::Lost);
+    let has_no_data = |card: &Card| matches!(card.state, State::Away | State::Lost);
     if running == 0 && all.iter().any(|(_, card)| card.state == State::Away) {
-        return Some(Notice::Away { older: now.older });
+        return Some(Notice::Away { older: situation.older });
     }
-    if now.alone && running == 0 && all.iter().any(|(_, card)| card.location == Location::OtherTab)
+    if situation.alone
+        && running == 0
+        && all.iter().any(|(_, card)| card.location == Location::OtherTab)
     {
         return Some(Notice::OtherTab);
     }
-    let missing = |what: &dyn Fn(&Card) -> bool| -> Vec<String> {
-        all.iter().filter(|(_, card)| what(card)).map(|(name, _)| name.clone()).collect()
+    let missing = |predicate: &dyn Fn(&Card) -> bool| -> Vec<String> {
+        all.iter().filter(|(_, card)| predicate(card)).map(|(name, _)| name.clone()).collect()
     };
-    if !now.formed {
+    if !situation.formed {
         // Members that are starting do not count as missing, because they will report soon.
-        let awaited = missing(&|card| card.state == State::Stopped || awaits(card));
-        let wait = all.iter().any(|(_, card)| card.state == State::Waiting);
-        return (wait && !awaited.is_empty()).then_some(Notice::Forming { awaited });
+        let awaited = missing(&|card| card.state == State::Stopped || has_no_data(card));
+        let is_waiting = all.iter().any(|(_, card)| card.state == State::Waiting);
+        return (is_waiting && !awaited.is_empty()).then_some(Notice::Forming { awaited });
     }
-    if now.hub_down || Quorum::of(all, &now.observers).holds() {
+    if situation.hub_down || Quorum::of(all, &situation.observers).holds() {
         return None;
     }
     Some(Notice::NoMajority { missing: missing(&|card| !card.state.runs()), readable: running > 0 })
 }
 
-fn about_alarms(alarms: &[(String, AlarmType)]) -> impl Iterator<Item = Notice> {
-    let of = |kind: AlarmType| -> Vec<String> {
+fn alarm_notices(alarms: &[(String, AlarmType)]) -> impl Iterator<Item = Notice> {
+    let members_with = |kind: AlarmType| -> Vec<String> {
         alarms.iter().filter(|alarm| alarm.1 == kind).map(|(name, _)| name.clone()).collect()
     };
-    let some = |names: Vec<String>| (!names.is_empty()).then_some(names);
-    let corrupt = some(of(AlarmType::Corrupt)).map(Notice::Corrupt);
-    corrupt.into_iter().chain(some(of(AlarmType::NoSpace)).map(Notice::NoSpace))
+    let non_empty = |names: Vec<String>| (!names.is_empty()).then_some(names);
+    let corrupt = non_empty(members_with(AlarmType::Corrupt)).map(Notice::Corrupt);
+    corrupt.into_iter().chain(non_empty(members_with(AlarmType::NoSpace)).map(Notice::NoSpace))
 }
 
 impl Notice {
@@ -154,12 +157,12 @@ impl Notice {
             Self::Away { older: true } => "The name went to another cluster.".into(),
             Self::NoMajority { missing, .. } => {
                 let verb = if missing.len() == 1 { "is" } else { "are" };
-                let who = text::sentence(&text::members(missing));
-                let what = match source {
+                let subject = text::sentence(&text::members(missing));
+                let state = match source {
                     Source::Server => "out of reach",
                     _ => "not running",
                 };
-                format!("{who} {verb} {what}: no majority.")
+                format!("{subject} {verb} {state}: no majority.")
             }
             Self::NoSpace(_) => "NOSPACE: database space exceeded.".into(),
             Self::Corrupt(_) => "CORRUPT: corrupt cluster.".into(),
@@ -253,8 +256,8 @@ mod tests {
 
     #[test]
     fn a_cluster_with_a_majority_shows_no_notice() {
-        let now = with([State::Leader, State::Follower, State::Stopped]);
-        assert_eq!(notices(&now), []);
+        let situation = with([State::Leader, State::Follower, State::Stopped]);
+        assert_eq!(notices(&situation), []);
     }
 
     #[test]
@@ -289,9 +292,9 @@ mod tests {
 
     #[test]
     fn a_forming_cluster_names_the_awaited_members() {
-        let mut now = with([State::Waiting, State::Waiting, State::Stopped]);
-        now.formed = false;
-        assert_eq!(notices(&now), [Notice::Forming { awaited: vec!["3".into()] }]);
+        let mut situation = with([State::Waiting, State::Waiting, State::Stopped]);
+        situation.formed = false;
+        assert_eq!(notices(&situation), [Notice::Forming { awaited: vec!["3".into()] }]);
     }
 
     #[test]
@@ -306,47 +309,47 @@ mod tests {
 
     #[test]
     fn a_lost_hub_is_shown_instead_of_a_lost_majority() {
-        let mut now = with([State::Stopped; 3]);
-        now.hub_down = true;
-        assert_eq!(notices(&now), [Notice::HubDown { serves: false }]);
+        let mut situation = with([State::Stopped; 3]);
+        situation.hub_down = true;
+        assert_eq!(notices(&situation), [Notice::HubDown { serves: false }]);
     }
 
     #[test]
     fn a_page_with_a_majority_works_without_a_hub() {
-        let mut now = with([State::Leader, State::Follower, State::Stopped]);
-        now.hub_down = true;
-        now.alarms = vec![("1".into(), AlarmType::NoSpace)];
-        let shown = notices(&now);
+        let mut situation = with([State::Leader, State::Follower, State::Stopped]);
+        situation.hub_down = true;
+        situation.alarms = vec![("1".into(), AlarmType::NoSpace)];
+        let shown = notices(&situation);
         assert!(matches!(shown[..], [Notice::HubDown { serves: true }, Notice::NoSpace(_)]));
     }
 
     #[test]
     fn a_tab_without_connections_shows_where_the_members_are() {
-        let mut now = with([State::Stopped; 3]);
-        now.alone = true;
-        now.cards[0].1.location = Location::OtherTab;
-        assert_eq!(notices(&now), [Notice::OtherTab]);
+        let mut situation = with([State::Stopped; 3]);
+        situation.alone = true;
+        situation.cards[0].1.location = Location::OtherTab;
+        assert_eq!(notices(&situation), [Notice::OtherTab]);
     }
 
     #[test]
     fn an_alarm_names_its_members_and_the_remedy() {
-        let mut now = with([State::Leader, State::Follower, State::Follower]);
-        now.alarms = vec![("1".into(), AlarmType::NoSpace), ("3".into(), AlarmType::NoSpace)];
-        let shown = notices(&now);
+        let mut situation = with([State::Leader, State::Follower, State::Follower]);
+        situation.alarms = vec![("1".into(), AlarmType::NoSpace), ("3".into(), AlarmType::NoSpace)];
+        let shown = notices(&situation);
         assert_eq!(shown, [Notice::NoSpace(vec!["1".into(), "3".into()])]);
         assert!(shown[0].title(Source::Hub).contains("database space exceeded"));
         let body = shown[0].body(Source::Hub);
         assert!(body.starts_with("Members 1 and 3 raised this alarm"), "{body}");
-        now.alarms.push(("2".into(), AlarmType::Corrupt));
-        assert_eq!(notices(&now)[0], Notice::Corrupt(vec!["2".into()]));
+        situation.alarms.push(("2".into(), AlarmType::Corrupt));
+        assert_eq!(notices(&situation)[0], Notice::Corrupt(vec!["2".into()]));
     }
 
     #[test]
     fn alarms_are_shown_once_they_can_be_cleared() {
-        let mut now = with([State::Leader, State::Stopped, State::Stopped]);
-        now.alarms = vec![("1".into(), AlarmType::NoSpace)];
-        assert!(matches!(notices(&now)[..], [Notice::NoMajority { .. }]));
-        now.hub_down = true;
-        assert_eq!(notices(&now), [Notice::HubDown { serves: false }]);
+        let mut situation = with([State::Leader, State::Stopped, State::Stopped]);
+        situation.alarms = vec![("1".into(), AlarmType::NoSpace)];
+        assert!(matches!(notices(&situation)[..], [Notice::NoMajority { .. }]));
+        situation.hub_down = true;
+        assert_eq!(notices(&situation), [Notice::HubDown { serves: false }]);
     }
 }

@@ -6,17 +6,17 @@ use api::{Code, Error};
 use crate::rules::notice::Notice;
 use crate::rules::text;
 
-/// The milliseconds after which a request is shown as waiting. Most answers arrive sooner.
+/// The delay before a request is shown as pending. Most answers arrive sooner.
 const SHOW_WAITING_AFTER_MS: f64 = 100.0;
 
-/// The milliseconds after which the page shows what a request waits for, and how long.
+/// The delay before the page also shows the reason for the wait, and its duration.
 const SHOW_REASON_AFTER_MS: f64 = 1000.0;
 
 /// A request without an answer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PendingRequest {
     /// A description of the request.
-    pub what: String,
+    pub description: String,
     /// When the request was sent, by the page's clock in milliseconds.
     pub since: f64,
 }
@@ -37,16 +37,15 @@ pub struct Answered {
 pub enum Outcome {
     /// There is no answer yet.
     PendingRequest(PendingRequest),
-    /// The request has succeeded. Has its description, and which member answered.
+    /// The request has succeeded: its description, and the member that answered.
     Done(String, Answered),
-    /// A write had no answer, but the key shows that it has succeeded. Has the whole text.
+    /// A write got no answer, but a later read shows that it has succeeded. Holds the message.
     Known(String),
     /// The request has failed.
     Failed {
         /// The reason.
         why: String,
-        /// Whether the reason was the state of the cluster, so that it is outdated once there is a
-        /// leader.
+        /// Whether the cluster was unavailable. The failure is then cleared once there is a leader.
         passes: bool,
     },
 }
@@ -54,8 +53,8 @@ pub enum Outcome {
 impl Answered {
     /// Describes which member answered, at which revision, and how fast.
     pub fn by_whom(&self) -> String {
-        let took = text::millis(self.millis);
-        format!("answered by member {} at revision {} in {took}", self.by, self.revision)
+        let elapsed = text::millis(self.millis);
+        format!("answered by member {} at revision {} in {elapsed}", self.by, self.revision)
     }
 }
 
@@ -68,7 +67,9 @@ impl Outcome {
     /// The description of a successful request.
     pub fn done(&self) -> Option<String> {
         match self {
-            Self::Done(what, answered) => Some(format!("{what}: {}.", answered.by_whom())),
+            Self::Done(description, answered) => {
+                Some(format!("{description}: {}.", answered.by_whom()))
+            }
             Self::Known(text) => Some(text.clone()),
             _ => None,
         }
@@ -80,8 +81,8 @@ impl Outcome {
     }
 
     /// The outcome of a write with an error.
-    pub fn of_write(what: &str, error: &Error) -> Self {
-        let why = of_failed_write(what, error);
+    pub fn of_write(description: &str, error: &Error) -> Self {
+        let why = of_failed_write(description, error);
         Self::Failed { why, passes: error.code() == Code::Unavailable }
     }
 
@@ -92,25 +93,25 @@ impl Outcome {
 }
 
 impl PendingRequest {
-    /// The request and what it waits for, and in a second text for how long. The texts are separate
-    /// so that screen readers do not read every second.
+    /// Two texts: the request with what it waits for, and the elapsed time. They are separate so
+    /// that screen readers do not announce each second.
     pub fn text(&self, now: f64, awaited: &str) -> Option<(String, String)> {
         let millis = now - self.since;
         if millis < SHOW_WAITING_AFTER_MS {
             None
         } else if millis < SHOW_REASON_AFTER_MS {
-            Some((format!("{}: waiting…", self.what), String::new()))
+            Some((format!("{}: waiting…", self.description), String::new()))
         } else {
             let seconds = format!(" {} s so far.", (millis / 1000.0) as u64);
-            Some((format!("{}: waiting for {awaited}.", self.what), seconds))
+            Some((format!("{}: waiting for {awaited}.", self.description), seconds))
         }
     }
 }
 
 /// Describes why a write has failed, and whether it may have happened nevertheless.
-pub fn of_failed_write(what: &str, error: &Error) -> String {
+pub fn of_failed_write(description: &str, error: &Error) -> String {
     let outcome = if is_unknown(error) { ". It may have been done all the same." } else { "" };
-    format!("{what}: {}{outcome}", error.text())
+    format!("{description}: {}{outcome}", error.text())
 }
 
 /// Whether it is unknown if a write with this error has happened.
@@ -118,24 +119,30 @@ pub fn is_unknown(error: &Error) -> bool {
     matches!(error, Error::Timeout | Error::TimeoutLeaderFail | Error::TimeoutConnectionLost)
 }
 
-/// The outcome of a put without an answer, once its key can be read again. `seen` is the key before
-/// the put, `value` the new value, and `now` the key at `revision`.
-pub fn fate(what: &str, seen: &KeyValue, value: &[u8], now: &KeyValue, revision: i64) -> Outcome {
-    let changed = now.version > 0 && now.mod_revision > seen.mod_revision;
+/// Determines the outcome of an unanswered put from a later read. `seen` is the key before the put,
+/// `value` the new value, and `current` the key at `revision`.
+pub fn fate(
+    description: &str,
+    seen: &KeyValue,
+    value: &[u8],
+    current: &KeyValue,
+    revision: i64,
+) -> Outcome {
+    let changed = current.version > 0 && current.mod_revision > seen.mod_revision;
     let why = match changed {
-        true if now.value == value => {
-            let what = format!("{what}: it was done at revision {}", now.mod_revision);
-            return Outcome::Known(what + ", though no answer had come.");
+        true if current.value == value => {
+            let description =
+                format!("{description}: it was done at revision {}", current.mod_revision);
+            return Outcome::Known(description + ", though no answer had come.");
         }
         true => "somebody else has changed the key since",
         false => "it was not done",
     };
-    let why = format!("{what}: {why}, as of revision {revision}.");
+    let why = format!("{description}: {why}, as of revision {revision}.");
     Outcome::Failed { why, passes: false }
 }
 
-/// Describes what requests are waiting for. `reached` is whether a member can be reached, and `led`
-/// whether there is a leader.
+/// Describes what pending requests are waiting for.
 pub fn awaited(notices: &[Notice], reached: bool, led: bool) -> String {
     for notice in notices {
         match notice {
@@ -149,12 +156,12 @@ pub fn awaited(notices: &[Notice], reached: bool, led: bool) -> String {
             _ => {}
         }
     }
-    let what = match (reached, led) {
+    let target = match (reached, led) {
         (false, _) => "a member that can be reached",
         (true, false) => "a leader",
         (true, true) => "the answer",
     };
-    what.into()
+    target.into()
 }
 
 #[cfg(test)]
@@ -163,7 +170,7 @@ mod tests {
 
     #[test]
     fn the_text_of_a_wait_grows_with_its_time() {
-        let waits = PendingRequest { what: "Put key1".into(), since: 1000.0 };
+        let waits = PendingRequest { description: "Put key1".into(), since: 1000.0 };
         let text = |now| waits.text(now, "a leader");
         assert_eq!(text(1090.0), None);
         assert_eq!(text(1300.0), Some(("Put key1: waiting…".into(), String::new())));

@@ -1,4 +1,7 @@
 //! Decides which members a page starts, and when it may start a new cluster.
+//!
+//! The hub binds each cluster name to one cluster id. A page starts a member only if the data in
+//! this browser fits that binding.
 
 use std::collections::BTreeSet;
 
@@ -75,8 +78,8 @@ pub fn holds_part_of(directories: &Directories, cluster: ClusterId) -> bool {
     directories.values().any(|d| d.clusters.contains(&cluster))
 }
 
-/// Whether a member's data is or was in this browser. It was if the member is an initial one, and
-/// this browser has the directory of any initial member.
+/// Whether a member's data is or was in this browser. An initial member without a directory counts
+/// if this browser has the directory of any other initial member.
 pub fn is_home(
     member: &str,
     initial: &[String],
@@ -94,7 +97,7 @@ pub fn joined(initial: &[String], directories: &Directories) -> Option<String> {
     names.next().cloned()
 }
 
-/// Whether this browser has a majority of another cluster that had the name before.
+/// Whether this browser has the directories of a majority of an earlier cluster with this name.
 pub fn has_older_cluster(directories: &Directories, binding: Binding) -> bool {
     let Binding::Bound(bound) = binding else { return false };
     let clusters = || directories.values().flat_map(|directory| &directory.clusters);
@@ -138,7 +141,7 @@ pub fn verdict(
 }
 
 /// The reason why no new cluster may take the name now: other tabs of this browser run members
-/// whose data would be lost. The hub knows only connected members.
+/// whose data would be lost. The hub cannot check this, because it sees only connected members.
 pub fn rebind_obstacle(at_work: &BTreeSet<String>, own: &BTreeSet<String>) -> Option<String> {
     let others: Vec<String> = at_work.difference(own).cloned().collect();
     let (tabs, stop) = match others.len() {
@@ -173,11 +176,11 @@ mod tests {
 
     #[test]
     fn an_invited_browser_runs_only_its_own_member() {
-        let (bound, here) = (Binding::Bound(OURS), formed(&[("ann", OURS)]));
-        assert_eq!(verdict("ann", bound, &here), Verdict::Start);
-        assert_eq!(verdict("1", bound, &here), Verdict::Leave);
+        let (bound, local) = (Binding::Bound(OURS), formed(&[("ann", OURS)]));
+        assert_eq!(verdict("ann", bound, &local), Verdict::Start);
+        assert_eq!(verdict("1", bound, &local), Verdict::Leave);
         assert_eq!(verdict("ann", bound, &formed(&[("1", OURS)])), Verdict::Leave);
-        assert_eq!(joined(&MEMBERS.map(String::from), &here).as_deref(), Some("ann"));
+        assert_eq!(joined(&MEMBERS.map(String::from), &local).as_deref(), Some("ann"));
     }
 
     #[test]
@@ -222,9 +225,9 @@ mod tests {
 
     #[test]
     fn a_browser_with_some_of_the_members_starts_the_missing_ones() {
-        let here = formed(&[("1", OURS), ("2", OURS)]);
+        let local = formed(&[("1", OURS), ("2", OURS)]);
         for member in ["1", "2", "3"] {
-            assert_eq!(verdict(member, Binding::Bound(OURS), &here), Verdict::Start);
+            assert_eq!(verdict(member, Binding::Bound(OURS), &local), Verdict::Start);
         }
     }
 
@@ -247,10 +250,10 @@ mod tests {
         assert!(!is_of_other_cluster("3", bound, &formed(&[("1", OTHER)])));
         assert!(
             !is_of_other_cluster("1", bound, &formed(&[("1", OTHER), ("2", OURS)])),
-            "it is refused"
+            "its peers refuse it instead"
         );
         let forming = Directories::from_iter([("1".into(), Directory::default())]);
-        assert!(!is_of_other_cluster("1", bound, &forming), "it forms right now");
+        assert!(!is_of_other_cluster("1", bound, &forming), "its cluster is still forming");
         assert!(!is_of_other_cluster("1", Binding::Free, &formed(&[("1", OTHER)])));
         assert!(!is_of_other_cluster("1", Binding::Unknown, &formed(&[("1", OTHER)])));
     }
@@ -271,8 +274,8 @@ mod tests {
 
     #[test]
     fn without_a_hub_only_formed_members_start() {
-        let here = formed(&[("1", OURS)]);
-        assert_eq!(verdict("1", Binding::Unknown, &here), Verdict::Start);
-        assert_eq!(verdict("2", Binding::Unknown, &here), Verdict::AwaitHub);
+        let local = formed(&[("1", OURS)]);
+        assert_eq!(verdict("1", Binding::Unknown, &local), Verdict::Start);
+        assert_eq!(verdict("2", Binding::Unknown, &local), Verdict::AwaitHub);
     }
 }

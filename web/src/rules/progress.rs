@@ -8,7 +8,7 @@ pub enum Progress {
     Idle,
     /// The action is running. The text describes its progress.
     Busy(String),
-    /// The action has succeeded. Has a description.
+    /// The action has succeeded. The text describes the result.
     Done(String),
     /// The action has failed, for this reason.
     Failed(String),

@@ -37,7 +37,7 @@ mod tests {
 
     #[test]
     fn a_code_has_three_finder_patterns() {
-        let Drawing { size, path } = draw("https://a.example/#join=0123").expect("it is short");
+        let Drawing { size, path } = draw("https://a.example/#join=0123").expect("the URL fits");
         // The second smallest size has 25 modules.
         assert_eq!(size, 25 + 2 * MARGIN);
         assert!(path.starts_with("M4 4h7v1h-7z"), "{path}");

@@ -27,7 +27,7 @@ impl Quorum {
         self.running + self.starting > self.voters / 2
     }
 
-    /// Whether writes go on if a member that votes fails now.
+    /// Whether a majority remains if one more voter fails.
     pub fn survives_a_crash(self) -> bool {
         self.running > self.voters / 2 + 1
     }
@@ -94,6 +94,6 @@ mod tests {
         assert!(!quorum.holds(), "one of three");
         let all = Quorum::of(&cards[..4], &[]);
         let gone = &cards[6].1;
-        assert!(all.without(gone, true).expect("it is away").contains("no vote"));
+        assert!(all.without(gone, true).expect("the member is away").contains("no vote"));
     }
 }

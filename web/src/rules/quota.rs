@@ -17,8 +17,8 @@ pub struct StorageEstimate {
     pub expires: bool,
 }
 
-/// Whether a browser with this name deletes the data of a site after seven days of use without an
-/// interaction with the site. WebKit does, in Safari and in all browsers on iPhones and iPads.
+/// Whether this browser deletes a site's data after seven days of browser use without a visit.
+/// WebKit does, in Safari and in all browsers on iPhones and iPads.
 pub fn expires(user_agent: &str) -> bool {
     user_agent.contains("AppleWebKit")
         && !["Chrome/", "Chromium/"].iter().any(|other| user_agent.contains(other))
@@ -27,8 +27,8 @@ pub fn expires(user_agent: &str) -> bool {
 impl StorageEstimate {
     /// The text that the page shows.
     pub fn text(&self) -> String {
-        let bytes = self.bytes.map(|(used, most)| {
-            let (used, left) = (text::size(used), text::size(most.saturating_sub(used)));
+        let bytes = self.bytes.map(|(used, quota)| {
+            let (used, left) = (text::size(used), text::size(quota.saturating_sub(used)));
             format!("Data in this browser: {used} used, {left} left by its own estimate.")
         });
         let persisted = self.persisted.map(|persisted| match persisted {
@@ -71,9 +71,9 @@ mod tests {
 
     #[test]
     fn browsers_that_may_delete_data_are_marked() {
-        let like = "Mozilla/5.0 (Macintosh; Intel Mac OS X 10_15_7) AppleWebKit/605.1.15 ";
-        assert!(expires(&format!("{like}(KHTML, like Gecko) Version/26.1 Safari/605.1.15")));
-        assert!(!expires(&format!("{like}(KHTML, like Gecko) Chrome/156.0 Safari/537.36")));
+        let prefix = "Mozilla/5.0 (Macintosh; Intel Mac OS X 10_15_7) AppleWebKit/605.1.15 ";
+        assert!(expires(&format!("{prefix}(KHTML, like Gecko) Version/26.1 Safari/605.1.15")));
+        assert!(!expires(&format!("{prefix}(KHTML, like Gecko) Chrome/156.0 Safari/537.36")));
         assert!(!expires("Mozilla/5.0 (X11; Linux x86_64; rv:153.0) Gecko/20100101 Firefox/153.0"));
         assert!(
             StorageEstimate { expires: true, ..StorageEstimate::default() }

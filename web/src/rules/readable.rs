@@ -1,4 +1,4 @@
-//! Formats keys and values as YAML for people.
+//! Formats keys and values as human-readable YAML.
 
 use api::kv::KeyValue;
 use base64::Engine as _;
@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 /// A key and its value, as an entry of a YAML map.
 pub fn entry(kv: &KeyValue) -> String {
     let value = match std::str::from_utf8(&kv.value) {
-        Ok(text) if is_lines(text) => lines(text),
+        Ok(text) if fits_block_scalar(text) => block_scalar(text),
         _ => scalar(&kv.value),
     };
     format!("{}: {value}\n", scalar(&kv.key))
@@ -23,21 +23,21 @@ fn scalar(bytes: &[u8]) -> String {
 }
 
 /// Whether a text can be written as a block of lines without quotes.
-fn is_lines(text: &str) -> bool {
+fn fits_block_scalar(text: &str) -> bool {
     let plain = |c: char| c == '\n' || !c.is_control() && !"\u{feff}\u{2028}\u{2029}".contains(c);
     text.contains('\n') && text.chars().all(plain) && !text.starts_with([' ', '\n'])
 }
 
 /// Formats lines as a block. Its indicator depends on the number of trailing line ends.
-fn lines(text: &str) -> String {
-    let sign = match text.len() - text.trim_end_matches('\n').len() {
+fn block_scalar(text: &str) -> String {
+    let indicator = match text.len() - text.trim_end_matches('\n').len() {
         0 => "|-",
         1 => "|",
         _ => "|+",
     };
     let body = text.strip_suffix('\n').unwrap_or(text);
     let line = |line| format!("\n  {line}");
-    sign.to_owned() + &body.split('\n').map(line).collect::<String>()
+    indicator.to_owned() + &body.split('\n').map(line).collect::<String>()
 }
 
 #[cfg(test)]

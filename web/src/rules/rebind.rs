@@ -1,4 +1,4 @@
-//! The confirmation before the cluster's name is given to another cluster.
+//! The texts of the dialog that confirms a *rebind*: giving the cluster's name to another cluster.
 
 /// The new owner of a cluster's name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -15,8 +15,8 @@ pub enum Rebind {
 }
 
 /// The question to the user.
-pub fn question(what: Rebind) -> &'static str {
-    match what {
+pub fn question(rebind: Rebind) -> &'static str {
+    match rebind {
         Rebind::New => "Start a new cluster here?",
         Rebind::Restore => "Restore this backup?",
         Rebind::Back => "Take the name back?",
@@ -25,8 +25,8 @@ pub fn question(what: Rebind) -> &'static str {
 }
 
 /// The label of the button that confirms.
-pub fn deed(what: Rebind) -> &'static str {
-    match what {
+pub fn deed(rebind: Rebind) -> &'static str {
+    match rebind {
         Rebind::New => "Start a new cluster",
         Rebind::Restore => "Restore it",
         Rebind::Back => "Take the name back",
@@ -34,16 +34,16 @@ pub fn deed(what: Rebind) -> &'static str {
     }
 }
 
-/// Describes the consequences. `held` is the number of keys in the cluster, if it is known.
-pub fn consequences(what: Rebind, cluster: &str, held: Option<i64>) -> String {
-    let keys = match held {
+/// Describes the consequences. `key_count` is the number of keys in the cluster, if it is known.
+pub fn consequences(rebind: Rebind, cluster: &str, key_count: Option<i64>) -> String {
+    let keys = match key_count {
         None => "What this browser holds of the old one".into(),
         Some(1) => "The old one has 1 key. What this browser holds of it".into(),
         Some(n) => format!("The old one has {n} keys. What this browser holds of it"),
     };
     let removed = "is removed and cannot be brought back; export it first if you may want it \
         again. Another browser that holds a part of it cannot run it under this name any more.";
-    match what {
+    match rebind {
         Rebind::New => format!(
             "The name “{cluster}” goes to a new, empty cluster whose members run in this browser. \
              {keys} {removed}"

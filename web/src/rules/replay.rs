@@ -17,9 +17,9 @@ use crate::rules::flight::RecordedMessage;
 use crate::rules::scene::{Kind, Member, Message, Role, Scene};
 
 /// The length of the recording, in milliseconds.
-const KEPT_MS: f64 = 15_000.0;
+const RETENTION_MS: f64 = 15_000.0;
 /// The most recorded events, for busy clusters.
-const KEPT: usize = 4000;
+const EVENTS_MAX: usize = 4000;
 /// The duration of a message in a replay, in milliseconds.
 const FLIGHT_MS: f64 = 1100.0;
 /// The shortest and the longest pause between two independent events, in milliseconds.
@@ -57,19 +57,19 @@ impl Recorder {
             }
         }
         self.members = members.to_vec();
-        self.forget(now);
+        self.trim(now);
         elected
     }
 
     /// Records a message.
-    pub fn sent(&mut self, seen: &RecordedMessage) {
-        self.events.push_back((seen.at, Event::Sent(seen.clone())));
-        self.forget(seen.at);
+    pub fn sent(&mut self, recorded: &RecordedMessage) {
+        self.events.push_back((recorded.at, Event::Sent(recorded.clone())));
+        self.trim(recorded.at);
     }
 
-    fn forget(&mut self, now: f64) {
-        let is_old = |(at, _): &(f64, Event)| *at < now - KEPT_MS;
-        while self.events.len() > KEPT || self.events.front().is_some_and(is_old) {
+    fn trim(&mut self, now: f64) {
+        let is_old = |(at, _): &(f64, Event)| *at < now - RETENTION_MS;
+        while self.events.len() > EVENTS_MAX || self.events.front().is_some_and(is_old) {
             self.events.pop_front();
         }
     }
@@ -119,16 +119,16 @@ pub struct Replay {
 }
 
 impl Replay {
-    fn new(members: Vec<Member>, happened: &[(f64, Event)]) -> Self {
+    fn new(members: Vec<Member>, recording: &[(f64, Event)]) -> Self {
         // The time at which the last message to each member arrives. Later events of the member are
         // shown after that.
         let mut arrivals = LiteMap::<String, f64>::new();
         let mut events: Vec<(f64, Event)> = Vec::new();
-        let (mut shown, mut last, mut entries) = (MARGIN_MS, happened[0].0, 0);
-        for (at, event) in happened {
-            let who = match event {
-                Event::Sent(seen) if matters(seen.kind) => &seen.from,
-                Event::Changed(change) if is_seen(change) => &change.1.name,
+        let (mut replay_ms, mut last, mut entries) = (MARGIN_MS, recording[0].0, 0);
+        for (at, event) in recording {
+            let member_name = match event {
+                Event::Sent(recorded) if is_shown(recorded.kind) => &recorded.from,
+                Event::Changed(change) if is_visible(change) => &change.1.name,
                 _ => continue,
             };
             // The first entry of the new leader ends the election.
@@ -140,14 +140,14 @@ impl Replay {
             }
             let gap = at - last;
             let pause = if gap > SIMULTANEOUS_MS { gap.clamp(PAUSE_MS.0, PAUSE_MS.1) } else { 0.0 };
-            let follows = arrivals.get(who).copied().unwrap_or_default();
-            (shown, last) = ((shown + pause).max(follows), *at);
-            if let Event::Sent(seen) = event {
-                arrivals.insert(seen.to.clone(), shown + FLIGHT_MS);
+            let earliest = arrivals.get(member_name).copied().unwrap_or_default();
+            (replay_ms, last) = ((replay_ms + pause).max(earliest), *at);
+            if let Event::Sent(recorded) = event {
+                arrivals.insert(recorded.to.clone(), replay_ms + FLIGHT_MS);
             }
-            events.push((shown, event.clone()));
+            events.push((replay_ms, event.clone()));
         }
-        Self { members, events, ms: shown + FLIGHT_MS + MARGIN_MS }
+        Self { members, events, ms: replay_ms + FLIGHT_MS + MARGIN_MS }
     }
 
     /// The cluster at this time of the replay, in milliseconds.
@@ -161,11 +161,11 @@ impl Replay {
                         *member = change.1.clone();
                     }
                 }
-                Event::Sent(seen) if after < at + FLIGHT_MS => scene.messages.push(Message {
+                Event::Sent(recorded) if after < at + FLIGHT_MS => scene.messages.push(Message {
                     id,
-                    from: seen.from.clone(),
-                    to: seen.to.clone(),
-                    kind: seen.kind,
+                    from: recorded.from.clone(),
+                    to: recorded.to.clone(),
+                    kind: recorded.kind,
                     progress: (after - at) / FLIGHT_MS,
                 }),
                 Event::Sent(_) => {}
@@ -175,13 +175,13 @@ impl Replay {
     }
 }
 
-fn matters(kind: Kind) -> bool {
+fn is_shown(kind: Kind) -> bool {
     use Kind::{Append, AppendAnswer, Vote, VoteGranted, VoteRefused};
     matches!(kind, Vote | VoteGranted | VoteRefused | Append | AppendAnswer)
 }
 
 /// Whether a change is visible in the diagram.
-fn is_seen((old, new): &(Member, Member)) -> bool {
+fn is_visible((old, new): &(Member, Member)) -> bool {
     (old.role, old.term, old.lifecycle) != (new.role, new.term, new.lifecycle)
 }
 
@@ -220,10 +220,10 @@ mod tests {
     #[test]
     fn old_messages_are_removed() {
         let mut recorder = Recorder::default();
-        for at in 0..2 * KEPT {
+        for at in 0..2 * EVENTS_MAX {
             recorder.sent(&sent("1", "2", Kind::Append, at as f64 / 10.0));
         }
-        assert_eq!(recorder.events.len(), KEPT);
+        assert_eq!(recorder.events.len(), EVENTS_MAX);
         recorder.sent(&sent("1", "2", Kind::Append, 1e6));
         assert_eq!(recorder.events.len(), 1);
         assert_eq!(recorder.election(), None);

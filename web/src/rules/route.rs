@@ -11,7 +11,7 @@ pub enum Route {
     Hub,
 }
 
-/// Whether a member answers requests, including only serializable reads.
+/// Whether a member answers requests, even if only serializable reads.
 pub fn serves(report: &MemberReport) -> bool {
     rank(report).is_some()
 }
@@ -33,7 +33,7 @@ fn rank(report: &MemberReport) -> Option<u8> {
 /// requests wait for answers, any working route is kept, because their outcome would be unknown
 /// after a change.
 pub fn choose<'a>(
-    now: Option<&Route>,
+    current: Option<&Route>,
     busy: bool,
     local: impl Iterator<Item = &'a MemberReport>,
     hub_up: bool,
@@ -41,17 +41,17 @@ pub fn choose<'a>(
     let mut best: Option<(u8, bool, &str)> = None;
     for report in local {
         let Some(rank) = rank(report) else { continue };
-        let kept = matches!(now, Some(Route::Local(name)) if *name == report.name);
-        if kept && (rank < 2 || busy) {
-            return now.cloned();
+        let is_current = matches!(current, Some(Route::Local(name)) if *name == report.name);
+        if is_current && (rank < 2 || busy) {
+            return current.cloned();
         }
         // Among equal members, the current one is kept.
-        if best.is_none_or(|(r, k, _)| (rank, !kept) < (r, !k)) {
-            best = Some((rank, kept, &report.name));
+        if best.is_none_or(|(r, k, _)| (rank, !is_current) < (r, !k)) {
+            best = Some((rank, is_current, &report.name));
         }
     }
-    if busy && hub_up && now == Some(&Route::Hub) {
-        return now.cloned();
+    if busy && hub_up && current == Some(&Route::Hub) {
+        return current.cloned();
     }
     match best {
         // A member without a leader may be disconnected from the others. Another one behind the hub

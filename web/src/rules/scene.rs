@@ -22,7 +22,7 @@ pub struct Scene {
 pub struct Member {
     /// The member's name.
     pub name: String,
-    /// The member's role in the cluster, as far as it knows.
+    /// The member's role, in its own view.
     pub role: Role,
     /// Whether the member runs.
     pub lifecycle: ProcessState,
@@ -54,7 +54,7 @@ pub enum ProcessState {
     /// The member runs.
     #[default]
     Up,
-    /// The member is suspended: it neither sends nor receives, and does not know that.
+    /// The member is suspended: it neither sends nor receives.
     Frozen,
     /// The member has crashed or was stopped.
     Down,
@@ -67,7 +67,7 @@ pub struct Log {
     pub last: u64,
     /// The last entry that is on disk.
     pub synced: u64,
-    /// The last entry that this member knows to be committed.
+    /// The member's commit index.
     pub committed: u64,
     /// The last entry that is applied to the store.
     pub applied: u64,
@@ -198,8 +198,8 @@ pub fn short_name(name: &str, max_chars: usize) -> String {
 fn sine(turns: f64) -> f64 {
     let turns = turns - turns.floor();
     let (half, sign) = if turns < 0.5 { (2.0 * turns, 1.0) } else { (2.0 * turns - 1.0, -1.0) };
-    let hump = half * (1.0 - half);
-    sign * 16.0 * hump / (5.0 - 4.0 * hump)
+    let parabola = half * (1.0 - half);
+    sign * 16.0 * parabola / (5.0 - 4.0 * parabola)
 }
 
 #[cfg(test)]

@@ -24,7 +24,12 @@ impl Scope {
             "" => None,
             text => match text.parse() {
                 Ok(number) if number > 0 => Some(number),
-                _ => return Err(format!("“{}” is not a revision: {RULE}", text::short(text))),
+                _ => {
+                    return Err(format!(
+                        "“{}” is not a revision: {REVISION_HINT}",
+                        text::short(text)
+                    ));
+                }
             },
         };
         Ok(Self { prefix: prefix.into(), revision, serializable })
@@ -78,7 +83,7 @@ impl Scope {
     }
 }
 
-const RULE: &str = "it is a whole number from 1 on, or nothing for now.";
+const REVISION_HINT: &str = "it is a whole number from 1 on, or nothing for now.";
 
 /// The smallest key after `key`.
 pub fn key_after(key: &[u8]) -> Bytes {
@@ -103,14 +108,14 @@ mod tests {
         assert_eq!(revision(" "), Ok(None));
         assert_eq!(revision(" 4 "), Ok(Some(4)));
         for text in ["abc", "-5", "0", "1.5", "99999999999999999999"] {
-            let wrong = revision(text).expect_err(text);
-            assert!(wrong.starts_with(&format!("“{text}” is not a revision")), "{wrong}");
+            let error = revision(text).expect_err(text);
+            assert!(error.starts_with(&format!("“{text}” is not a revision")), "{error}");
         }
     }
 
     #[test]
     fn a_scope_is_described() {
-        let scope = Scope::parse("key/", "4", false).expect("it is good");
+        let scope = Scope::parse("key/", "4", false).expect("the scope is valid");
         assert_eq!(scope.read(), "Read keys that start with “key/” at revision 4");
         assert_eq!(Scope::default().read(), "Read all keys");
         assert_eq!(Scope::default().start(), Bytes::from_static(&[0]));

@@ -1,6 +1,6 @@
-//! The source of the page, which determines where members run.
+//! The kind of server that the page comes from, which determines where members run.
 
-/// The source of the page.
+/// The kind of server that the page comes from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Source {
     /// A hub. The members run in pages, some of them in this one.

@@ -9,12 +9,12 @@ const SHORT_CHARS: usize = 40;
 
 /// Formats a size with a suitable unit.
 pub fn size(bytes: u64) -> String {
-    let of = |unit: u64| bytes as f64 / unit as f64;
+    let in_units = |unit: u64| bytes as f64 / unit as f64;
     match bytes {
         0..KIB => format!("{bytes} bytes"),
-        KIB..MIB => format!("{:.1} KiB", of(KIB)),
-        MIB..GIB => format!("{:.1} MiB", of(MIB)),
-        _ => format!("{:.1} GiB", of(GIB)),
+        KIB..MIB => format!("{:.1} KiB", in_units(KIB)),
+        MIB..GIB => format!("{:.1} MiB", in_units(MIB)),
+        _ => format!("{:.1} GiB", in_units(GIB)),
     }
 }
 
@@ -69,14 +69,14 @@ pub fn short(text: &str) -> String {
     }
 }
 
-/// Converts a name to a valid part of an element's id. Different names have different results.
+/// Escapes a name for use in an element's id. Different names give different results.
 pub fn token(name: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
-    let one = |byte: u8| match plain(byte) {
+    let escape = |byte: u8| match plain(byte) {
         true => char::from(byte).to_string(),
         false => format!("_{byte:02x}"),
     };
-    name.bytes().map(one).collect()
+    name.bytes().map(escape).collect()
 }
 
 /// Changes the first letter of a text to upper case.

@@ -1,21 +1,21 @@
 //! Limits the rate of an action.
 
-/// Allows an action at most once in `every` milliseconds.
+/// Allows an action at most once in `interval_ms`.
 #[derive(Clone, Copy, Debug)]
 pub struct Throttle {
-    every: u64,
+    interval_ms: u64,
     last: Option<u64>,
 }
 
 impl Throttle {
     /// A throttle that allows the first action at once.
-    pub fn new(every: u64) -> Self {
-        Self { every, last: None }
+    pub fn new(interval_ms: u64) -> Self {
+        Self { interval_ms, last: None }
     }
 
     /// The milliseconds until the next action is allowed; 0 if it is allowed now.
     pub fn wait(&self, now: u64) -> u64 {
-        self.last.map_or(0, |last| (last + self.every).saturating_sub(now))
+        self.last.map_or(0, |last| (last + self.interval_ms).saturating_sub(now))
     }
 
     /// Records an action.
@@ -30,9 +30,12 @@ mod tests {
 
     #[test]
     fn the_first_call_runs_at_once_and_the_next_after_a_pause() {
-        let mut pace = Throttle::new(100);
-        assert_eq!(pace.wait(5), 0);
-        pace.done(5);
-        assert_eq!((pace.wait(5), pace.wait(65), pace.wait(105), pace.wait(900)), (100, 40, 0, 0));
+        let mut throttle = Throttle::new(100);
+        assert_eq!(throttle.wait(5), 0);
+        throttle.done(5);
+        assert_eq!(
+            (throttle.wait(5), throttle.wait(65), throttle.wait(105), throttle.wait(900)),
+            (100, 40, 0, 0)
+        );
     }
 }

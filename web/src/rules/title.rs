@@ -14,13 +14,13 @@ pub struct LocalMember {
 }
 
 /// The title. Browsers show only its beginning, so the part that distinguishes tabs is first.
-pub fn title(cluster: &str, here: &[LocalMember]) -> String {
-    let names: Vec<String> = here.iter().map(|member| member.name.clone()).collect();
-    let who = text::sentence(&text::members(&names));
-    match here {
+pub fn title(cluster: &str, local: &[LocalMember]) -> String {
+    let names: Vec<String> = local.iter().map(|member| member.name.clone()).collect();
+    let subject = text::sentence(&text::members(&names));
+    match local {
         [] => format!("{cluster} · Kvorum"),
-        [one] => format!("{who} · {} · {cluster}", one.text),
-        several => format!("{who} · {} · {cluster}", role(several)),
+        [one] => format!("{subject} · {} · {cluster}", one.text),
+        several => format!("{subject} · {} · {cluster}", role(several)),
     }
 }
 

@@ -12,7 +12,7 @@
 use api::Bytes;
 
 /// The most entries of a chunk.
-const CHUNK: usize = if cfg!(test) { 4 } else { 256 };
+const CHUNK_ENTRIES: usize = if cfg!(test) { 4 } else { 256 };
 
 /// The metadata of a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -53,9 +53,9 @@ pub enum RowKind {
 /// All keys of a range.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tree {
-    top: Folder,
+    root: Folder,
     /// Whether new folders are open.
-    opens: bool,
+    open_by_default: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -89,46 +89,38 @@ enum Node {
 
 /// A change of one entry.
 #[derive(Clone, Copy)]
-enum Act {
+enum Update {
     Put(Meta),
     Remove,
     Open(bool),
 }
 
 impl Tree {
-    /// An empty tree. `opens` is whether new folders are open.
-    pub fn new(opens: bool) -> Self {
-        Self { opens, ..Self::default() }
+    /// An empty tree.
+    pub fn new(open_by_default: bool) -> Self {
+        Self { open_by_default, ..Self::default() }
     }
 
     /// Adds a key, or updates its metadata.
     pub fn put(&mut self, key: &[u8], meta: Meta) {
-        self.top.act(key, Act::Put(meta), self.opens);
+        self.root.apply(key, Update::Put(meta), self.open_by_default);
     }
 
     /// Removes a key, and folders that are then empty.
     pub fn remove(&mut self, key: &[u8]) {
-        self.top.act(key, Act::Remove, self.opens);
+        self.root.apply(key, Update::Remove, self.open_by_default);
     }
 
     /// Opens or closes a folder.
     pub fn open(&mut self, folder: &[u8], open: bool) {
-        self.top.act(folder, Act::Open(open), self.opens);
+        self.root.apply(folder, Update::Open(open), self.open_by_default);
     }
 
-    /// Opens the folders that contain a key.
-    pub fn reveal(&mut self, key: &[u8]) {
-        let mut at = 0;
-        while let (name, Some(_)) = split(&key[at..]) {
-            at += name.len();
-            self.open(&key[..at], true);
-        }
-    }
-
-    /// Opens the folders that contain all keys, because otherwise only one row would be visible.
+    /// Opens each top folder that is the only entry of its parent, so that more than one row is
+    /// visible.
     pub fn unfold(&mut self) {
         let mut path = Vec::new();
-        while let Some(name) = self.top.folder(&path).and_then(Folder::only_folder) {
+        while let Some(name) = self.root.folder(&path).and_then(Folder::only_folder) {
             path.extend_from_slice(name);
             self.open(&path, true);
         }
@@ -136,11 +128,11 @@ impl Tree {
 
     /// The metadata of a key, if it exists.
     pub fn get(&self, key: &[u8]) -> Option<Meta> {
-        let (mut folder, mut rest) = (&self.top, key);
+        let (mut folder, mut rest) = (&self.root, key);
         loop {
-            let (name, behind) = split(rest);
-            match (&folder.entry(name)?.node, behind) {
-                (Node::Folder(inner), Some(behind)) => (folder, rest) = (inner, behind),
+            let (name, remainder) = split(rest);
+            match (&folder.entry(name)?.node, remainder) {
+                (Node::Folder(inner), Some(remainder)) => (folder, rest) = (inner, remainder),
                 (Node::Key(meta), None) => return Some(*meta),
                 _ => return None,
             }
@@ -149,34 +141,34 @@ impl Tree {
 
     /// The number of keys.
     pub fn keys(&self) -> usize {
-        self.top.keys
+        self.root.keys
     }
 
     /// The number of rows.
     pub fn rows(&self) -> usize {
-        self.top.rows
+        self.root.rows
     }
 
     /// Returns `count` rows, beginning with the one at `from`.
     pub fn window(&self, from: usize, count: usize) -> Vec<Row> {
         let mut window = Window { skip: from, count, path: Vec::new(), rows: Vec::new() };
-        window.folder(&self.top, 0);
+        window.folder(&self.root, 0);
         window.rows
     }
 
     /// The position of a key's row, if it is visible.
     pub fn position(&self, key: &[u8]) -> Option<usize> {
-        self.top.position(key, true)
+        self.root.position(key, true)
     }
 
     /// The position of a folder's row, if it is visible.
     pub fn position_of_folder(&self, path: &[u8]) -> Option<usize> {
-        self.top.position(path, false)
+        self.root.position(path, false)
     }
 
-    /// Calls `look` for each key, in order.
-    pub fn each(&self, mut look: impl FnMut(&[u8], Meta)) {
-        self.top.each(&mut Vec::new(), &mut look);
+    /// Calls `visit` for each key, in order.
+    pub fn each(&self, mut visit: impl FnMut(&[u8], Meta)) {
+        self.root.each(&mut Vec::new(), &mut visit);
     }
 }
 
@@ -238,22 +230,22 @@ impl Folder {
         }
     }
 
-    fn act(&mut self, key: &[u8], act: Act, opens: bool) {
+    fn apply(&mut self, key: &[u8], update: Update, open_by_default: bool) {
         let (name, rest) = split(key);
-        let (chunk, at) = match (self.find(name), act) {
+        let (chunk, at) = match (self.find(name), update) {
             (Ok(position), _) => position,
-            (Err(position), Act::Put(meta)) => {
-                self.insert(position, name, rest.is_some(), meta, opens)
+            (Err(position), Update::Put(meta)) => {
+                self.insert(position, name, rest.is_some(), meta, open_by_default)
             }
             (Err(_), _) => return,
         };
         let entry = &mut self.chunks[chunk].entries[at];
         let (keys, rows) = (entry.keys(), entry.rows());
-        match (&mut entry.node, rest, act) {
-            (Node::Folder(folder), Some([]), Act::Open(open)) => folder.open = open,
-            (Node::Folder(folder), Some(rest), _) => folder.act(rest, act, opens),
-            (Node::Key(known), None, Act::Put(meta)) => *known = meta,
-            (Node::Key(_), None, Act::Remove) => return self.cut(chunk, at),
+        match (&mut entry.node, rest, update) {
+            (Node::Folder(folder), Some([]), Update::Open(open)) => folder.open = open,
+            (Node::Folder(folder), Some(rest), _) => folder.apply(rest, update, open_by_default),
+            (Node::Key(known), None, Update::Put(meta)) => *known = meta,
+            (Node::Key(_), None, Update::Remove) => return self.remove_at(chunk, at),
             _ => {}
         }
         let (keys_now, rows_now) = (entry.keys(), entry.rows());
@@ -261,7 +253,7 @@ impl Folder {
         self.rows = self.rows + rows_now - rows;
         self.chunks[chunk].rows = self.chunks[chunk].rows + rows_now - rows;
         if keys_now == 0 {
-            self.cut(chunk, at);
+            self.remove_at(chunk, at);
         }
     }
 
@@ -272,18 +264,18 @@ impl Folder {
         name: &[u8],
         is_folder: bool,
         meta: Meta,
-        opens: bool,
+        open_by_default: bool,
     ) -> (usize, usize) {
         let node = match is_folder {
-            true => Node::Folder(Box::new(Self { open: opens, ..Self::default() })),
+            true => Node::Folder(Box::new(Self { open: open_by_default, ..Self::default() })),
             false => Node::Key(meta),
         };
         let entry = Entry { name: name.into(), node };
         if self.chunks.is_empty() {
             self.chunks.push(Chunk::default());
-        } else if self.chunks[chunk].entries.len() == CHUNK {
+        } else if self.chunks[chunk].entries.len() == CHUNK_ENTRIES {
             // Keys usually arrive in order. The full chunk then stays full, and a new one begins.
-            let half = if at == CHUNK { CHUNK } else { CHUNK / 2 };
+            let half = if at == CHUNK_ENTRIES { CHUNK_ENTRIES } else { CHUNK_ENTRIES / 2 };
             let entries = self.chunks[chunk].entries.split_off(half);
             let rows = entries.iter().map(Entry::rows).sum();
             self.chunks[chunk].rows -= rows;
@@ -300,7 +292,7 @@ impl Folder {
     }
 
     /// Removes an entry.
-    fn cut(&mut self, chunk: usize, at: usize) {
+    fn remove_at(&mut self, chunk: usize, at: usize) {
         let entry = self.chunks[chunk].entries.remove(at);
         self.keys -= entry.keys();
         self.rows -= entry.rows();
@@ -326,13 +318,13 @@ impl Folder {
         }
     }
 
-    fn each(&self, path: &mut Vec<u8>, look: &mut impl FnMut(&[u8], Meta)) {
+    fn each(&self, path: &mut Vec<u8>, visit: &mut impl FnMut(&[u8], Meta)) {
         for entry in self.chunks.iter().flat_map(|chunk| &chunk.entries) {
             let length = path.len();
             path.extend_from_slice(&entry.name);
             match &entry.node {
-                Node::Key(meta) => look(path, *meta),
-                Node::Folder(folder) => folder.each(path, look),
+                Node::Key(meta) => visit(path, *meta),
+                Node::Folder(folder) => folder.each(path, visit),
             }
             path.truncate(length);
         }
@@ -341,7 +333,7 @@ impl Folder {
 
 /// Collects the rows of a part of the tree.
 struct Window {
-    /// The number of rows before the first one.
+    /// The number of rows that remain to be skipped.
     skip: usize,
     count: usize,
     path: Vec<u8>,
@@ -349,8 +341,8 @@ struct Window {
 }
 
 impl Window {
-    /// Whether all of these rows are before the part.
-    fn skips(&mut self, rows: usize) -> bool {
+    /// Skips `rows` rows if all of them are before the window. Returns whether it did.
+    fn skip_rows(&mut self, rows: usize) -> bool {
         let all = self.skip >= rows;
         self.skip -= if all { rows } else { 0 };
         all
@@ -361,19 +353,19 @@ impl Window {
             if self.rows.len() == self.count {
                 return;
             }
-            if !self.skips(chunk.rows) {
+            if !self.skip_rows(chunk.rows) {
                 chunk.entries.iter().for_each(|entry| self.entry(entry, depth));
             }
         }
     }
 
     fn entry(&mut self, entry: &Entry, depth: usize) {
-        if self.rows.len() == self.count || self.skips(entry.rows()) {
+        if self.rows.len() == self.count || self.skip_rows(entry.rows()) {
             return;
         }
         let name = self.path.len();
         self.path.extend_from_slice(&entry.name);
-        if !self.skips(1) {
+        if !self.skip_rows(1) {
             let what = match &entry.node {
                 Node::Key(meta) => RowKind::Key(*meta),
                 Node::Folder(folder) => RowKind::Folder { open: folder.open, keys: folder.keys },
@@ -399,8 +391,8 @@ mod tests {
         Meta { mod_revision, version: 1 }
     }
 
-    fn of(keys: &[&str], opens: bool) -> Tree {
-        let mut tree = Tree::new(opens);
+    fn tree_of(keys: &[&str], open_by_default: bool) -> Tree {
+        let mut tree = Tree::new(open_by_default);
         keys.iter().for_each(|key| tree.put(key.as_bytes(), meta(1)));
         tree
     }
@@ -421,7 +413,7 @@ mod tests {
     #[test]
     fn folders_end_at_slashes() {
         let keys = ["/registry/pods/a", "/registry/pods/b", "app", "app!", "app/", "app/x", "//"];
-        let mut tree = of(&keys, true);
+        let mut tree = tree_of(&keys, true);
         let all = ["//", "/registry/ 2", "  pods/ 2", "    a", "    b", "app", "app!", "app/ 2"];
         assert_eq!(drawn(&tree), [&all[..], &["  ", "  x"]].concat());
         tree.open(b"/registry/", false);
@@ -434,10 +426,10 @@ mod tests {
 
     #[test]
     fn a_folder_that_holds_everything_opens_by_itself() {
-        let mut tree = of(&["/registry/pods/a", "/registry/pods/b", "/registry/x/c"], false);
+        let mut tree = tree_of(&["/registry/pods/a", "/registry/pods/b", "/registry/x/c"], false);
         tree.unfold();
         assert_eq!(drawn(&tree), ["/registry/ 3", "  pods/ 2", "  x/ 1"]);
-        tree.reveal(b"/registry/x/c");
+        tree.open(b"/registry/x/", true);
         assert_eq!(drawn(&tree)[3], "    c");
     }
 
@@ -463,10 +455,10 @@ mod tests {
                 }
                 _ => {
                     let open = random(2) == 0;
-                    let there = keys.keys().any(|key| key.starts_with(&folder));
+                    let exists = keys.keys().any(|key| key.starts_with(&folder));
                     tree.open(folder.as_bytes(), open);
                     let _ =
-                        there && if open { closed.remove(&folder) } else { closed.insert(folder) };
+                        exists && if open { closed.remove(&folder) } else { closed.insert(folder) };
                 }
             }
             // A folder that was removed is open when it is created again.
@@ -488,7 +480,7 @@ mod tests {
             assert_eq!(tree.window(from, 9), all[from..all.len().min(from + 9)]);
             assert!(all.iter().enumerate().all(|(n, row)| {
                 let is_key = matches!(row.what, RowKind::Key(_));
-                tree.top.position(&row.key, is_key) == Some(n)
+                tree.root.position(&row.key, is_key) == Some(n)
             }));
         }
     }

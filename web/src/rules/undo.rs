@@ -1,4 +1,4 @@
-//! Restores keys to their state before a change of this page.
+//! Builds the transactions that undo a change made from this page.
 
 use api::Bytes;
 use api::kv::{
@@ -21,7 +21,7 @@ pub struct Step {
     key: Bytes,
     /// The revision of the change to undo, or 0 if the key was deleted. If the key has changed
     /// since, it is not restored.
-    changed: i64,
+    undone_revision: i64,
     /// The previous state of the key; `None` if it did not exist.
     old: Option<KeyValue>,
 }
@@ -29,16 +29,16 @@ pub struct Step {
 impl Step {
     /// Restores a deleted key.
     pub fn restore(kv: KeyValue) -> Self {
-        Self { key: kv.key.clone(), changed: 0, old: Some(kv) }
+        Self { key: kv.key.clone(), undone_revision: 0, old: Some(kv) }
     }
 
-    /// Restores a key that was put.
+    /// Undoes the put that wrote `kv`.
     pub fn back(kv: &KeyValue, old: Option<KeyValue>) -> Self {
-        Self { key: kv.key.clone(), changed: kv.mod_revision, old }
+        Self { key: kv.key.clone(), undone_revision: kv.mod_revision, old }
     }
 
     fn guard(&self) -> Compare {
-        let unchanged = TargetUnion::ModRevision(self.changed);
+        let unchanged = TargetUnion::ModRevision(self.undone_revision);
         Compare::new(self.key.clone(), CompareResult::Equal, unchanged)
     }
 

@@ -1,4 +1,4 @@
-//! The progress of a learner in a lesson.
+//! Tracks a learner's progress through a lesson.
 
 use super::{Facts, Guess, Lesson};
 
@@ -13,7 +13,8 @@ pub struct LessonProgress {
     before: Option<Facts>,
     /// The facts at the end of each step.
     after: Vec<Facts>,
-    kept: Facts,
+    /// The facts that `keep:` settings have saved.
+    saved: Facts,
 }
 
 /// The result of a question.
@@ -29,7 +30,7 @@ impl LessonProgress {
     /// Handles new facts, and completes steps whose conditions hold.
     pub fn take(&mut self, lesson: &Lesson, facts: &Facts) {
         let mut now = facts.clone();
-        now.extend(&self.kept);
+        now.extend(&self.saved);
         let Some(step) = lesson.steps.get(self.at) else { return };
         if self.waits_for_guess(lesson) {
             return;
@@ -39,9 +40,9 @@ impl LessonProgress {
             return;
         }
         for (name, fact) in &step.keep {
-            self.kept.set(name.as_str(), now.get(fact));
+            self.saved.set(name.as_str(), now.get(fact));
         }
-        now.extend(&self.kept);
+        now.extend(&self.saved);
         self.after.push(now);
         self.before = None;
         self.at += 1;
@@ -73,14 +74,15 @@ impl LessonProgress {
         Some(Guessed { chosen: self.chosen(step)?.into(), right: facts.fill(&guess.right) })
     }
 
-    /// Inserts facts into a text of a step: those at its end, or the current ones before that.
+    /// Inserts facts into a text of a step: the facts at the end of a completed step, at the start
+    /// of the current step, or else the latest facts.
     pub fn fill(&self, step: usize, text: &str, facts: &Facts) -> String {
-        let began = self.before.as_ref().filter(|_| step == self.at);
-        if let Some(known) = self.after.get(step).or(began) {
+        let at_start = self.before.as_ref().filter(|_| step == self.at);
+        if let Some(known) = self.after.get(step).or(at_start) {
             return known.fill(text);
         }
         let mut now = facts.clone();
-        now.extend(&self.kept);
+        now.extend(&self.saved);
         now.fill(text)
     }
 }
@@ -113,26 +115,26 @@ until: leader != none
     #[test]
     fn steps_complete_themselves_after_the_guess() {
         let lesson = Lesson::parse(LESSON).unwrap();
-        let mut course = LessonProgress::default();
-        course.take(&lesson, &facts(5, "1"));
-        course.take(&lesson, &facts(5, "1"));
-        assert_eq!(course.at, 0);
-        course.take(&lesson, &facts(6, "1"));
-        assert_eq!((course.at, course.waits_for_guess(&lesson)), (1, true));
-        assert_eq!(course.fill(1, "since {old}, {revision}", &facts(9, "1")), "since 6, 9");
+        let mut progress = LessonProgress::default();
+        progress.take(&lesson, &facts(5, "1"));
+        progress.take(&lesson, &facts(5, "1"));
+        assert_eq!(progress.at, 0);
+        progress.take(&lesson, &facts(6, "1"));
+        assert_eq!((progress.at, progress.waits_for_guess(&lesson)), (1, true));
+        assert_eq!(progress.fill(1, "since {old}, {revision}", &facts(9, "1")), "since 6, 9");
         // Events before the answer do not count.
-        course.take(&lesson, &facts(9, "3"));
-        course.guess("1");
+        progress.take(&lesson, &facts(9, "3"));
+        progress.guess("1");
         for leader in ["3", "none"] {
-            course.take(&lesson, &facts(9, leader));
-            assert_eq!(course.at, 1, "{leader}");
+            progress.take(&lesson, &facts(9, leader));
+            assert_eq!(progress.at, 1, "{leader}");
         }
         let guess = lesson.steps[1].guess.as_ref().unwrap();
-        assert_eq!(course.guessed(1, guess), None);
-        course.take(&lesson, &facts(9, "2"));
-        assert_eq!(course.at, 2);
+        assert_eq!(progress.guessed(1, guess), None);
+        progress.take(&lesson, &facts(9, "2"));
+        assert_eq!(progress.at, 2);
         let guessed = Guessed { chosen: "1".into(), right: "2".into() };
-        assert_eq!(course.guessed(1, guess), Some(guessed));
-        assert_eq!(course.fill(0, "{revision}", &facts(9, "2")), "6");
+        assert_eq!(progress.guessed(1, guess), Some(guessed));
+        assert_eq!(progress.fill(0, "{revision}", &facts(9, "2")), "6");
     }
 }

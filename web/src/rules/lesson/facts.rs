@@ -11,11 +11,11 @@ pub struct Facts(LiteMap<String, String>);
 const NONE: &str = "none";
 
 /// Prefixes of facts about single keys: `value KEY`, `version KEY` and so on.
-const OF_KEYS: [&str; 5] = ["value ", "version ", "created ", "changed ", "lease "];
+const KEY_FACT_PREFIXES: [&str; 5] = ["value ", "version ", "created ", "changed ", "lease "];
 
 /// The key that a fact is about.
 pub(super) fn key_of(fact: &str) -> Option<&str> {
-    OF_KEYS.iter().find_map(|start| fact.strip_prefix(start))
+    KEY_FACT_PREFIXES.iter().find_map(|start| fact.strip_prefix(start))
 }
 
 impl Facts {
@@ -60,10 +60,9 @@ impl Facts {
 pub struct Condition {
     /// The fact's name.
     pub fact: String,
-    /// The comparison.
-    is: Comparison,
+    comparison: Comparison,
     /// The operand: a value, which may contain `{facts}`, or `before` and `before + 2`.
-    to: String,
+    operand: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,7 +76,7 @@ enum Comparison {
 }
 
 /// The sign for each comparison.
-const SIGNS: [(&str, Comparison); 6] = [
+const OPERATORS: [(&str, Comparison); 6] = [
     (" != ", Comparison::NotEqual),
     (" >= ", Comparison::AtLeast),
     (" <= ", Comparison::AtMost),
@@ -89,11 +88,15 @@ const SIGNS: [(&str, Comparison); 6] = [
 impl Condition {
     /// Parses a condition.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let split = |(sign, is): &(&str, Comparison)| {
-            let (fact, to) = text.split_once(sign)?;
-            Some(Self { fact: fact.trim().into(), is: *is, to: to.trim().into() })
+        let split = |(operator, comparison): &(&str, Comparison)| {
+            let (fact, operand) = text.split_once(operator)?;
+            Some(Self {
+                fact: fact.trim().into(),
+                comparison: *comparison,
+                operand: operand.trim().into(),
+            })
         };
-        SIGNS.iter().find_map(split).ok_or_else(|| {
+        OPERATORS.iter().find_map(split).ok_or_else(|| {
             format!("`{text}` is not a condition; write one as `revision > before` or `leader = 2`")
         })
     }
@@ -101,15 +104,15 @@ impl Condition {
     /// Whether the condition holds. `before` are the facts at the beginning of the step.
     pub fn holds(&self, before: &Facts, now: &Facts) -> bool {
         let value = now.get(&self.fact);
-        let to = self.meant(before, now);
-        let order = match (number(value), number(&to)) {
-            _ if value == to => Some(Ordering::Equal),
-            (Some(value), Some(to)) => Some(value.cmp(&to)),
+        let operand = self.resolve_operand(before, now);
+        let order = match (number(value), number(&operand)) {
+            _ if value == operand => Some(Ordering::Equal),
+            (Some(value), Some(operand)) => Some(value.cmp(&operand)),
             _ => None,
         };
-        match self.is {
-            Comparison::Equal => value == to,
-            Comparison::NotEqual => value != to,
+        match self.comparison {
+            Comparison::Equal => value == operand,
+            Comparison::NotEqual => value != operand,
             Comparison::Less => order == Some(Ordering::Less),
             Comparison::AtMost => order.is_some_and(Ordering::is_le),
             Comparison::Greater => order == Some(Ordering::Greater),
@@ -117,12 +120,14 @@ impl Condition {
         }
     }
 
-    fn meant(&self, before: &Facts, now: &Facts) -> String {
-        let Some(more) = self.to.strip_prefix("before") else { return now.fill(&self.to) };
-        let was = before.get(&self.fact);
-        match (number(was), more.trim_start_matches([' ', '+']).parse::<i64>()) {
-            (Some(was), Ok(more)) => (was + more).to_string(),
-            _ => was.to_owned(),
+    fn resolve_operand(&self, before: &Facts, now: &Facts) -> String {
+        let Some(increment) = self.operand.strip_prefix("before") else {
+            return now.fill(&self.operand);
+        };
+        let previous = before.get(&self.fact);
+        match (number(previous), increment.trim_start_matches([' ', '+']).parse::<i64>()) {
+            (Some(previous), Ok(increment)) => (previous + increment).to_string(),
+            _ => previous.to_owned(),
         }
     }
 }

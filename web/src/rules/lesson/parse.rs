@@ -28,7 +28,7 @@ impl Lesson {
         let mut new_paragraph = true;
         for (number, line) in (1..).zip(text.lines()) {
             let line = line.trim_end();
-            let wrong = |why: String| format!("line {number}: {why}");
+            let at_line = |why: String| format!("line {number}: {why}");
             if let Some(title) = line.strip_prefix("## ") {
                 lesson.steps.push(Step { title: title.trim().into(), ..Step::default() });
                 in_settings = true;
@@ -41,8 +41,8 @@ impl Lesson {
             } else if in_settings {
                 let (name, value) = line
                     .split_once(':')
-                    .ok_or_else(|| wrong(format!("`{line}` needs an empty line before it")))?;
-                lesson.set(name.trim(), value.trim()).map_err(wrong)?;
+                    .ok_or_else(|| at_line(format!("`{line}` needs an empty line before it")))?;
+                lesson.set(name.trim(), value.trim()).map_err(at_line)?;
             } else {
                 lesson.add_text(line, new_paragraph);
                 new_paragraph = false;

@@ -10,11 +10,11 @@ pub enum Run {
     Code(String),
     /// Emphasized text.
     Strong(String),
-    /// A term in the glossary: as it is written here, and as in the glossary.
+    /// A glossary term: the displayed text, and the name of the glossary entry.
     Word(String, String),
 }
 
-/// Splits a paragraph. An incomplete mark is text.
+/// Splits a paragraph into runs. Unclosed markup is plain text.
 pub fn runs(text: &str) -> Vec<Run> {
     let mut runs = Vec::new();
     let (mut plain, mut rest) = (String::new(), text);
@@ -50,8 +50,8 @@ fn run(marked: &str) -> Option<(Run, &str)> {
         return rest.split_once("**").map(|(text, after)| (Run::Strong(text.into()), after));
     }
     let (written, after) = marked.strip_prefix('[')?.split_once(']')?;
-    let meant = after.strip_prefix('(').and_then(|rest| rest.split_once(')'));
-    let (word, after) = meant.unwrap_or((written, after));
+    let target = after.strip_prefix('(').and_then(|rest| rest.split_once(')'));
+    let (word, after) = target.unwrap_or((written, after));
     Some((Run::Word(written.into(), word.into()), after))
 }
 
