@@ -1,4 +1,4 @@
-//! The whole page.
+//! The root component of the page.
 
 use leptos::prelude::*;
 
@@ -33,7 +33,7 @@ pub(crate) fn App(address: Result<Address, String>, source: Source) -> impl Into
             view! { <BranchPage address/> }.into_any()
         }
         Ok(address) => view! { <Cluster address source/> }.into_any(),
-        Err(wrong) => view! { <WrongAddress wrong/> }.into_any(),
+        Err(error) => view! { <InvalidAddress error/> }.into_any(),
     }
 }
 
@@ -102,12 +102,12 @@ fn lessons(page: Page, live: Live) -> Lessons {
 }
 
 #[component]
-fn WrongAddress(wrong: String) -> impl IntoView {
+fn InvalidAddress(error: String) -> impl IntoView {
     view! {
         <main>
             <section class="panel" role="alert">
                 <h1>"This address leads nowhere"</h1>
-                <p>{wrong}</p>
+                <p>{error}</p>
                 <p><a href="?">"Go to the cluster default"</a></p>
             </section>
         </main>

@@ -1,4 +1,4 @@
-//! The rows of the panel *Data* about the archive, and about the followed cluster.
+//! The rows of the *Data* panel about the archive, and about the cluster that a replica follows.
 
 use js_sys::Date;
 use leptos::prelude::*;
@@ -28,8 +28,8 @@ pub(super) fn SidecarStatus() -> impl IntoView {
         let seconds =
             until.map(|until| ((Date::now() - Date::parse(until)) / 1000.0).ceil() as u64);
         // Only the error's first sentence is shown, because the rest is about flags of servers.
-        let failure = failure.and_then(|it| it.split(". ").next());
-        let failure = failure.map(|it| format!(" Archiving is failing: {it}."));
+        let failure = failure.and_then(|text| text.split(". ").next());
+        let failure = failure.map(|text| format!(" Archiving is failing: {text}."));
         Some(view! {
             <p data-field="archived">
                 {archive::age(seconds)} <span class="error">{failure}</span>
@@ -54,7 +54,7 @@ pub(super) fn FolderRow() -> impl IntoView {
         name => format!("the folder “{name}”"),
     };
     let needs_permission =
-        move || page.status_line("archived").is_some_and(|it| it.contains("permission"));
+        move || page.status_line("archived").is_some_and(|text| text.contains("permission"));
     view! {
         <div class="deed" data-deed="archive">
             <p><strong>"Archive"</strong> " every change within seconds, into " {location} "."</p>

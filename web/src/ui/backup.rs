@@ -12,15 +12,15 @@ use crate::rules::{archive, quota};
 #[derive(Clone, Copy)]
 pub(super) struct Backups {
     page: Page,
-    typed: TerminalInput,
+    terminal_input: TerminalInput,
     /// The last offer; empty if the user wants none, and `None` until the user has chosen.
     offered: RwSignal<Option<String>>,
 }
 
 impl Backups {
     pub(super) fn new(page: Page) -> Self {
-        let offered = RwSignal::new(storage::kept(&entry(page)));
-        Self { page, typed: expect_context(), offered }
+        let offered = RwSignal::new(storage::kept(&storage_key(page)));
+        Self { page, terminal_input: expect_context(), offered }
     }
 
     /// The last offer; empty if offers are off. They are on by default where stored data expires.
@@ -30,14 +30,15 @@ impl Backups {
     }
 
     fn remember(self, offered: String) {
-        storage::keep(&entry(self.page), &offered);
+        storage::keep(&storage_key(self.page), &offered);
         self.offered.set(Some(offered));
     }
 
     /// Saves a backup with etcdctl, in the page's terminal.
     fn save(self) {
         let (cluster, now) = (self.page.address().cluster, Date::new_0().to_iso_string());
-        self.typed.run(format!("etcdctl snapshot save {cluster}-{:.10}.db", String::from(now)));
+        self.terminal_input
+            .run(format!("etcdctl snapshot save {cluster}-{:.10}.db", String::from(now)));
         if !untrack(|| self.last_offer()).is_empty() {
             self.remember(archive::offered(Date::now(), self.page.revision().unwrap_or(0)));
         }
@@ -49,16 +50,17 @@ fn never_offered() -> String {
     archive::offered(0.0, 1)
 }
 
-/// The entry of the local storage with the last offer.
-fn entry(page: Page) -> String {
+/// The key of the last offer in local storage.
+fn storage_key(page: Page) -> String {
     format!("kvorum/{}/backup", page.address().cluster)
 }
 
 #[component]
 pub(super) fn BackupRow() -> impl IntoView {
     let backups = expect_context::<Backups>();
-    let wants = move || !backups.last_offer().is_empty();
-    let toggle = move |_| backups.remember(if wants() { String::new() } else { never_offered() });
+    let is_enabled = move || !backups.last_offer().is_empty();
+    let toggle =
+        move |_| backups.remember(if is_enabled() { String::new() } else { never_offered() });
     view! {
         <div class="deed" data-deed="backup">
             <p>
@@ -67,7 +69,7 @@ pub(super) fn BackupRow() -> impl IntoView {
             </p>
             <Show when=move || backups.page.source.hosts()>
                 <label class="check">
-                    <input type="checkbox" prop:checked=wants on:change=toggle/>
+                    <input type="checkbox" prop:checked=is_enabled on:change=toggle/>
                     <span>"Offer a new one every hour"</span>
                 </label>
             </Show>
@@ -81,11 +83,13 @@ pub(super) fn BackupRow() -> impl IntoView {
 pub(super) fn BackupOffer() -> impl IntoView {
     let backups = expect_context::<Backups>();
     let is_due = move || {
-        // The status comes every few seconds, so reading it also repeats this check.
+        // The status is refreshed every few seconds, so tracking it also repeats this check.
         let is_archived =
-            backups.page.status_line("archived until").is_some_and(|it| !it.contains(';'));
+            backups.page.status_line("archived until").is_some_and(|line| !line.contains(';'));
         let revision = backups.page.revision().filter(|_| backups.page.led.get() && !is_archived);
-        revision.is_some_and(|it| archive::is_offer_due(&backups.last_offer(), Date::now(), it))
+        revision.is_some_and(|current| {
+            archive::is_offer_due(&backups.last_offer(), Date::now(), current)
+        })
     };
     let later = move |_| backups.remember(archive::offered(Date::now(), 0));
     view! {

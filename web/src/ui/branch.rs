@@ -28,9 +28,9 @@ pub(super) fn BranchPage(address: Address) -> impl IntoView {
     let branch = Branch::open(address);
     document().set_title("Branch · Kvorum");
     provide_context(branch.page);
-    // The browser asks before it leaves changes that exist only in this tab.
+    // Makes the browser ask for confirmation before unsaved changes are lost.
     let unload = window_event_listener_untyped("beforeunload", move |event| {
-        let has_changes = branch.changes.with_untracked(|it| it.iter().next().is_some());
+        let has_changes = branch.changes.with_untracked(|changes| changes.iter().next().is_some());
         if has_changes && !branch.is_kept.get_untracked() {
             event.prevent_default();
         }
@@ -53,7 +53,7 @@ pub(super) fn BranchPage(address: Address) -> impl IntoView {
 #[component]
 fn ChangesPanel(branch: Branch) -> impl IntoView {
     let Branch { progress, changes, is_kept, is_open, .. } = branch;
-    let about = move || {
+    let description = move || {
         let copied = branch.record.with(Record::describe);
         let location =
             if is_kept.get() { "kept in this browser" } else { "in the memory of this tab" };
@@ -80,7 +80,7 @@ fn ChangesPanel(branch: Branch) -> impl IntoView {
         <section class="panel branch" id="branch" tabindex="-1">
             <h2>"Branch"</h2>
             <Show when=move || is_open.get()>
-                <p data-field="branch">{about}</p>
+                <p data-field="branch">{description}</p>
                 <p class="soft" data-field="changes">{count}</p>
                 <ul class="changes">{rows}</ul>
                 {move || excess().map(|text| view! { <p class="error">{text}</p> })}

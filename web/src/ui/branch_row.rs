@@ -1,4 +1,4 @@
-//! The form that opens a branch, and the links to the branches that this browser keeps.
+//! The form that opens a branch, and links to the branches that are saved in this browser.
 
 use leptos::prelude::*;
 

@@ -8,26 +8,31 @@ use crate::page::PATIENCE;
 use crate::rules::builder::{self, RESULTS, TARGETS, VERBS, Words};
 use crate::rules::command;
 
-/// A field of a line: free text, or a choice between words.
-enum Part {
+/// The kind of a field: free text with a placeholder, or a drop-down list.
+enum FieldKind {
     Text(&'static str),
     Choice(&'static [&'static str]),
 }
 
-const GUARD: &[Part] =
-    &[Part::Text("key"), Part::Choice(TARGETS), Part::Choice(RESULTS), Part::Text("")];
-const OPERATION: &[Part] = &[Part::Choice(VERBS), Part::Text("key"), Part::Text("value")];
+const GUARD: &[FieldKind] = &[
+    FieldKind::Text("key"),
+    FieldKind::Choice(TARGETS),
+    FieldKind::Choice(RESULTS),
+    FieldKind::Text(""),
+];
+const OPERATION: &[FieldKind] =
+    &[FieldKind::Choice(VERBS), FieldKind::Text("key"), FieldKind::Text("value")];
 
 /// A line of the form.
 #[derive(Clone)]
 struct Line {
     id: u32,
-    words: Vec<RwSignal<String>>,
+    values: Vec<RwSignal<String>>,
 }
 
 fn read(lines: RwSignal<Vec<Line>>) -> Vec<Words> {
-    let words = |line: &Line| line.words.iter().map(|word| word.get()).collect();
-    lines.with(|lines| lines.iter().map(words).collect())
+    let values = |line: &Line| line.values.iter().map(|value| value.get()).collect();
+    lines.with(|lines| lines.iter().map(values).collect())
 }
 
 #[component]
@@ -54,9 +59,9 @@ pub(super) fn Builder() -> impl IntoView {
     };
     view! {
         <form class="builder" on:submit=run>
-            <Lines name="If" parts=GUARD lines=guards/>
-            <Lines name="Then" parts=OPERATION lines=then/>
-            <Lines name="Else" parts=OPERATION lines=otherwise/>
+            <Lines name="If" kinds=GUARD lines=guards/>
+            <Lines name="Then" kinds=OPERATION lines=then/>
+            <Lines name="Else" kinds=OPERATION lines=otherwise/>
             <button type="submit" class="primary">"Run it"</button>
             <p class="error" role="alert">{move || error.get()}</p>
             <div role="status">
@@ -71,34 +76,38 @@ pub(super) fn Builder() -> impl IntoView {
 }
 
 #[component]
-fn Lines(name: &'static str, parts: &'static [Part], lines: RwSignal<Vec<Line>>) -> impl IntoView {
-    let last = StoredValue::new(0);
+fn Lines(
+    name: &'static str,
+    kinds: &'static [FieldKind],
+    lines: RwSignal<Vec<Line>>,
+) -> impl IntoView {
+    let last_id = StoredValue::new(0);
     let add = move || {
-        last.update_value(|last| *last += 1);
-        let word = |part: &Part| match part {
-            Part::Text(_) => RwSignal::new(String::new()),
-            Part::Choice(words) => RwSignal::new(words[0].to_owned()),
+        last_id.update_value(|last_id| *last_id += 1);
+        let value = |kind: &FieldKind| match kind {
+            FieldKind::Text(_) => RwSignal::new(String::new()),
+            FieldKind::Choice(values) => RwSignal::new(values[0].to_owned()),
         };
-        let words = parts.iter().map(word).collect();
-        lines.update(|lines| lines.push(Line { id: last.get_value(), words }));
+        let values = kinds.iter().map(value).collect();
+        lines.update(|lines| lines.push(Line { id: last_id.get_value(), values }));
     };
     if name != "Else" {
         add();
     }
     let remove = move |id| lines.update(|lines| lines.retain(|line| line.id != id));
-    let field = move |part: &Part, word: RwSignal<String>| match part {
-        Part::Text(what) => view! {
+    let field = move |kind: &FieldKind, value: RwSignal<String>| match kind {
+        FieldKind::Text(what) => view! {
             <input type="text" class="mono" size="8" autocomplete="off" spellcheck="false"
                 autocapitalize="off" placeholder=*what aria-label=format!("{name}: {what}")
-                bind:value=word/>
+                bind:value=value/>
         }
         .into_any(),
-        Part::Choice(words) => view! {
+        FieldKind::Choice(values) => view! {
             <select
                 aria-label=format!("{name}: what")
-                on:change=move |event| word.set(event_target_value(&event))
+                on:change=move |event| value.set(event_target_value(&event))
             >
-                {words.iter().map(|word| view! { <option>{*word}</option> }).collect_view()}
+                {values.iter().map(|value| view! { <option>{*value}</option> }).collect_view()}
             </select>
         }
         .into_any(),
@@ -109,8 +118,8 @@ fn Lines(name: &'static str, parts: &'static [Part], lines: RwSignal<Vec<Line>>)
             <For each=move || lines.get() key=|line| line.id let(line)>
                 <div class="line">
                     {
-                        let fields = parts.iter().zip(line.words.clone());
-                        fields.map(|(part, word)| field(part, word)).collect_view()
+                        let fields = kinds.iter().zip(line.values.clone());
+                        fields.map(|(kind, value)| field(kind, value)).collect_view()
                     }
                     <button type="button" class="quiet" aria-label="Remove this line"
                         on:click=move |_| remove(line.id)>"✕"</button>

@@ -18,37 +18,37 @@ pub(super) fn DeleteMany() -> impl IntoView {
     let (page, keys) = (page(), expect_context::<Keys>());
     let undo = expect_context::<BulkUndo>();
     let prefix = RwSignal::new(keys.prefix.get_untracked());
-    let seen = RwSignal::new(Preview::None);
+    let preview = RwSignal::new(Preview::None);
     let result = RwSignal::new(None::<Result<String, String>>);
     // The answer may arrive after the form was closed.
     let show = move |text| drop(result.try_set(Some(text)));
-    let look = move |event: web_sys::SubmitEvent| {
+    let load_preview = move |event: web_sys::SubmitEvent| {
         event.prevent_default();
         result.set(None);
-        seen.set(None);
-        let wanted = prefix.get_untracked();
+        preview.set(None);
+        let requested = prefix.get_untracked();
         spawn_local(async move {
-            match page.ask(&Request::Range(bulk::look(&wanted))).await.result {
+            match page.ask(&Request::Range(bulk::look(&requested))).await.result {
                 Ok(Response::Range(page)) if page.count == 0 => {
                     show(Ok("No key starts with this.".into()));
                 }
-                Ok(Response::Range(page)) => drop(seen.try_set(Some((wanted, page)))),
+                Ok(Response::Range(page)) => drop(preview.try_set(Some((requested, page)))),
                 Ok(_) => {}
                 Err(error) => show(Err(format!("Look: {}", error.text()))),
             }
         });
     };
     let delete = move |_| {
-        let Some((prefix, looked)) = seen.get_untracked() else { return };
-        seen.set(None);
+        let Some((prefix, found)) = preview.get_untracked() else { return };
+        preview.set(None);
         page.command.set(command::delete(prefix.as_bytes(), true));
-        let request = Request::Txn(bulk::delete(&prefix, looked.header.revision));
+        let request = Request::Txn(bulk::delete(&prefix, found.header.revision));
         spawn_local(async move {
             show(match page.ask(&request).await.result {
                 Ok(Response::Txn(txn)) if txn.succeeded => {
                     let change = BulkChange::Deleted(prefix, txn.header.revision);
                     undo.remember(Some(change));
-                    Ok(format!("Deleted {}.", text::keys(looked.count as u64)))
+                    Ok(format!("Deleted {}.", text::keys(found.count as u64)))
                 }
                 Ok(_) => Err("Some of them have changed since: look again.".into()),
                 Err(error) => Err(format!("Delete: {}", error.text())),
@@ -56,8 +56,8 @@ pub(super) fn DeleteMany() -> impl IntoView {
         });
     };
     let names = move || {
-        seen.with(|seen| {
-            let (_, page) = seen.as_ref()?;
+        preview.with(|preview| {
+            let (_, page) = preview.as_ref()?;
             let name = |kv: &api::kv::KeyValue| {
                 let name = bytes::readable_key(&kv.key).text;
                 view! { <li class="mono">{name}</li> }
@@ -67,10 +67,11 @@ pub(super) fn DeleteMany() -> impl IntoView {
             Some(view! { {page.kvs.iter().map(name).collect_view()} <li>{rest}</li> })
         })
     };
-    let count =
-        move || seen.with(|seen| seen.as_ref().map(|(_, page)| text::keys(page.count as u64)));
+    let count = move || {
+        preview.with(|preview| preview.as_ref().map(|(_, page)| text::keys(page.count as u64)))
+    };
     view! {
-        <form class="inline-form" on:submit=look>
+        <form class="inline-form" on:submit=load_preview>
             <label class="inline">
                 "Keys that start with "
                 <input id="many-prefix" type="text" class="mono" size="16" autocomplete="off"
@@ -78,7 +79,7 @@ pub(super) fn DeleteMany() -> impl IntoView {
             </label>
             <button type="submit">"Look"</button>
         </form>
-        <Show when=move || seen.with(Option::is_some)>
+        <Show when=move || preview.with(Option::is_some)>
             <ul class="doomed" aria-label="These would be deleted">{names}</ul>
             <button type="button" class="danger" on:click=delete>"Delete " {count}</button>
         </Show>

@@ -1,4 +1,4 @@
-//! A command of etcdctl that the user can run in the page's terminal or copy for a shell.
+//! An etcdctl command that the user can run in the page's terminal or copy for a shell.
 
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
@@ -12,11 +12,11 @@ use crate::rules::source::Source;
 /// The address that etcdctl uses by default.
 const ETCDCTL_DEFAULT: &str = "127.0.0.1:2379";
 
-/// The milliseconds for which a button shows that it has copied.
+/// How long the button shows "Copied".
 const COPIED_MS: u32 = 1500;
 
-/// Whether etcdctl in a shell can reach the cluster of this page. etcdctl cannot name a cluster, so
-/// it reaches only the default one, and no cluster that exists only in a browser.
+/// Whether etcdctl in a shell can reach this page's cluster. etcdctl cannot select a cluster by
+/// name, so it reaches only the default cluster of a hub, or a server.
 pub(super) fn is_reached_by_shells() -> bool {
     match page().source {
         Source::Server => true,
@@ -29,7 +29,7 @@ pub(super) fn is_reached_by_shells() -> bool {
 /// if etcdctl in a shell can reach this cluster.
 #[component]
 pub(super) fn Command(command: String) -> impl IntoView {
-    let typed = expect_context::<TerminalInput>();
+    let terminal_input = expect_context::<TerminalInput>();
     let endpoint = if is_reached_by_shells() { endpoint() } else { String::new() };
     let shown = format!("etcdctl {endpoint}{command}");
     let can_copy = is_reached_by_shells() && clipboard::is_there();
@@ -38,7 +38,7 @@ pub(super) fn Command(command: String) -> impl IntoView {
     view! {
         <li>
             <code>{shown}</code>
-            <button type="button" class="copy" on:click=move |_| typed.run(command.clone())>
+            <button type="button" class="copy" on:click=move |_| terminal_input.run(command.clone())>
                 "Run"
                 <span class="unseen">" " {name}</span>
             </button>
@@ -61,10 +61,10 @@ fn CopyButton(text: String) -> impl IntoView {
             }
         });
     };
-    let word = move || if copied.get() { "Copied" } else { "Copy" };
+    let label = move || if copied.get() { "Copied" } else { "Copy" };
     view! {
         <button type="button" class="copy" on:click=copy>
-            <span aria-live="polite">{word}</span>
+            <span aria-live="polite">{label}</span>
             <span class="unseen">" " {shown}</span>
         </button>
     }
@@ -74,7 +74,7 @@ fn CopyButton(text: String) -> impl IntoView {
 fn endpoint() -> String {
     let location = window().location();
     let own = || location.origin().unwrap_or_default();
-    // The address of a hub in the page is that of its WebSocket.
+    // `Address::hub` has the scheme `ws` or `wss`.
     let address = page().address().hub.map_or_else(own, |hub| hub.replacen("ws", "http", 1));
     // Without a scheme etcdctl uses no TLS.
     let address = address.strip_prefix("http://").unwrap_or(&address);

@@ -1,4 +1,4 @@
-//! The panel for all data of the cluster: it exports, imports and removes the data.
+//! The *Data* panel: backup, restore, archive, export, import, compaction and wipe.
 
 use leptos::ev::DragEvent;
 use leptos::html;
@@ -24,19 +24,19 @@ use crate::rules::text;
 
 #[component]
 pub(super) fn Data() -> impl IntoView {
-    let hub = page().source.hosts();
+    let hosts_members = page().source.hosts();
     view! {
         <section class="panel data">
             <h2>"Data"</h2>
             <SidecarStatus/>
-            {(!hub).then(|| view! { <BranchRow/> })}
+            {(!hosts_members).then(|| view! { <BranchRow/> })}
             <BackupRow/>
-            {hub.then(|| view! { <RestoreRow/> })}
-            {(hub && folder::is_supported()).then(|| view! { <FolderRow/><RewindRow/> })}
+            {hosts_members.then(|| view! { <RestoreRow/> })}
+            {(hosts_members && folder::is_supported()).then(|| view! { <FolderRow/><RewindRow/> })}
             <ExportRow/>
             <ImportRow/>
             <CompactRow/>
-            {hub.then(|| view! { <WipeRow/> })}
+            {hosts_members.then(|| view! { <WipeRow/> })}
         </section>
     }
 }
@@ -98,7 +98,7 @@ fn FileButton(
             chooser.click();
         }
     };
-    let take = move |_| {
+    let on_change = move |_| {
         let Some(chooser) = chooser.get_untracked() else { return };
         let file = chooser.files().and_then(|files| files.get(0));
         // Clear the input, because it reports no change if the same file is selected again.
@@ -112,7 +112,7 @@ fn FileButton(
             hidden
             accept=accept
             aria-label=format!("File to {}", name.to_lowercase())
-            on:change=take
+            on:change=on_change
         />
         <ProgressButton progress name start=choose/>
     }
@@ -143,8 +143,8 @@ fn ImportRow() -> impl IntoView {
     let page = page();
     let import = Import::new(page);
     let is_new = Memo::new(move |_| page.revision().is_none_or(|revision| revision == 1));
-    let goes_on = move || import.progress.with(|progress| *progress != Progress::Idle);
-    let here = move || is_new.get() || import.over.get() || goes_on();
+    let has_started = move || import.progress.with(|progress| *progress != Progress::Idle);
+    let imports_here = move || is_new.get() || import.over.get() || has_started();
     view! {
         <div class="deed" data-deed="import">
             <p>
@@ -157,7 +157,7 @@ fn ImportRow() -> impl IntoView {
                     <span>"Into this cluster, over keys of the same names"</span>
                 </label>
             </Show>
-            <Show when=here fallback=|| view! { <NewName/> }>
+            <Show when=imports_here fallback=|| view! { <NewName/> }>
                 <FileButton
                     name="Import"
                     accept=".jsonl"

@@ -31,7 +31,7 @@ pub(super) fn Undo() -> impl IntoView {
         }
         now
     });
-    let what = move || {
+    let undo_label = move || {
         let key = last.get()?;
         Some(format!(" deleting “{}”", text::short(&bytes::readable_key(&key).text)))
     };
@@ -47,7 +47,7 @@ pub(super) fn Undo() -> impl IntoView {
                     <Show when=move || last.with(Option::is_some)>
                         <button id="undo" type="button" on:click=move |_| deleted.undo()>
                             "Undo"
-                            <span class="unseen">{what}</span>
+                            <span class="unseen">{undo_label}</span>
                         </button>
                     </Show>
                     <button type="button" class="quiet" on:click=move |_| {

@@ -11,12 +11,11 @@ use crate::rules::scene::{self, FaultKind, Kind, Member, ProcessState, Role, Sce
 const SIZE: (f64, f64) = (480.0, 270.0);
 const CENTRE: (f64, f64) = (240.0, 150.0);
 const RADIUS: (f64, f64) = (170.0, 96.0);
-const MEMBER: f64 = 27.0;
-/// The distance of messages from the middle of their link, so that messages in both directions are
-/// distinguishable.
-const LANE: f64 = 8.0;
-/// The space below the lowest member, for its text.
-const BELOW: f64 = 27.0;
+const MEMBER_RADIUS: f64 = 27.0;
+/// The sideways offset of messages from their link, which separates the two directions.
+const LANE_OFFSET: f64 = 8.0;
+/// The space below the lowest member, for its caption.
+const LABEL_SPACE: f64 = 27.0;
 /// The number of members above which their texts are omitted, and only links with the leader are
 /// drawn, because others would overlap.
 const DETAILED_MEMBERS_MAX: usize = 7;
@@ -36,7 +35,7 @@ pub enum Part {
 #[component]
 pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl IntoView {
     // Messages move in every frame. Everything else is redrawn only when it changes.
-    let still = Memo::new(move |_| {
+    let static_scene = Memo::new(move |_| {
         let copy = |s: &Scene| Scene {
             members: s.members.clone(),
             faults: s.faults.clone(),
@@ -45,10 +44,10 @@ pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl Int
         scene.with(copy)
     });
     let names = Memo::new(move |_| {
-        still.with(|s| s.members.iter().map(|m| m.name.clone()).collect::<Vec<_>>())
+        static_scene.with(|s| s.members.iter().map(|m| m.name.clone()).collect::<Vec<_>>())
     });
     let leader = Memo::new(move |_| {
-        still.with(|s| s.members.iter().position(|member| role(member) == "leader"))
+        static_scene.with(|s| s.members.iter().position(|member| role(member) == "leader"))
     });
     let pairs = move || {
         names.with(|names| {
@@ -63,9 +62,9 @@ pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl Int
     let height = move || {
         let count = names.with(Vec::len);
         let low = (0..count).map(|position| scene::position(position, count).1).fold(0.0, f64::max);
-        (CENTRE.1 + low * RADIUS.1 + MEMBER + BELOW).max(SIZE.1)
+        (CENTRE.1 + low * RADIUS.1 + MEMBER_RADIUS + LABEL_SPACE).max(SIZE.1)
     };
-    let flying = move || scene.with(|s| s.messages.iter().map(|m| m.id).collect::<Vec<_>>());
+    let message_ids = move || scene.with(|s| s.messages.iter().map(|m| m.id).collect::<Vec<_>>());
     view! {
         <figure class="diagram">
             <svg
@@ -74,18 +73,18 @@ pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl Int
                 aria-label="Members and their links"
             >
                 <For each=pairs key=Clone::clone let(pair)>
-                    <Link pair still picked/>
+                    <Link pair static_scene picked/>
                 </For>
                 <g aria-hidden="true">
-                    <For each=flying key=|id| *id let(id)>
+                    <For each=message_ids key=|id| *id let(id)>
                         <Flight id scene/>
                     </For>
                 </g>
                 <For each=move || names.get() key=Clone::clone let(name)>
-                    <Node name still picked/>
+                    <Node name static_scene picked/>
                 </For>
             </svg>
-            <Strips scene=still/>
+            <Strips scene=static_scene/>
         </figure>
     }
 }
@@ -111,22 +110,24 @@ fn press(event: &KeyboardEvent, picked: RwSignal<Option<Part>>, part: &Part) {
 }
 
 #[component]
-fn Node(name: String, still: Memo<Scene>, picked: RwSignal<Option<Part>>) -> impl IntoView {
+fn Node(name: String, static_scene: Memo<Scene>, picked: RwSignal<Option<Part>>) -> impl IntoView {
     let part = StoredValue::new(Part::Member(name.clone()));
-    let (known, shown) = (StoredValue::new(name.clone()), scene::short_name(&name, NAME_CHARS));
+    let (stored_name, shown) =
+        (StoredValue::new(name.clone()), scene::short_name(&name, NAME_CHARS));
     let is_long = shown != name;
     let member = Memo::new(move |_| {
-        let name = known.read_value();
-        still.with(|s| s.members.iter().find(|m| m.name == *name).cloned().unwrap_or_default())
+        let name = stored_name.read_value();
+        static_scene
+            .with(|s| s.members.iter().find(|m| m.name == *name).cloned().unwrap_or_default())
     });
-    let at = Memo::new(move |_| still.with(|s| position(s, &known.read_value())));
+    let at = Memo::new(move |_| static_scene.with(|s| position(s, &stored_name.read_value())));
     let is_high = move || at.get().1 < CENTRE.1;
-    let count = Memo::new(move |_| still.with(|s| s.members.len()));
-    let radius = move || MEMBER * scene::size(count.get());
+    let count = Memo::new(move |_| static_scene.with(|s| s.members.len()));
+    let radius = move || MEMBER_RADIUS * scene::size(count.get());
     let chars = shown.chars().count().max(1) as f64;
     // The width of a letter is about three quarters of its height.
     let font = move || format!("font-size: {:.1}px", (2.4 * radius() / chars).min(0.63 * radius()));
-    let about = move || match count.get() {
+    let caption = move || match count.get() {
         ..=DETAILED_MEMBERS_MAX => member.with(|m| if is_long { long_text(m) } else { text(m) }),
         _ => String::new(),
     };
@@ -148,8 +149,8 @@ fn Node(name: String, still: Memo<Scene>, picked: RwSignal<Option<Part>>) -> imp
             <circle class="halo" r=move || radius() + 6.0/>
             <circle class="body" r=radius/>
             <text class="name" dy="0.36em" style=font>{shown} " "</text>
-            <text class="about" y=move || if is_high() { -MEMBER - 10.0 } else { MEMBER + 20.0 }>
-                {about}
+            <text class="about" y=move || if is_high() { -MEMBER_RADIUS - 10.0 } else { MEMBER_RADIUS + 20.0 }>
+                {caption}
             </text>
         </g>
     }
@@ -189,7 +190,7 @@ fn text(member: &Member) -> String {
 #[component]
 fn Link(
     pair: (String, String),
-    still: Memo<Scene>,
+    static_scene: Memo<Scene>,
     picked: RwSignal<Option<Part>>,
 ) -> impl IntoView {
     let part = StoredValue::new(Part::Link(pair.0.clone(), pair.1.clone()));
@@ -197,18 +198,19 @@ fn Link(
     let pair = StoredValue::new(pair);
     let ends = Memo::new(move |_| {
         let pair = pair.read_value();
-        still.with(|s| (position(s, &pair.0), position(s, &pair.1)))
+        static_scene.with(|s| (position(s, &pair.0), position(s, &pair.1)))
     });
     let fault = Memo::new(move |_| {
         let pair = pair.read_value();
-        still.with(|s| s.fault(&pair.0, &pair.1))
+        static_scene.with(|s| s.fault(&pair.0, &pair.1))
     });
     let is_down = Memo::new(move |_| {
         let pair = pair.read_value();
         let is_end = |m: &&Member| m.name == pair.0 || m.name == pair.1;
-        still.with(|s| s.members.iter().filter(is_end).any(|m| m.lifecycle == ProcessState::Down))
+        static_scene
+            .with(|s| s.members.iter().filter(is_end).any(|m| m.lifecycle == ProcessState::Down))
     });
-    let state = move || fault.get().map(fault_word).or(is_down.get().then_some("down"));
+    let state = move || fault.get().map(fault_label).or(is_down.get().then_some("down"));
     let path = move || {
         let ((x1, y1), (x2, y2)) = ends.get();
         format!("M{x1} {y1}L{x2} {y2}")
@@ -233,13 +235,13 @@ fn Link(
             <path class="reach" d=path/>
             <path class="line" d=path/>
             <text class="about" dy="0.36em" transform=middle>
-                {move || fault.get().map(fault_word)}
+                {move || fault.get().map(fault_label)}
             </text>
         </g>
     }
 }
 
-fn fault_word(kind: FaultKind) -> &'static str {
+fn fault_label(kind: FaultKind) -> &'static str {
     match kind {
         FaultKind::Slow => "slow",
         FaultKind::Lossy => "lossy",
@@ -256,7 +258,7 @@ fn Flight(id: u64, scene: Signal<Scene>) -> impl IntoView {
         scene.with(|s| {
             let message = s.messages.iter().find(|m| m.id == id)?;
             let (from, to) = (position(s, &message.from), position(s, &message.to));
-            let radius = MEMBER * scene::size(s.members.len());
+            let radius = MEMBER_RADIUS * scene::size(s.members.len());
             let (x, y) = message_position(from, to, radius, message.progress);
             Some(format!("translate({x:.1} {y:.1})"))
         })
@@ -274,10 +276,10 @@ fn message_position(from: (f64, f64), to: (f64, f64), radius: f64, progress: f64
     let length = dx.hypot(dy).max(1.0);
     let (ux, uy) = (dx / length, dy / length);
     let along = radius + (length - 2.0 * radius) * progress.clamp(0.0, 1.0);
-    (from.0 + ux * along - uy * LANE, from.1 + uy * along + ux * LANE)
+    (from.0 + ux * along - uy * LANE_OFFSET, from.1 + uy * along + ux * LANE_OFFSET)
 }
 
-/// The name of a message in the style sheet, and its shape around (0, 0).
+/// The `data-kind` of a message, and its SVG path around (0, 0).
 pub(super) fn mark(kind: Kind) -> (&'static str, &'static str) {
     const DOT: &str = "M-2.5 0a2.5 2.5 0 1 0 5 0a2.5 2.5 0 1 0-5 0";
     const BOX: &str = "M-5-5H5V5H-5Z";

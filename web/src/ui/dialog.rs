@@ -11,7 +11,7 @@ use super::focus;
 use crate::page::{PATIENCE, Page};
 use crate::rules::rebind::{self, Rebind};
 
-/// Opens the dialog with the question.
+/// A handle that opens the confirmation dialog.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Question {
     asked: RwSignal<Option<Rebind>>,
@@ -19,8 +19,8 @@ pub(super) struct Question {
 
 impl Question {
     /// Asks for confirmation.
-    pub(super) fn ask(self, what: Rebind) {
-        self.asked.set(Some(what));
+    pub(super) fn ask(self, action: Rebind) {
+        self.asked.set(Some(action));
     }
 }
 
@@ -29,17 +29,17 @@ pub(super) fn QuestionDialog() -> impl IntoView {
     let page = page();
     let cluster = StoredValue::new(page.address().cluster);
     let asked = expect_context::<Question>().asked;
-    let what = Memo::new(move |before: Option<&Rebind>| {
+    let action = Memo::new(move |before: Option<&Rebind>| {
         asked.get().or(before.copied()).unwrap_or_default()
     });
     let dialog = NodeRef::<html::Dialog>::new();
     let (busy, set_busy) = signal(false);
     let (error, set_error) = signal(None::<String>);
-    let held = RwSignal::new(None::<i64>);
+    let key_count = RwSignal::new(None::<i64>);
     Effect::new(move |_| {
         if let (true, Some(dialog)) = (asked.get().is_some(), dialog.get_untracked()) {
             set_error.set(None);
-            count_keys(page, held);
+            count_keys(page, key_count);
             // This fails only if the dialog is already open.
             let _ = dialog.show_modal();
         }
@@ -52,9 +52,9 @@ pub(super) fn QuestionDialog() -> impl IntoView {
     let start = move |_| {
         set_busy.set(true);
         set_error.set(None);
-        let what = what.get_untracked();
+        let action = action.get_untracked();
         spawn_local(async move {
-            match page.rebind(what).await {
+            match page.rebind(action).await {
                 Ok(()) => {
                     close();
                     // The button that had the focus may have disappeared with the old cluster.
@@ -65,20 +65,20 @@ pub(super) fn QuestionDialog() -> impl IntoView {
             set_busy.set(false);
         });
     };
-    let text = move || rebind::consequences(what.get(), &cluster.read_value(), held.get());
+    let text = move || rebind::consequences(action.get(), &cluster.read_value(), key_count.get());
     view! {
         <dialog
             node_ref=dialog
             aria-labelledby="question-title"
             on:close=move |_| asked.set(None)
         >
-            <h2 id="question-title">{move || rebind::question(what.get())}</h2>
+            <h2 id="question-title">{move || rebind::question(action.get())}</h2>
             <p data-field="consequences">{text}</p>
             <p class="error" role="alert">{move || error.get()}</p>
             <div class="actions">
                 <button type="button" autofocus on:click=move |_| close()>"Cancel"</button>
                 <button type="button" class="danger" disabled=move || busy.get() on:click=start>
-                    {move || rebind::deed(what.get())}
+                    {move || rebind::deed(action.get())}
                 </button>
             </div>
         </dialog>
@@ -86,8 +86,8 @@ pub(super) fn QuestionDialog() -> impl IntoView {
 }
 
 /// Counts the keys that would be lost, if a member can answer.
-fn count_keys(page: Page, held: RwSignal<Option<i64>>) {
-    held.set(None);
+fn count_keys(page: Page, key_count: RwSignal<Option<i64>>) {
+    key_count.set(None);
     let all = RangeRequest {
         key: [0].as_slice().into(),
         range_end: [0].as_slice().into(),
@@ -97,7 +97,7 @@ fn count_keys(page: Page, held: RwSignal<Option<i64>>) {
     };
     page.call(&Request::Range(all), PATIENCE, move |answer| {
         if let Ok(Response::Range(RangeResponse { count, .. })) = answer.result {
-            held.set(Some(count));
+            key_count.set(Some(count));
         }
     });
 }

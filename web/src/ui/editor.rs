@@ -16,8 +16,8 @@ use crate::rules::draft::{Draft, Field};
 use crate::rules::outcome::{Outcome, PendingRequest};
 use crate::rules::{json, kube, link, yaml};
 
-/// Removes a failure once the cluster has a leader again, if this was the reason.
-fn heals(page: Page, outcome: RwSignal<Option<Outcome>>) {
+/// Clears a failure that was caused by unavailability, once the cluster has a leader again.
+fn clear_transient_failure(page: Page, outcome: RwSignal<Option<Outcome>>) {
     Effect::new(move |_| {
         if page.led.get() && outcome.with_untracked(|o| o.as_ref().is_some_and(Outcome::passes)) {
             outcome.set(None);
@@ -35,7 +35,7 @@ fn put(editor: Editor) {
 #[component]
 pub(super) fn KeyEditor() -> impl IntoView {
     let editor = expect_context::<Editor>();
-    heals(editor.page, editor.outcome);
+    clear_transient_failure(editor.page, editor.outcome);
     let close = move |_| {
         editor.in_front.set(false);
         focus::move_to("#rows");
@@ -47,7 +47,7 @@ pub(super) fn KeyEditor() -> impl IntoView {
             <Fields/>
             <Conflict/>
             <Kubernetes/>
-            <Facts/>
+            <Metadata/>
             <Show when=move || {
                 editor.basis.with(|basis| basis.as_ref().is_some_and(|b| !b.is_gone()))
             }>
@@ -62,15 +62,16 @@ fn Fields() -> impl IntoView {
     let editor = expect_context::<Editor>();
     let waits =
         Signal::derive(move || editor.outcome.with(|outcome| outcome.as_ref()?.waits().cloned()));
-    let is_wrong =
+    let is_invalid =
         move |field| editor.wrong.with(|wrong| wrong.as_ref().is_some_and(|w| w.0 == field));
     // Enter puts a single-line value. On touch screens it starts a new line, because they have no
     // Shift+Enter.
     let enter = move |event: KeyboardEvent| {
         let command = event.ctrl_key() || event.meta_key();
         let one_line = !editor.value.with_untracked(|value| value.contains('\n'));
-        let alone = !event.shift_key() && !event.is_composing() && !visit::by_touch() && one_line;
-        if event.key() == "Enter" && (alone || command) {
+        let is_plain_enter =
+            !event.shift_key() && !event.is_composing() && !visit::by_touch() && one_line;
+        if event.key() == "Enter" && (is_plain_enter || command) {
             event.prevent_default();
             put(editor);
         }
@@ -84,7 +85,7 @@ fn Fields() -> impl IntoView {
                 <label for="key">"Key"</label>
                 <input id="key" class="mono" type="text" autocomplete="off" spellcheck="false"
                     autocapitalize="off" aria-describedby="put-error"
-                    aria-invalid=move || is_wrong(Field::Key).to_string() prop:value=editor.key
+                    aria-invalid=move || is_invalid(Field::Key).to_string() prop:value=editor.key
                     on:input=move |event| {
                         editor.key.set(event_target_value(&event));
                         editor.edited();
@@ -94,7 +95,7 @@ fn Fields() -> impl IntoView {
                 <label for="value">"Value"</label>
                 <textarea id="value" class="mono" rows="4" autocomplete="off" spellcheck="false"
                     autocapitalize="off" aria-describedby="put-hint put-error"
-                    aria-invalid=move || is_wrong(Field::Value).to_string() prop:value=editor.value
+                    aria-invalid=move || is_invalid(Field::Value).to_string() prop:value=editor.value
                     on:input=move |event| {
                         editor.value.set(event_target_value(&event));
                         editor.edited();
@@ -154,7 +155,9 @@ fn Yaml() -> impl IntoView {
     // The last checked value, and the result.
     let checked = RwSignal::new((String::new(), String::new()));
     let is_yaml = Memo::new(move |_| editor.value.with(|value| yaml::is_likely(value)));
-    let is_checked = move || checked.with(|(about, _)| editor.value.with(|value| about == value));
+    let is_checked = move || {
+        checked.with(|(checked_value, _)| editor.value.with(|value| checked_value == value))
+    };
     let check = move |_| {
         spawn_local(async move {
             let value = editor.value.get_untracked();
@@ -216,10 +219,11 @@ fn Feedback(waits: Signal<Option<PendingRequest>>) -> impl IntoView {
             editor.outcome.with(|outcome| outcome.as_ref()?.failed().map(ToOwned::to_owned))
         })
     };
-    let quiet = move || editor.wrong.with(Option::is_none) && editor.outcome.with(Option::is_none);
+    let has_no_message =
+        move || editor.wrong.with(Option::is_none) && editor.outcome.with(Option::is_none);
     view! {
         <div class="outcome">
-            <p id="put-hint" class="hint" hidden=move || !quiet()>
+            <p id="put-hint" class="hint" hidden=move || !has_no_message()>
                 "Enter puts one line, Ctrl+Enter puts many."
             </p>
             <Waiting waits/>
@@ -247,12 +251,13 @@ fn Conflict() -> impl IntoView {
     let text = move || {
         theirs.with(|theirs| {
             let (theirs, _) = theirs.as_ref()?;
-            let what = if theirs.version == 0 { "deleted" } else { "changed" };
+            let change = if theirs.version == 0 { "deleted" } else { "changed" };
             let revision = theirs.mod_revision;
-            Some(format!("This key was {what} at revision {revision}, while you were at it."))
+            Some(format!("This key was {change} at revision {revision}, while you were at it."))
         })
     };
-    let there = move || theirs.with(|theirs| theirs.as_ref().is_some_and(|t| t.0.version > 0));
+    let theirs_exists =
+        move || theirs.with(|theirs| theirs.as_ref().is_some_and(|t| t.0.version > 0));
     let lines = Signal::derive(move || {
         theirs.with(|theirs| {
             let (theirs, mine) = theirs.as_ref().filter(|(theirs, _)| theirs.version > 0)?;
@@ -263,17 +268,17 @@ fn Conflict() -> impl IntoView {
         <Show when=move || theirs.with(Option::is_some)>
             <div class="conflict" role="alert" data-field="conflict">
                 <p>{text}</p>
-                <Show when=there>
+                <Show when=theirs_exists>
                     <Difference values=lines old="Theirs" new="Yours"/>
                 </Show>
                 <div class="actions">
-                    <Show when=there>
+                    <Show when=theirs_exists>
                         <button type="button" on:click=move |_| editor.take_theirs()>
                             "Take theirs"
                         </button>
                     </Show>
                     <button type="button" class="danger" on:click=move |_| editor.overwrite()>
-                        {move || if there() { "Put mine over it" } else { "Put it again" }}
+                        {move || if theirs_exists() { "Put mine over it" } else { "Put it again" }}
                     </button>
                 </div>
             </div>
@@ -297,32 +302,32 @@ fn Kubernetes() -> impl IntoView {
 
 /// Shows the metadata of the key.
 #[component]
-fn Facts() -> impl IntoView {
+fn Metadata() -> impl IntoView {
     let editor = expect_context::<Editor>();
     let facts = move || {
-        let seen = editor.basis.get()?.now;
-        if seen.version == 0 {
+        let current = editor.basis.get()?.now;
+        if current.version == 0 {
             return Some(view! { <p class="soft">"This key is not there now."</p> }.into_any());
         }
-        let here = link::to(&seen.key, None);
-        let then = link::to(&seen.key, Some(seen.mod_revision));
-        let lease = (seen.lease != 0).then(|| format!("{:x}", seen.lease));
+        let latest_link = link::to(&current.key, None);
+        let revision_link = link::to(&current.key, Some(current.mod_revision));
+        let lease = (current.lease != 0).then(|| format!("{:x}", current.lease));
         let fact = |name: &'static str, value: String| {
             view! { <div><dt>{name}</dt><dd class="mono">{value}</dd></div> }
         };
         Some(
             view! {
                 <dl class="facts">
-                    {fact("Version", seen.version.to_string())}
-                    {fact("Changed at", seen.mod_revision.to_string())}
-                    {fact("Created at", seen.create_revision.to_string())}
+                    {fact("Version", current.version.to_string())}
+                    {fact("Changed at", current.mod_revision.to_string())}
+                    {fact("Created at", current.create_revision.to_string())}
                     {lease.map(|lease| fact("Lease", lease))}
                     <div>
                         <dt>"Link"</dt>
                         <dd>
-                            <a href=here>"as it is"</a>
+                            <a href=latest_link>"as it is"</a>
                             " · "
-                            <a href=then>"at this revision"</a>
+                            <a href=revision_link>"at this revision"</a>
                         </dd>
                     </div>
                 </dl>

@@ -12,7 +12,7 @@ use crate::rules::bytes;
 use crate::rules::scope::Scope;
 
 /// The most events in the list.
-const KEPT: usize = 300;
+const EVENTS_MAX: usize = 300;
 
 #[component]
 pub(super) fn Feed() -> impl IntoView {
@@ -29,15 +29,15 @@ pub(super) fn Feed() -> impl IntoView {
     };
     let on_message = move |response: WatchResponse| {
         let count = response.events.len();
-        let take = |all: &mut VecDeque<Event>| {
+        let add_events = |all: &mut VecDeque<Event>| {
             response.events.into_iter().for_each(|event| all.push_front(event));
-            all.truncate(KEPT);
+            all.truncate(EVENTS_MAX);
         };
         if paused.get_untracked() {
-            events.update_untracked(take);
+            events.update_untracked(add_events);
             missed.update(|missed| *missed += count);
         } else {
-            events.update(take);
+            events.update(add_events);
         }
     };
     Effect::new(move |_| {
@@ -85,15 +85,15 @@ pub(super) fn Feed() -> impl IntoView {
 #[component]
 fn EventItem(event: Event) -> impl IntoView {
     let editor = expect_context::<Editor>();
-    let (what, value) = match event.kind() {
+    let (operation, value) = match event.kind() {
         EventType::Put => ("put", Some(bytes::head(&event.kv.value).text)),
         EventType::Delete => ("delete", None),
     };
     let (name, key) = (bytes::readable_key(&event.kv.key).text, event.kv.key.clone());
     view! {
-        <li data-event=what>
+        <li data-event=operation>
             <span class="number">{event.kv.mod_revision}</span>
-            <span class="what">{what}</span>
+            <span class="what">{operation}</span>
             <button type="button" class="plain mono" on:click=move |_| editor.open(key.clone())>
                 {name}
             </button>

@@ -1,4 +1,4 @@
-//! The first commands to try.
+//! The first etcdctl commands for a visitor to try.
 
 use leptos::prelude::*;
 

@@ -11,12 +11,10 @@ use crate::browser::time;
 use crate::page::Page;
 use crate::rules::first_steps::Step;
 
-/// The time limit for votes, and for the election of a new leader. It usually takes two seconds at
-/// most.
-const ELECTION_MS: f64 = 15_000.0;
+/// How long to wait for enough voters, and for a new leader. Each usually takes under two seconds.
+const ELECTION_TIMEOUT_MS: f64 = 15_000.0;
 
-/// The interval between two checks.
-const POLL_MS: u32 = 20;
+const POLL_INTERVAL_MS: u32 = 20;
 
 /// Shows one task at a time: put a key, crash the leader, restart it.
 #[component]
@@ -49,12 +47,12 @@ pub(super) fn FirstSteps() -> impl IntoView {
         Step::Joining | Step::Electing => ().into_any(),
         Step::Survived { crashed, .. } => {
             let name = crashed.clone();
-            let back = move |_| {
+            let restart_crashed = move |_| {
                 page.restart(&name);
                 step.set(Step::Put);
             };
             view! {
-                <button type="button" class="primary" on:click=back>
+                <button type="button" class="primary" on:click=restart_crashed>
                     {format!("Bring member {crashed} back")}
                 </button>
             }
@@ -81,33 +79,34 @@ async fn put(page: Page, key: String, value: String) -> Step {
 /// Kills the leader. Then shows how long the election took, and that the key still exists.
 async fn crash_leader(page: Page, key: String, step: RwSignal<Step>) {
     let leader = || {
-        let leads = |name: &String| page.report(name).is_some_and(|it| it.role == Role::Leader);
+        let leads =
+            |name: &String| page.report(name).is_some_and(|report| report.role == Role::Leader);
         untrack(|| page.names().into_iter().find(leads))
     };
-    let here = |name: &String| {
+    let can_crash_here = |name: &String| {
         untrack(|| page.lifecycle(name)).is_some_and(|lifecycle| lifecycle.can_crash())
     };
-    // Soon after the start the last member still gets the log, and then its vote.
+    // Shortly after the start, the last member may still be catching up, without a vote.
     let survives = || untrack(|| page.quorum()).survives_a_crash();
     if !survives() {
         step.set(Step::Joining);
     }
-    if !until(survives).await {
+    if !wait_until(survives).await {
         let text = "There would be no majority without the leader: start the others first.";
         return step.set(Step::Failed(text.into()));
     }
-    let Some(crashed) = leader().filter(here) else {
+    let Some(crashed) = leader().filter(can_crash_here) else {
         let text = "The leader does not run in this tab: crash it where it does.";
         return step.set(Step::Failed(text.into()));
     };
     page.crash(&crashed);
-    let begun = time::now_ms();
+    let crashed_ms = time::now_ms();
     step.set(Step::Electing);
-    if !until(|| leader().is_some_and(|name| name != crashed)).await {
+    if !wait_until(|| leader().is_some_and(|name| name != crashed)).await {
         let text = "There is no majority without it: bring it back by its card below.";
         return step.set(Step::Failed(text.into()));
     }
-    let ms = (time::now_ms() - begun) as u64;
+    let ms = (time::now_ms() - crashed_ms) as u64;
     let range = RangeRequest { key: key.clone().into(), ..RangeRequest::default() };
     let value = match page.ask(&range.into()).await.result {
         Ok(Response::Range(range)) => {
@@ -118,14 +117,14 @@ async fn crash_leader(page: Page, key: String, step: RwSignal<Step>) {
     step.try_set(Step::Survived { ms, key, value, crashed });
 }
 
-/// Waits until something holds. Returns false if that takes longer than an election.
-async fn until(holds: impl Fn() -> bool) -> bool {
-    let end = time::now_ms() + ELECTION_MS;
-    while !holds() {
-        if time::now_ms() > end {
+/// Polls until `condition` holds. Returns false after [`ELECTION_TIMEOUT_MS`].
+async fn wait_until(condition: impl Fn() -> bool) -> bool {
+    let deadline = time::now_ms() + ELECTION_TIMEOUT_MS;
+    while !condition() {
+        if time::now_ms() > deadline {
             return false;
         }
-        time::sleep(POLL_MS).await;
+        time::sleep(POLL_INTERVAL_MS).await;
     }
     true
 }

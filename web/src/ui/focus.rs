@@ -50,8 +50,8 @@ pub(super) fn restore_after_render(selectors: &'static [&'static str]) {
 }
 
 fn move_to_first(selectors: &[&str]) {
-    let there = |selector: &&&str| document().query_selector(selector).ok().flatten().is_some();
-    if let Some(selector) = selectors.iter().find(there) {
+    let exists = |selector: &&&str| document().query_selector(selector).ok().flatten().is_some();
+    if let Some(selector) = selectors.iter().find(exists) {
         move_to(selector);
     }
 }

@@ -1,4 +1,4 @@
-//! Sections of the page that the user can open.
+//! A collapsible section.
 
 use leptos::prelude::*;
 

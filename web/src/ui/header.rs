@@ -60,7 +60,7 @@ pub fn Clusters(
     /// Whether the page shows the Lab.
     lab: bool,
 ) -> impl IntoView {
-    let current = |is: bool| is.then_some("page");
+    let current = |is_current: bool| is_current.then_some("page");
     view! {
         <nav aria-label="Clusters">
             <a href="?" aria-current=current(!lab)>"Live"</a>

@@ -9,10 +9,10 @@ use web_sys::Element;
 use crate::rules::lesson::{Run, runs};
 
 /// The interval between searches of the page, because controls appear and disappear.
-const EVERY: Duration = Duration::from_millis(300);
+const SCAN_INTERVAL: Duration = Duration::from_millis(300);
 
 /// The attribute of a highlighted control.
-const MARK: &str = "data-highlight";
+const ATTRIBUTE: &str = "data-highlight";
 
 /// Highlights the controls whose names are bold in these paragraphs, until the caller's view is
 /// removed.
@@ -26,7 +26,7 @@ pub(super) fn controls(paragraphs: &[String]) {
     if names.is_empty() {
         return;
     }
-    let timer = set_interval_with_handle(move || highlight_only(&names), EVERY);
+    let timer = set_interval_with_handle(move || highlight_only(&names), SCAN_INTERVAL);
     on_cleanup(move || {
         if let Ok(timer) = timer {
             timer.clear();
@@ -41,28 +41,28 @@ fn highlight_only(names: &[String]) {
     for control in (0..controls.length()).filter_map(|at| controls.get(at)) {
         let Ok(control) = control.dyn_into::<Element>() else { continue };
         let text = control.text_content().unwrap_or_default();
-        let is_named = names.iter().any(|name| is_called(text.trim(), name));
+        let is_named = names.iter().any(|name| has_name(text.trim(), name));
         // Setting this attribute cannot fail.
-        let _ = match (is_named, control.has_attribute(MARK)) {
-            (true, false) => control.set_attribute(MARK, ""),
-            (false, true) => control.remove_attribute(MARK),
+        let _ = match (is_named, control.has_attribute(ATTRIBUTE)) {
+            (true, false) => control.set_attribute(ATTRIBUTE, ""),
+            (false, true) => control.remove_attribute(ATTRIBUTE),
             _ => Ok(()),
         };
     }
 }
 
 /// Whether a control has this name. Some have an explanation in brackets after it.
-fn is_called(text: &str, name: &str) -> bool {
+fn has_name(text: &str, name: &str) -> bool {
     text.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(" ("))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::is_called;
+    use super::has_name;
 
     #[test]
     fn a_control_is_found_by_its_full_name() {
-        assert!(is_called("Put", "Put") && is_called("Serializable (one copy)", "Serializable"));
-        assert!(!is_called("Put it", "Put") && !is_called("Cut", "Cut off"));
+        assert!(has_name("Put", "Put") && has_name("Serializable (one copy)", "Serializable"));
+        assert!(!has_name("Put it", "Put") && !has_name("Cut", "Cut off"));
     }
 }

@@ -23,22 +23,22 @@ pub(super) fn Invite() -> impl IntoView {
     let open = RwSignal::new(Vec::<OpenInvitation>::new());
     let list = move || {
         spawn_local(async move {
-            if let Ok(all) = page.open_invitations().await {
-                open.try_set(all);
+            if let Ok(invitations) = page.open_invitations().await {
+                open.try_set(invitations);
             }
         });
     };
     list();
     let make = move |event: web_sys::SubmitEvent| {
         event.prevent_default();
-        let terms = InvitationOptions {
+        let options = InvitationOptions {
             uses: uses.get_untracked().parse().unwrap_or(1),
             seconds: seconds.get_untracked().parse().unwrap_or(DAY),
             votes: votes.get_untracked(),
         };
         let from = from.get_untracked();
         spawn_local(async move {
-            let (made, why) = match page.invite(terms, &from).await {
+            let (made, why) = match page.invite(options, &from).await {
                 Ok(made) => (Some(made), None),
                 Err(why) => (None, Some(why)),
             };
@@ -100,11 +100,11 @@ pub(super) fn Invite() -> impl IntoView {
             </Show>
             <Show when=move || open.with(|open| !open.is_empty())>
                 <ul class="open">
-                    <For each=move || open.get() key=|one| (one.id, one.uses) let(one)>
-                        <li data-invitation=format!("{:x}", one.id)>
-                            {text(&one)}
+                    <For each=move || open.get() key=|invitation| (invitation.id, invitation.uses) let(invitation)>
+                        <li data-invitation=format!("{:x}", invitation.id)>
+                            {text(&invitation)}
                             " "
-                            <button type="button" class="quiet" on:click=move |_| take_back(one.id)>
+                            <button type="button" class="quiet" on:click=move |_| take_back(invitation.id)>
                                 "Take back"
                             </button>
                         </li>
@@ -144,19 +144,19 @@ fn Link(link: RwSignal<Option<String>>) -> impl IntoView {
 /// A QR code. It is dark on white in all colour schemes, because many cameras need this.
 #[component]
 fn Code(code: qr::Drawing) -> impl IntoView {
-    let all = format!("0 0 {0} {0}", code.size);
+    let view_box = format!("0 0 {0} {0}", code.size);
     view! {
-        <svg class="qr" role="img" aria-label="The link as a QR code" viewBox=all>
+        <svg class="qr" role="img" aria-label="The link as a QR code" viewBox=view_box>
             <path d=code.path/>
         </svg>
     }
 }
 
 fn text(open: &OpenInvitation) -> String {
-    let who = match open.uses {
+    let subject = match open.uses {
         1 => "One more person".to_owned(),
         uses => format!("{uses} more people"),
     };
-    let how = if open.votes { ", with a vote." } else { "." };
-    format!("{who} can come{how}")
+    let ending = if open.votes { ", with a vote." } else { "." };
+    format!("{subject} can come{ending}")
 }

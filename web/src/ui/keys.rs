@@ -60,7 +60,7 @@ pub(super) fn KeysPanel() -> impl IntoView {
         <section class="panel keys">
             <h2>"Keys"</h2>
             <Filters/>
-            <Above/>
+            <ListHeader/>
             <div class="console">
                 <div class="browse">
                     <KeyList/>
@@ -144,7 +144,7 @@ fn Filters() -> impl IntoView {
 
 /// The lines above the rows: the caption, and the state of the current read.
 #[component]
-fn Above() -> impl IntoView {
+fn ListHeader() -> impl IntoView {
     let keys = expect_context::<Keys>();
     let caption = Memo::new(move |_| keys.table.with(|table| table.caption(keys.touch())));
     let error = Memo::new(move |_| keys.table.with(|table| table.error().map(ToOwned::to_owned)));

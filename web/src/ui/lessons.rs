@@ -10,10 +10,10 @@ use crate::browser::{self, storage, visit};
 use crate::rules::lesson::{Facts, Guess, Lesson, LessonProgress, Run, Stage, Step, runs};
 
 /// The file with the names of all lesson files in order, one per line.
-const LIST: &str = "lessons/list.txt";
+const LIST_FILE: &str = "lessons/list.txt";
 
 /// The storage key for the list of finished lessons.
-const FINISHED: &str = "kvorum/lessons";
+const FINISHED_STORAGE_KEY: &str = "kvorum/lessons";
 
 /// The state of the lessons. Copies share it.
 #[derive(Clone, Copy)]
@@ -34,7 +34,7 @@ pub struct Lessons {
 impl Lessons {
     /// Creates the lessons about this cluster, which use these facts.
     pub fn new(stage: Stage, facts: Signal<Facts>) -> Self {
-        let finished = storage::kept(FINISHED).unwrap_or_default();
+        let finished = storage::kept(FINISHED_STORAGE_KEY).unwrap_or_default();
         Self {
             stage,
             shown: RwSignal::default(),
@@ -80,18 +80,18 @@ impl Lessons {
         self.finished.update(|finished| {
             if !finished.contains(&file) {
                 finished.push(file);
-                storage::keep(FINISHED, &finished.join("\n"));
+                storage::keep(FINISHED_STORAGE_KEY, &finished.join("\n"));
             }
         });
     }
 
-    /// The next unfinished lesson after the open one, by its file and its title.
+    /// The file and the title of the next unfinished lesson after the open one.
     fn next(self) -> Option<(String, String)> {
         let open = self.open.get()?;
         let finished = self.finished.get();
         self.all.with(|all| {
-            let mut behind = all.iter().skip_while(|(file, _)| *file != open).skip(1);
-            behind.find_map(|(file, lesson)| {
+            let mut following = all.iter().skip_while(|(file, _)| *file != open).skip(1);
+            following.find_map(|(file, lesson)| {
                 let lesson = lesson.as_ref().ok().filter(|lesson| lesson.stage == self.stage)?;
                 (!finished.contains(file)).then(|| (file.clone(), lesson.title.clone()))
             })
@@ -99,9 +99,9 @@ impl Lessons {
     }
 
     async fn read(self) {
-        let mut files: Vec<String> = match browser::text::read(LIST).await {
+        let mut files: Vec<String> = match browser::text::read(LIST_FILE).await {
             Ok(list) => list.lines().map(str::trim).map(String::from).collect(),
-            Err(why) => return self.all.set(vec![(LIST.into(), Err(why))]),
+            Err(why) => return self.all.set(vec![(LIST_FILE.into(), Err(why))]),
         };
         files.retain(|file| !file.is_empty());
         // A lesson that its author is testing need not be in the list.
@@ -128,7 +128,7 @@ pub fn LessonPanel(lessons: Lessons) -> impl IntoView {
         <Show when=move || lessons.shown.get()>
             <aside class="panel lessons" aria-labelledby="lesson-title">
                 {move || match lesson.get() {
-                    Some(lesson) => view! { <Open lessons lesson/> }.into_any(),
+                    Some(lesson) => view! { <LessonView lessons lesson/> }.into_any(),
                     None => view! { <List lessons/> }.into_any(),
                 }}
             </aside>
@@ -137,7 +137,7 @@ pub fn LessonPanel(lessons: Lessons) -> impl IntoView {
 }
 
 #[component]
-fn Close(lessons: Lessons) -> impl IntoView {
+fn CloseButton(lessons: Lessons) -> impl IntoView {
     let close = move |_| {
         lessons.shown.set(false);
         focus::move_after_render(&["#lessons"]);
@@ -169,7 +169,7 @@ fn List(lessons: Lessons) -> impl IntoView {
     view! {
         <header>
             <h2 id="lesson-title">"Lessons"</h2>
-            <Close lessons/>
+            <CloseButton lessons/>
         </header>
         <p class="soft">
             "Each takes some minutes. They watch the cluster: what you do there ticks off their \
@@ -199,41 +199,43 @@ fn List(lessons: Lessons) -> impl IntoView {
 
 /// One lesson, from its first step to its last.
 #[component]
-fn Open(lessons: Lessons, lesson: Lesson) -> impl IntoView {
-    let course = RwSignal::new(LessonProgress::default());
+fn LessonView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
+    let lesson_progress = RwSignal::new(LessonProgress::default());
     let title = lesson.title.clone();
     let intro = lesson.intro.iter().map(|text| view! { <p>{prose(text)}</p> }).collect_view();
     let steps = lesson.steps.clone();
-    let last = steps.len();
-    let taught = StoredValue::new(lesson);
+    let step_count = steps.len();
+    let stored_lesson = StoredValue::new(lesson);
     Effect::new(move |_| {
         let facts = lessons.facts.get();
-        let mut taken = course.get();
-        taken.take(&taught.read_value(), &facts);
-        if taken != course.get_untracked() {
-            course.set(taken);
+        let mut advanced = lesson_progress.get();
+        advanced.take(&stored_lesson.read_value(), &facts);
+        if advanced != lesson_progress.get_untracked() {
+            lesson_progress.set(advanced);
         }
     });
-    let over = Memo::new(move |_| course.with(|course| course.at == last));
+    let is_complete = Memo::new(move |_| {
+        lesson_progress.with(|lesson_progress| lesson_progress.at == step_count)
+    });
     Effect::new(move |_| {
-        if let (true, Some(open)) = (over.get(), lessons.open.get_untracked()) {
+        if let (true, Some(open)) = (is_complete.get(), lessons.open.get_untracked()) {
             lessons.finish(open);
         }
     });
-    let step = |(at, step)| view! { <StepItem at step course taught lessons/> };
+    let step = |(at, step)| view! { <StepItem at step lesson_progress stored_lesson lessons/> };
     view! {
         <header>
             <h2 id="lesson-title" tabindex="-1">{title}</h2>
-            <Close lessons/>
+            <CloseButton lessons/>
         </header>
         {intro}
         <ol class="steps" aria-live="polite">
             {steps.into_iter().enumerate().map(step).collect_view()}
         </ol>
         <footer>
-            <Show when=move || over.get()>
+            <Show when=move || is_complete.get()>
                 <p class="over">"Lesson complete."</p>
-                {move || lessons.next().map(|next| view! { <Next next lessons/> })}
+                {move || lessons.next().map(|next| view! { <NextButton next lessons/> })}
             </Show>
             <button type="button" on:click=move |_| lessons.open.set(None)>"All lessons"</button>
         </footer>
@@ -242,7 +244,7 @@ fn Open(lessons: Lessons, lesson: Lesson) -> impl IntoView {
 
 /// The button that opens the next lesson.
 #[component]
-fn Next(next: (String, String), lessons: Lessons) -> impl IntoView {
+fn NextButton(next: (String, String), lessons: Lessons) -> impl IntoView {
     let (file, title) = next;
     let open = move |_| lessons.open.set(Some(file.clone()));
     view! {
@@ -251,10 +253,10 @@ fn Next(next: (String, String), lessons: Lessons) -> impl IntoView {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Progress {
+enum StepState {
     Done,
-    Asks,
-    Now,
+    Guessing,
+    Current,
     Later,
 }
 
@@ -262,54 +264,58 @@ enum Progress {
 fn StepItem(
     at: usize,
     step: Step,
-    course: RwSignal<LessonProgress>,
-    taught: StoredValue<Lesson>,
+    lesson_progress: RwSignal<LessonProgress>,
+    stored_lesson: StoredValue<Lesson>,
     lessons: Lessons,
 ) -> impl IntoView {
-    let progress = Memo::new(move |_| {
-        course.with(|course| match at.cmp(&course.at) {
-            std::cmp::Ordering::Less => Progress::Done,
-            std::cmp::Ordering::Greater => Progress::Later,
-            _ if course.waits_for_guess(&taught.read_value()) => Progress::Asks,
-            std::cmp::Ordering::Equal => Progress::Now,
+    let step_state = Memo::new(move |_| {
+        lesson_progress.with(|lesson_progress| match at.cmp(&lesson_progress.at) {
+            std::cmp::Ordering::Less => StepState::Done,
+            std::cmp::Ordering::Greater => StepState::Later,
+            _ if lesson_progress.waits_for_guess(&stored_lesson.read_value()) => {
+                StepState::Guessing
+            }
+            std::cmp::Ordering::Equal => StepState::Current,
         })
     });
-    let state = move || match progress.get() {
-        Progress::Done => "done",
-        Progress::Asks | Progress::Now => "now",
-        Progress::Later => "later",
+    let state = move || match step_state.get() {
+        StepState::Done => "done",
+        StepState::Guessing | StepState::Current => "now",
+        StepState::Later => "later",
     };
     let step = StoredValue::new(step);
-    let filled = move |of: fn(&Step) -> &Vec<String>| {
+    let filled = move |select: fn(&Step) -> &Vec<String>| {
         // A text is redrawn only when a fact in it changes.
         let texts = Memo::new(move |_| {
             let step = step.read_value();
             let fill = |text: &String| {
-                course.with(|c| lessons.facts.with(|facts| c.fill(at, text, facts)))
+                lesson_progress.with(|c| lessons.facts.with(|facts| c.fill(at, text, facts)))
             };
-            of(&step).iter().map(fill).collect::<Vec<_>>()
+            select(&step).iter().map(fill).collect::<Vec<_>>()
         });
         move || texts.get().iter().map(|text| view! { <p>{prose(text)}</p> }).collect_view()
     };
     let guess = step.read_value().guess.clone();
-    let body = move || match progress.get() {
-        Progress::Later => ().into_any(),
-        Progress::Asks => {
-            view! { <Ask at guess=guess.clone().unwrap_or_default() course lessons/> }.into_any()
+    let body = move || {
+        match step_state.get() {
+        StepState::Later => ().into_any(),
+        StepState::Guessing => {
+            view! { <GuessPrompt at guess=guess.clone().unwrap_or_default() lesson_progress lessons/> }.into_any()
         }
-        Progress::Now => {
+        StepState::Current => {
             highlight::controls(&step.read_value().text);
             view! {
                 {filled(|step| &step.text)}
-                <Tries tries=step.read_value().tries.clone()/>
+                <Commands tries=step.read_value().tries.clone()/>
             }
             .into_any()
         }
-        Progress::Done => view! {
-            {guess.as_ref().and_then(|guess| guessed(at, guess, course))}
+        StepState::Done => view! {
+            {guess.as_ref().and_then(|guess| guessed(at, guess, lesson_progress))}
             {filled(|step| &step.done)}
         }
         .into_any(),
+    }
     };
     let title = step.read_value().title.clone();
     view! {
@@ -321,20 +327,22 @@ fn StepItem(
 }
 
 #[component]
-fn Ask(
+fn GuessPrompt(
     at: usize,
     guess: Guess,
-    course: RwSignal<LessonProgress>,
+    lesson_progress: RwSignal<LessonProgress>,
     lessons: Lessons,
 ) -> impl IntoView {
     // The question uses the facts at the time when it appears.
     let fill = |text: &str| {
-        untrack(|| course.with(|c| lessons.facts.with(|facts| c.fill(at, text, facts))))
+        untrack(|| lesson_progress.with(|c| lessons.facts.with(|facts| c.fill(at, text, facts))))
     };
-    let (question, answers) = (fill(&guess.question), guess.answers.iter().map(|one| fill(one)));
+    let (question, answers) =
+        (fill(&guess.question), guess.answers.iter().map(|choice| fill(choice)));
     let answer = |answer: String| {
         let chosen = answer.clone();
-        let choose = move |_| course.update(|course| course.guess(&chosen));
+        let choose =
+            move |_| lesson_progress.update(|lesson_progress| lesson_progress.guess(&chosen));
         view! { <button type="button" on:click=choose>{answer}</button> }
     };
     view! {
@@ -348,9 +356,10 @@ fn Ask(
 fn guessed(
     at: usize,
     guess: &Guess,
-    course: RwSignal<LessonProgress>,
+    lesson_progress: RwSignal<LessonProgress>,
 ) -> Option<impl IntoView + use<>> {
-    let guessed = course.with_untracked(|course| course.guessed(at, guess))?;
+    let guessed =
+        lesson_progress.with_untracked(|lesson_progress| lesson_progress.guessed(at, guess))?;
     let right = guessed.chosen == guessed.right;
     let text = match right {
         true => format!("You were right: {}.", guessed.right),
@@ -361,7 +370,7 @@ fn guessed(
 
 /// Commands that the user can run.
 #[component]
-fn Tries(tries: Vec<String>) -> impl IntoView {
+fn Commands(tries: Vec<String>) -> impl IntoView {
     let command = |line: String| view! { <Command command=line/> };
     let any = !tries.is_empty();
     any.then(|| view! { <ul class="commands">{tries.into_iter().map(command).collect_view()}</ul> })

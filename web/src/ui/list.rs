@@ -1,4 +1,4 @@
-//! The list of keys as a tree. The page contains only the rows that are visible or nearby.
+//! The list of keys as a tree. It is virtualized: only visible and nearby rows are in the DOM.
 
 use litemap::LiteMap;
 
@@ -18,21 +18,21 @@ use crate::rules::{bytes, text};
 const ROW_PX: usize = 32;
 const TOUCH_ROW_PX: usize = 44;
 
-/// The number of rows in the page.
-const DRAWN: usize = 48;
+/// The number of rows in the DOM.
+const DRAWN_ROWS: usize = 48;
 
-/// The number of scrolled rows after which the rows in the page are replaced.
-const STEP: usize = 8;
+/// The rows in the DOM are replaced whenever the user has scrolled by this many rows.
+const SCROLL_STEP_ROWS: usize = 8;
 
 /// The most bytes of a key in a row.
-const KEY_BYTES: usize = 1000;
+const KEY_BYTES_MAX: usize = 1000;
 
 /// The state of the list. Copies share the same state.
 #[derive(Clone, Copy)]
 struct List {
     keys: Keys,
     editor: Editor,
-    /// The rows in the page, by id.
+    /// The rows in the DOM, by id.
     lines: Memo<LiteMap<Bytes, Line>>,
     /// The row with the keyboard cursor.
     cursor: RwSignal<Option<Bytes>>,
@@ -47,7 +47,7 @@ pub(super) fn KeyList() -> impl IntoView {
     let keys = expect_context::<Keys>();
     let editor = expect_context::<Editor>();
     let table = keys.table;
-    keys.sight.set((0, DRAWN));
+    keys.sight.set((0, DRAWN_ROWS));
     let lines = Memo::new(move |_| {
         let (from, count) = keys.sight.get();
         table.with(|table| table.lines(from, count))
@@ -66,8 +66,8 @@ pub(super) fn KeyList() -> impl IntoView {
     let ids = Memo::new(move |_| lines.with(|lines| lines.keys().cloned().collect::<Vec<_>>()));
     let window = NodeRef::<html::Div>::new();
     let parent = move || window.get().map(|window| (*window).clone().into());
-    sorted(parent, ids, move |id| view! { <Row id list/> }.into_any(), || {});
-    let late = Memo::new(move |_| table.with(KeyTable::is_late));
+    sorted(parent, ids, move |id| view! { <Row id list/> }.into_any());
+    let is_outdated = Memo::new(move |_| table.with(KeyTable::is_late));
     let rows = Memo::new(move |_| table.with(KeyTable::rows));
     let first = Memo::new(move |_| keys.sight.get().0);
     let cursor = move || {
@@ -82,11 +82,11 @@ pub(super) fn KeyList() -> impl IntoView {
             tabindex="0"
             aria-label="Keys"
             aria-activedescendant=cursor
-            data-late=move || late.get().to_string()
+            data-late=move || is_outdated.get().to_string()
             style=format!("--row: {}px", list.row_px)
             node_ref=list.node
             on:scroll=move |_| list.scrolled()
-            on:keydown=move |event| list.pressed(&event)
+            on:keydown=move |event| list.handle_key(&event)
         >
             <div style=move || format!("height: {}px", rows.get() * list.row_px)>
                 <div
@@ -103,7 +103,10 @@ impl List {
     fn scrolled(self) {
         let Some(node) = self.node.get_untracked() else { return };
         let top = usize::try_from(node.scroll_top()).unwrap_or(0) / self.row_px;
-        self.keys.scrolled(((top / STEP * STEP).saturating_sub(STEP), DRAWN));
+        self.keys.scrolled((
+            (top / SCROLL_STEP_ROWS * SCROLL_STEP_ROWS).saturating_sub(SCROLL_STEP_ROWS),
+            DRAWN_ROWS,
+        ));
     }
 
     /// Opens or closes a folder, or opens a key.
@@ -123,7 +126,7 @@ impl List {
         });
     }
 
-    fn pressed(self, event: &KeyboardEvent) {
+    fn handle_key(self, event: &KeyboardEvent) {
         let table = self.keys.table;
         let rows = table.with_untracked(KeyTable::rows);
         let at = self.cursor.with_untracked(|cursor| {
@@ -134,12 +137,12 @@ impl List {
             let lines = table.with_untracked(|table| table.lines(at, 1));
             lines.into_iter().next().map(|(_, line)| line)
         };
-        let now = at.and_then(line);
-        let folder = now.as_ref().and_then(|line| match line.row.what {
+        let current = at.and_then(line);
+        let folder = current.as_ref().and_then(|line| match line.row.what {
             RowKind::Folder { open, .. } => Some(open),
             RowKind::Key(_) => None,
         });
-        let to = match (event.key().as_str(), at, folder) {
+        let target = match (event.key().as_str(), at, folder) {
             ("ArrowDown", Some(at), _) => at + 1,
             ("ArrowDown", None, _) | ("Home", ..) => 0,
             ("ArrowUp", at, _) => at.unwrap_or(0).saturating_sub(1),
@@ -148,21 +151,21 @@ impl List {
             ("End", ..) => rows,
             ("Enter" | " ", ..) | ("ArrowRight", _, Some(false)) | ("ArrowLeft", _, Some(true)) => {
                 event.prevent_default();
-                return now.iter().for_each(|line| self.choose(line));
+                return current.iter().for_each(|line| self.choose(line));
             }
             ("ArrowRight", Some(at), Some(true)) => at + 1,
             // The cursor moves to the folder that contains the row.
             ("ArrowLeft", Some(_), _) => {
-                let parent = now.as_ref().map(|line| line.row.key.slice(..line.row.name));
+                let parent = current.as_ref().map(|line| line.row.key.slice(..line.row.name));
                 let position = parent.and_then(|p| table.with_untracked(|s| s.position(&p)));
                 position.unwrap_or(0)
             }
             _ => return,
         };
         event.prevent_default();
-        if let Some(line) = line(to.min(rows.saturating_sub(1))) {
+        if let Some(line) = line(target.min(rows.saturating_sub(1))) {
             self.cursor.set(Some(line.id));
-            self.scroll_to_row(to.min(rows.saturating_sub(1)));
+            self.scroll_to_row(target.min(rows.saturating_sub(1)));
         }
     }
 
@@ -195,7 +198,7 @@ fn Row(id: Bytes, list: List) -> impl IntoView {
     let name = shown(&row.key[row.name..]);
     let level = (row.depth + 1).to_string();
     if let RowKind::Folder { .. } = row.what {
-        let what = move || {
+        let folder_state = move || {
             line.with(|line| match line.as_ref()?.row.what {
                 RowKind::Folder { open, keys } => Some((open, keys)),
                 RowKind::Key(_) => None,
@@ -204,11 +207,11 @@ fn Row(id: Bytes, list: List) -> impl IntoView {
         return view! {
             <div id=cursor_id class="row folder" role="treeitem" attr:aria-level=level style=depth
                 data-folder=shown(&row.key)
-                aria-expanded=move || what().is_some_and(|(open, _)| open).to_string()
+                aria-expanded=move || folder_state().is_some_and(|(open, _)| open).to_string()
                 on:click=choose>
                 <span class="name mono"><Name name/></span>
                 <span class="keys">
-                    {move || what().map(|(_, keys)| text::keys(keys as u64))}
+                    {move || folder_state().map(|(_, keys)| text::keys(keys as u64))}
                 </span>
             </div>
         }
@@ -238,9 +241,9 @@ fn Row(id: Bytes, list: List) -> impl IntoView {
     .into_any()
 }
 
-/// The text of a key in a row, without the invisible end of a very long key.
+/// The text of a key in a row. Very long keys are truncated.
 fn shown(key: &[u8]) -> String {
-    bytes::readable_key(&key[..key.len().min(KEY_BYTES)]).text
+    bytes::readable_key(&key[..key.len().min(KEY_BYTES_MAX)]).text
 }
 
 /// Two classes with the same animation alternate, so that every change restarts it.

@@ -14,7 +14,7 @@ use crate::rules::scene::{FaultKind, Member, Message, Scene};
 
 /// The pause after an election before its replay is offered, because its last messages are reported
 /// late.
-const SETTLES_MS: u32 = 400;
+const REPLAY_DELAY_MS: u32 = 400;
 
 /// The state of the diagram, and its recording. Copies share the same state.
 #[derive(Clone, Copy)]
@@ -22,7 +22,7 @@ pub(super) struct Live {
     page: Page,
     /// The current state of the cluster, without messages.
     pub(super) still: RwSignal<Scene>,
-    flying: RwSignal<Vec<Message>>,
+    in_flight: RwSignal<Vec<Message>>,
     flights: StoredValue<Flights>,
     recorder: StoredValue<Recorder>,
     /// The last election, for a replay.
@@ -31,7 +31,7 @@ pub(super) struct Live {
     replay: RwSignal<Option<(Replay, f64)>>,
     /// The time of the current frame.
     frame: RwSignal<f64>,
-    animates: StoredValue<bool>,
+    is_frame_requested: StoredValue<bool>,
 }
 
 impl Live {
@@ -39,13 +39,13 @@ impl Live {
         let live = Self {
             page,
             still: RwSignal::default(),
-            flying: RwSignal::default(),
+            in_flight: RwSignal::default(),
             flights: StoredValue::new(Flights::new(visit::prefers_reduced_motion())),
             recorder: StoredValue::default(),
             election: RwSignal::default(),
             replay: RwSignal::default(),
             frame: RwSignal::default(),
-            animates: StoredValue::default(),
+            is_frame_requested: StoredValue::default(),
         };
         let members = Memo::new(move |before: Option<&Vec<Member>>| live.members(before));
         Effect::new(move |_| live.changed(members.get()));
@@ -53,9 +53,9 @@ impl Live {
             let faults = page.stage.faults.get();
             live.still.update(|scene| scene.faults = faults);
         });
-        live.look(true);
+        live.set_recording(true);
         // A hidden page draws no frames, and therefore needs no messages.
-        let visible = move |_| live.look(!document().hidden());
+        let visible = move |_| live.set_recording(!document().hidden());
         drop(window_event_listener_untyped("visibilitychange", visible));
         live
     }
@@ -78,18 +78,20 @@ impl Live {
                 let election = self.recorder.with_value(Recorder::election);
                 self.election.set(election);
             };
-            set_timeout(offer, std::time::Duration::from_millis(SETTLES_MS.into()));
+            set_timeout(offer, std::time::Duration::from_millis(REPLAY_DELAY_MS.into()));
         }
     }
 
     /// Starts or stops recording the messages of members.
-    fn look(self, looks: bool) {
-        self.page.watch_messages(looks.then(|| Box::new(move |seen| self.saw(seen)) as _));
+    fn set_recording(self, enabled: bool) {
+        self.page
+            .watch_messages(enabled.then(|| Box::new(move |message| self.record(message)) as _));
     }
 
-    fn saw(self, seen: RecordedMessage) {
-        self.recorder.update_value(|recorder| recorder.sent(&seen));
-        let drawn = self.flights.try_update_value(|flights| flights.take(time::epoch_ms(), seen));
+    fn record(self, message: RecordedMessage) {
+        self.recorder.update_value(|recorder| recorder.sent(&message));
+        let drawn =
+            self.flights.try_update_value(|flights| flights.take(time::epoch_ms(), message));
         if drawn == Some(true) {
             self.animate();
         }
@@ -97,26 +99,29 @@ impl Live {
 
     /// Draws frames while something moves.
     fn animate(self) {
-        if !self.animates.get_value() {
-            self.animates.set_value(true);
+        if !self.is_frame_requested.get_value() {
+            self.is_frame_requested.set_value(true);
             request_animation_frame(move || self.draw());
         }
     }
 
     fn draw(self) {
-        self.animates.set_value(false);
+        self.is_frame_requested.set_value(false);
         let now = time::epoch_ms();
-        let flying = self.flights.try_update_value(|flights| flights.messages(now));
-        let flying = flying.unwrap_or_default();
-        let replays = self.replay.with_untracked(Option::is_some);
-        if !flying.is_empty() || replays {
+        let in_flight = self.flights.try_update_value(|flights| flights.messages(now));
+        let in_flight = in_flight.unwrap_or_default();
+        let is_replaying = self.replay.with_untracked(Option::is_some);
+        if !in_flight.is_empty() || is_replaying {
             self.animate();
         }
-        if self.replay.with_untracked(|r| r.as_ref().is_some_and(|(r, begun)| now > begun + r.ms)) {
+        if self
+            .replay
+            .with_untracked(|r| r.as_ref().is_some_and(|(r, started)| now > started + r.ms))
+        {
             self.replay.set(None);
         }
         self.frame.set(now);
-        self.flying.set(flying);
+        self.in_flight.set(in_flight);
     }
 
     fn play(self) {
@@ -130,8 +135,8 @@ impl Live {
     /// The scene to draw: the current state, or the replay.
     fn shown(self) -> Scene {
         match &*self.replay.read() {
-            Some((replay, begun)) => replay.scene(self.frame.get() - begun),
-            None => Scene { messages: self.flying.get(), ..self.still.get() },
+            Some((replay, started)) => replay.scene(self.frame.get() - started),
+            None => Scene { messages: self.in_flight.get(), ..self.still.get() },
         }
     }
 }
@@ -140,7 +145,7 @@ impl Live {
 #[component]
 pub(super) fn LiveDiagram(live: Live) -> impl IntoView {
     let picked = RwSignal::new(None::<Part>);
-    let replays = Memo::new(move |_| live.replay.read().is_some());
+    let is_replaying = Memo::new(move |_| live.replay.read().is_some());
     let page = page();
     // The first steps are not shown in a tab for a single member.
     let is_first = move || page.source.hosts() && page.address().member.is_none();
@@ -153,28 +158,28 @@ pub(super) fn LiveDiagram(live: Live) -> impl IntoView {
         Some(Part::Link(a, b)) => view! { <LinkControls a b/> }.into_any(),
     };
     view! {
-        <div class="panel live" data-replays=move || replays.get().to_string()>
+        <div class="panel live" data-replays=move || is_replaying.get().to_string()>
             <Show when=is_first>
                 <FirstSteps/>
             </Show>
             <Diagram scene=Signal::derive(move || live.shown()) picked/>
             <div class="controls">
                 {controls}
-                <ReplayButton live replays/>
+                <ReplayButton live is_replaying/>
             </div>
         </div>
     }
 }
 
 #[component]
-fn ReplayButton(live: Live, replays: Memo<bool>) -> impl IntoView {
+fn ReplayButton(live: Live, is_replaying: Memo<bool>) -> impl IntoView {
     let press = move |_| {
-        if replays.get_untracked() { live.replay.set(None) } else { live.play() }
+        if is_replaying.get_untracked() { live.replay.set(None) } else { live.play() }
     };
     view! {
         <Show when=move || live.election.read().is_some()>
             <button type="button" class="replay" on:click=press>
-                {move || if replays.get() { "Back to now" } else { "Replay the election slowly" }}
+                {move || if is_replaying.get() { "Back to now" } else { "Replay the election slowly" }}
             </button>
         </Show>
     }
@@ -183,15 +188,16 @@ fn ReplayButton(live: Live, replays: Memo<bool>) -> impl IntoView {
 #[component]
 fn MemberControls(name: String) -> impl IntoView {
     let page = page();
-    let known = StoredValue::new(name.clone());
-    let card = Memo::new(move |_| page.card(&known.read_value()));
-    let can_crash =
-        move || page.lifecycle(&known.read_value()).is_some_and(|lifecycle| lifecycle.can_crash());
-    let frozen = move || page.stage.frozen.with(|all| all.contains(&*known.read_value()));
-    let is_here = move || page.lifecycle(&known.read_value()).is_some();
+    let stored_name = StoredValue::new(name.clone());
+    let card = Memo::new(move |_| page.card(&stored_name.read_value()));
+    let can_crash = move || {
+        page.lifecycle(&stored_name.read_value()).is_some_and(|lifecycle| lifecycle.can_crash())
+    };
+    let frozen = move || page.stage.frozen.with(|all| all.contains(&*stored_name.read_value()));
+    let is_here = move || page.lifecycle(&stored_name.read_value()).is_some();
     let can_restart = move || card.with(|card| card.restart);
     // While the member changes its state, the button keeps its text.
-    let act = Memo::new(move |before: Option<&Option<&'static str>>| {
+    let action_label = Memo::new(move |before: Option<&Option<&'static str>>| {
         match (can_crash(), can_restart()) {
             (true, _) => Some("Crash"),
             (_, true) => Some("Restart"),
@@ -202,24 +208,24 @@ fn MemberControls(name: String) -> impl IntoView {
         <div class="actions" role="group" aria-label=format!("Member {name}")>
             <strong>{format!("Member {name}")}</strong>
             // A single button, so that it keeps the focus.
-            <Show when=move || act.get().is_some()>
+            <Show when=move || action_label.get().is_some()>
                 <button
                     type="button"
                     aria-disabled=move || (!can_crash() && !can_restart()).to_string()
                     on:click=move |_| match (can_crash(), can_restart()) {
-                        (true, _) => page.crash(&known.read_value()),
-                        (_, true) => page.restart(&known.read_value()),
+                        (true, _) => page.crash(&stored_name.read_value()),
+                        (_, true) => page.restart(&stored_name.read_value()),
                         _ => {}
                     }
                 >
-                    {move || act.get()}
+                    {move || action_label.get()}
                 </button>
             </Show>
             <Show when=can_crash>
                 <button
                     type="button"
                     aria-pressed=move || frozen().to_string()
-                    on:click=move |_| page.freeze(&known.read_value(), !frozen())
+                    on:click=move |_| page.freeze(&stored_name.read_value(), !frozen())
                 >
                     {move || if frozen() { "Let it go on" } else { "Freeze" }}
                 </button>
@@ -236,7 +242,7 @@ fn MemberControls(name: String) -> impl IntoView {
 #[component]
 fn LinkControls(a: String, b: String) -> impl IntoView {
     let page = page();
-    let can = {
+    let is_controllable = {
         let (a, b) = (a.clone(), b.clone());
         move || page.can_inject_fault(&a, &b)
     };
@@ -247,13 +253,13 @@ fn LinkControls(a: String, b: String) -> impl IntoView {
             faults.iter().find(|fault| fault.between == *ends).map(|fault| fault.kind)
         })
     });
-    let choice = move |(word, kind): (&'static str, Option<FaultKind>)| {
+    let choice = move |(text, kind): (&'static str, Option<FaultKind>)| {
         let choose = move |_| {
             let ends = ends.read_value();
             page.trouble(&ends.0, &ends.1, kind);
         };
         let pressed = move || (fault.get() == kind).to_string();
-        view! { <button type="button" aria-pressed=pressed on:click=choose>{word}</button> }
+        view! { <button type="button" aria-pressed=pressed on:click=choose>{text}</button> }
     };
     let choices = [
         ("Up", None),
@@ -267,7 +273,7 @@ fn LinkControls(a: String, b: String) -> impl IntoView {
         <div class="actions" role="group" aria-label=label>
             <strong>{name}</strong>
             <Show
-                when=can
+                when=is_controllable
                 fallback=|| view! {
                     <span class="soft">"is between other tabs, out of reach from here"</span>
                 }

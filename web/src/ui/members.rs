@@ -20,7 +20,7 @@ use crate::rules::text;
 #[component]
 pub(super) fn Members(live: Live, lessons: Lessons) -> impl IntoView {
     let page = page();
-    let invites = RwSignal::new(false);
+    let is_invite_open = RwSignal::new(false);
     let quorum = Memo::new(move |_| page.quorum());
     view! {
         <section class="members">
@@ -31,8 +31,8 @@ pub(super) fn Members(live: Live, lessons: Lessons) -> impl IntoView {
                         <button
                             type="button"
                             id="invite"
-                            aria-expanded=move || invites.get().to_string()
-                            on:click=move |_| invites.update(|open| *open = !*open)
+                            aria-expanded=move || is_invite_open.get().to_string()
+                            on:click=move |_| is_invite_open.update(|open| *open = !*open)
                         >
                             "Invite"
                         </button>
@@ -47,7 +47,7 @@ pub(super) fn Members(live: Live, lessons: Lessons) -> impl IntoView {
                     </button>
                 </div>
             </header>
-            <Show when=move || invites.get()>
+            <Show when=move || is_invite_open.get()>
                 <Invite/>
             </Show>
             {page
@@ -88,13 +88,14 @@ pub(super) fn Members(live: Live, lessons: Lessons) -> impl IntoView {
 #[component]
 fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
     let page = page();
-    let known = StoredValue::new(name.clone());
-    let card = Memo::new(move |_| page.card(&known.read_value()));
-    let report = Memo::new(move |_| page.report(&known.read_value()));
+    let stored_name = StoredValue::new(name.clone());
+    let card = Memo::new(move |_| page.card(&stored_name.read_value()));
+    let report = Memo::new(move |_| page.report(&stored_name.read_value()));
     let heading = format!("member-{}", text::token(&name));
-    let storage = move || storage_text(page.lifecycle(&known.read_value()).as_ref());
-    let without =
-        move || card.with(|card| quorum.get().without(card, page.observes(&known.read_value())));
+    let storage = move || storage_text(page.lifecycle(&stored_name.read_value()).as_ref());
+    let without = move || {
+        card.with(|card| quorum.get().without(card, page.observes(&stored_name.read_value())))
+    };
     // The last values of a stopped member would look like current ones.
     let shown = move || report.get().filter(|_| card.with(|c| c.state.runs()));
     view! {
@@ -123,7 +124,7 @@ fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
 }
 
 fn storage_text(lifecycle: Option<&Lifecycle>) -> Option<String> {
-    card::storage_word(lifecycle).map(|word| format!(" · {word}"))
+    card::storage_word(lifecycle).map(|label| format!(" · {label}"))
 }
 
 fn location_text(location: Location) -> &'static str {
@@ -141,9 +142,11 @@ fn location_text(location: Location) -> &'static str {
 /// Term, commit, applied and revision.
 #[component]
 fn Figures(report: Signal<Option<MemberReport>>) -> impl IntoView {
-    let figure = move |name: &'static str, field: &'static str, of: fn(&MemberReport) -> i128| {
+    let figure = move |name: &'static str,
+                       field: &'static str,
+                       select: fn(&MemberReport) -> i128| {
         let text = move || {
-            report.with(|r| r.as_ref().map_or_else(|| "–".to_owned(), |r| of(r).to_string()))
+            report.with(|r| r.as_ref().map_or_else(|| "–".to_owned(), |r| select(r).to_string()))
         };
         view! {
             <div>
@@ -170,22 +173,22 @@ fn Links(report: Signal<Option<MemberReport>>) -> impl IntoView {
     let link = move |peer: PeerReport| {
         // A member may not have noticed yet that its peer has stopped.
         let runs = page.card(&peer.name).state.runs();
-        let (state, text) = link_text(if runs { peer.link } else { LinkState::Down });
+        let state = link_text(if runs { peer.link } else { LinkState::Down });
         view! {
             <li data-peer=peer.name.clone() data-link=state>
                 <span class="dot" aria-hidden="true"></span>
-                {format!("to {} {text}", peer.name)}
+                {format!("to {} {state}", peer.name)}
             </li>
         }
     };
     view! { <ul class="links">{move || peers().into_iter().map(link).collect_view()}</ul> }
 }
 
-fn link_text(link: LinkState) -> (&'static str, &'static str) {
+fn link_text(link: LinkState) -> &'static str {
     match link {
-        LinkState::Down => ("down", "down"),
-        LinkState::Greeting => ("greeting", "greeting"),
-        LinkState::Up => ("up", "up"),
+        LinkState::Down => "down",
+        LinkState::Greeting => "greeting",
+        LinkState::Up => "up",
     }
 }
 
@@ -195,7 +198,7 @@ fn Actions(name: String, heading: String, card: Memo<Card>) -> impl IntoView {
     let page = page();
     let question = expect_context::<Question>();
     let address = page.address();
-    let moves = address.member.as_deref() != Some(&name);
+    let can_move = address.member.as_deref() != Some(&name);
     let own_tab = address.of_member(&name);
     let (name, heading) = (StoredValue::new(name), StoredValue::new(heading));
     let error = RwSignal::new(None::<String>);
@@ -214,15 +217,15 @@ fn Actions(name: String, heading: String, card: Memo<Card>) -> impl IntoView {
                     </button>
                 </Show>
                 <Show when=move || card.with(|c| c.replace)>
-                    <FinalButton name heading does=Final::Replace error/>
+                    <ConfirmButton name heading action=ConfirmedAction::Replace error/>
                 </Show>
                 <Show when=move || card.with(|c| c.remove)>
-                    <FinalButton name heading does=Final::Remove error/>
+                    <ConfirmButton name heading action=ConfirmedAction::Remove error/>
                 </Show>
                 <Show when=may_vote>
-                    <FinalButton name heading does=Final::Vote error/>
+                    <ConfirmButton name heading action=ConfirmedAction::Vote error/>
                 </Show>
-                <Show when=move || moves && card.with(|c| c.own_tab)>
+                <Show when=move || can_move && card.with(|c| c.own_tab)>
                     <a href=own_tab.clone() target="_blank" aria-describedby=heading.get_value()>
                         "open in its own tab"
                     </a>
@@ -235,40 +238,41 @@ fn Actions(name: String, heading: String, card: Memo<Card>) -> impl IntoView {
 
 /// An irreversible action on a member.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Final {
+enum ConfirmedAction {
     Replace,
     Remove,
     Vote,
 }
 
-/// The button for such an action: the first click asks for confirmation, and the second runs it.
+/// The button for a [`ConfirmedAction`]. The first click asks for confirmation, and the second runs
+/// the action.
 #[component]
-fn FinalButton(
+fn ConfirmButton(
     name: StoredValue<String>,
     heading: StoredValue<String>,
-    does: Final,
+    action: ConfirmedAction,
     error: RwSignal<Option<String>>,
 ) -> impl IntoView {
     let page = page();
-    let asked = RwSignal::new(false);
-    let text = move || match (does, asked.get()) {
-        (Final::Replace, false) => "Replace",
-        (Final::Replace, true) => "Replace it by an empty one?",
-        (Final::Remove, false) => "Remove",
-        (Final::Remove, true) => "Remove it for good?",
-        (Final::Vote, false) => "Give a vote",
-        (Final::Vote, true) => "Let it count while the other voters are even?",
+    let is_confirming = RwSignal::new(false);
+    let text = move || match (action, is_confirming.get()) {
+        (ConfirmedAction::Replace, false) => "Replace",
+        (ConfirmedAction::Replace, true) => "Replace it by an empty one?",
+        (ConfirmedAction::Remove, false) => "Remove",
+        (ConfirmedAction::Remove, true) => "Remove it for good?",
+        (ConfirmedAction::Vote, false) => "Give a vote",
+        (ConfirmedAction::Vote, true) => "Let it count while the other voters are even?",
     };
     let click = move |_| {
-        let sure = asked.get_untracked();
-        asked.set(!sure);
-        if sure {
+        let is_confirmed = is_confirming.get_untracked();
+        is_confirming.set(!is_confirmed);
+        if is_confirmed {
             spawn_local(async move {
                 let name = name.get_value();
-                let done = match does {
-                    Final::Replace => page.replace(name).await,
-                    Final::Remove => page.remove_member(&name).await,
-                    Final::Vote => page.give_vote(&name).await,
+                let done = match action {
+                    ConfirmedAction::Replace => page.replace(name).await,
+                    ConfirmedAction::Remove => page.remove_member(&name).await,
+                    ConfirmedAction::Vote => page.give_vote(&name).await,
                 };
                 error.try_set(done.err());
             });
@@ -277,9 +281,9 @@ fn FinalButton(
     view! {
         <button
             type="button"
-            class:danger=move || asked.get()
+            class:danger=move || is_confirming.get()
             aria-describedby=heading.get_value()
-            on:blur=move |_| asked.set(false)
+            on:blur=move |_| is_confirming.set(false)
             on:click=click
         >
             {text}
@@ -287,7 +291,7 @@ fn FinalButton(
     }
 }
 
-type Act = (&'static str, fn(Page, &str));
+type ButtonAction = (&'static str, fn(Page, &str));
 
 /// A single button whose text depends on the member's state, so that it keeps the focus. While the
 /// state changes, the button does nothing.
@@ -298,7 +302,7 @@ fn StartStop(
     card: Memo<Card>,
 ) -> impl IntoView {
     let page = page();
-    let act = move || {
+    let button_action = move || {
         card.with(|c| match (c.stop, c.restart, c.run_here) {
             (true, ..) => Some(("Stop", Page::stop as fn(Page, &str))),
             (_, true, _) => Some(("Restart", Page::restart as fn(Page, &str))),
@@ -306,23 +310,24 @@ fn StartStop(
             _ => None,
         })
     };
-    let between = move || card.with(|c| c.location == Location::Here && c.state == State::Waiting);
-    let last = Memo::new(move |before: Option<&Option<Act>>| {
-        act().or_else(|| before.copied().flatten().filter(|_| between()))
+    let is_in_transition =
+        move || card.with(|c| c.location == Location::Here && c.state == State::Waiting);
+    let last = Memo::new(move |before: Option<&Option<ButtonAction>>| {
+        button_action().or_else(|| before.copied().flatten().filter(|_| is_in_transition()))
     });
     view! {
         <Show when=move || last.get().is_some()>
             <button
                 type="button"
                 aria-describedby=heading.get_value()
-                aria-disabled=move || act().is_none().to_string()
+                aria-disabled=move || button_action().is_none().to_string()
                 on:click=move |_| {
-                    if let Some((_, act)) = act() {
-                        act(page, &name.read_value());
+                    if let Some((_, button_action)) = button_action() {
+                        button_action(page, &name.read_value());
                     }
                 }
             >
-                {move || last.get().map(|(word, _)| word)}
+                {move || last.get().map(|(label, _)| label)}
             </button>
         </Show>
     }

@@ -12,11 +12,12 @@ use crate::rules::rebind::Rebind;
 pub(super) fn Notices() -> impl IntoView {
     let page = page();
     let notices = Memo::new(move |_| page.notices());
-    // The remedy must survive its notice, which is drawn again when another member has no free
-    // space.
+    // The remedy's state must outlive its notice, which is recreated when another member runs out
+    // of space.
     let remedy = Remedy::new(page);
     provide_context(remedy);
-    let full = move |all: &Vec<Notice>| all.iter().any(|one| matches!(one, Notice::NoSpace(_)));
+    let full =
+        move |all: &Vec<Notice>| all.iter().any(|notice| matches!(notice, Notice::NoSpace(_)));
     let full = Memo::new(move |_| notices.with(full));
     Effect::new(move |_| {
         if full.get() {

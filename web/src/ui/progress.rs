@@ -31,8 +31,8 @@ pub(super) fn ProgressLines(progress: RwSignal<Progress>) -> impl IntoView {
     }
 }
 
-/// The text has its own element, which takes space. The paragraph around it always exists, because
-/// screen readers observe it, but takes none.
+/// Wraps the text in a `span`. The surrounding paragraph always exists, because screen readers
+/// observe it, so only the `span` takes up space.
 fn line(text: Option<String>) -> Option<impl IntoView> {
     text.map(|text| view! { <span>{text}</span> })
 }

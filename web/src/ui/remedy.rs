@@ -8,7 +8,7 @@ use super::progress::{ProgressButton, ProgressLines};
 use crate::page::{Compact, Disarm, Page};
 use crate::rules::progress::Progress;
 
-/// The two steps after keys were deleted. Copies share the same state.
+/// The steps that clear NOSPACE after keys were deleted. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(super) struct Remedy {
     compact: Compact,
@@ -20,7 +20,7 @@ impl Remedy {
         Self { compact: Compact::new(page), disarm: Disarm::new(page) }
     }
 
-    /// Removes the results of the last remedy, because there is a new alarm.
+    /// Clears the results of the previous steps, for a new alarm.
     pub(super) fn begin(self) {
         for progress in [self.compact.progress, self.disarm.progress] {
             if !progress.with_untracked(Progress::is_busy) {

@@ -6,15 +6,15 @@ use leptos::prelude::*;
 
 use crate::rules::scene::{Log, ProcessState, Scene, Stage};
 
-/// The number of entries, which fit on a phone.
-const SHOWN: u64 = 16;
+/// The number of entries that fit on a phone's screen.
+const SHOWN_ENTRIES: u64 = 16;
 
 /// Draws the logs of all members, over the same indexes.
 #[component]
 pub(super) fn Strips(scene: Memo<Scene>) -> impl IntoView {
     let rows = move || {
         scene.with(|s| {
-            let window = s.window(SHOWN);
+            let window = s.window(SHOWN_ENTRIES);
             let row = |m: &crate::rules::scene::Member| {
                 row(&m.name, m.lifecycle == ProcessState::Down, &m.log, &window)
             };
@@ -51,10 +51,10 @@ fn cell(log: &Log, index: u64) -> impl IntoView + use<> {
     let term = log.term(index);
     let title = stage.map(|stage| {
         let term = term.map_or_else(String::new, |term| format!(" of term {term}"));
-        format!("Entry {index}{term}: {}", stage_word(stage))
+        format!("Entry {index}{term}: {}", stage_label(stage))
     });
     // A cell contains its term, so that entries of different terms look different.
-    view! { <i data-stage=stage.map(stage_word) title=title>{term}</i> }
+    view! { <i data-stage=stage.map(stage_label) title=title>{term}</i> }
 }
 
 fn summary(log: &Log) -> String {
@@ -62,7 +62,7 @@ fn summary(log: &Log) -> String {
     format!("up to {last}: synced {synced}, committed {committed}, applied {applied}")
 }
 
-fn stage_word(stage: Stage) -> &'static str {
+fn stage_label(stage: Stage) -> &'static str {
     match stage {
         Stage::Written => "written",
         Stage::Synced => "synced",
@@ -71,13 +71,12 @@ fn stage_word(stage: Stage) -> &'static str {
     }
 }
 
-/// The legend.
 #[component]
 fn Legend() -> impl IntoView {
     let stages = [Stage::Written, Stage::Synced, Stage::Committed, Stage::Applied];
     let entry = |stage| {
-        let word = stage_word(stage);
-        view! { <li><i data-stage=word></i>{word}</li> }
+        let label = stage_label(stage);
+        view! { <li><i data-stage=label></i>{label}</li> }
     };
     view! { <ul class="legend">{stages.map(entry).collect_view()}</ul> }
 }

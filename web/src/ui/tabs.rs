@@ -12,8 +12,8 @@ pub(super) type Part = (&'static str, fn() -> AnyView);
 /// A row of tabs, which are initially closed. A click on the open tab closes it.
 #[component]
 pub(super) fn Tabs(name: &'static str, parts: &'static [Part]) -> impl IntoView {
-    let front = RwSignal::new(None::<usize>);
-    let pressed = move |event: KeyboardEvent, at: usize| {
+    let open_tab = RwSignal::new(None::<usize>);
+    let on_key = move |event: KeyboardEvent, at: usize| {
         let to = match event.key().as_str() {
             "ArrowRight" => (at + 1) % parts.len(),
             "ArrowLeft" => (at + parts.len() - 1) % parts.len(),
@@ -22,22 +22,23 @@ pub(super) fn Tabs(name: &'static str, parts: &'static [Part]) -> impl IntoView 
             _ => return,
         };
         event.prevent_default();
-        front.set(Some(to));
+        open_tab.set(Some(to));
         focus::move_to(&format!("#tab-{to}"));
     };
     let tab = |(at, (name, _)): (usize, &Part)| {
-        let click =
-            move |_| front.update(|front| *front = Some(at).filter(|at| *front != Some(*at)));
+        let click = move |_| {
+            open_tab.update(|open_tab| *open_tab = Some(at).filter(|at| *open_tab != Some(*at)))
+        };
         view! {
             <button
                 type="button"
                 role="tab"
                 id=format!("tab-{at}")
                 aria-controls=format!("part-{at}")
-                aria-selected=move || (front.get() == Some(at)).to_string()
-                tabindex=move || if front.get().unwrap_or(0) == at { "0" } else { "-1" }
+                aria-selected=move || (open_tab.get() == Some(at)).to_string()
+                tabindex=move || if open_tab.get().unwrap_or(0) == at { "0" } else { "-1" }
                 on:click=click
-                on:keydown=move |event| pressed(event, at)
+                on:keydown=move |event| on_key(event, at)
             >
                 {*name}
             </button>
@@ -45,7 +46,7 @@ pub(super) fn Tabs(name: &'static str, parts: &'static [Part]) -> impl IntoView 
     };
     let panel = |(at, (_, content)): (usize, &'static Part)| {
         let opened = Memo::new(move |before: Option<&bool>| {
-            before == Some(&true) || front.get() == Some(at)
+            before == Some(&true) || open_tab.get() == Some(at)
         });
         view! {
             <div
@@ -53,7 +54,7 @@ pub(super) fn Tabs(name: &'static str, parts: &'static [Part]) -> impl IntoView 
                 class="inside"
                 id=format!("part-{at}")
                 aria-labelledby=format!("tab-{at}")
-                hidden=move || front.get() != Some(at)
+                hidden=move || open_tab.get() != Some(at)
             >
                 {move || opened.get().then(content)}
             </div>

@@ -6,6 +6,7 @@ use wasm_bindgen::JsCast;
 use web_sys::{HtmlElement, MessagePort};
 
 use super::context::page;
+use super::focus;
 use crate::browser::visit;
 
 /// The key that opens and closes the terminal, unless the user is typing in a field.
@@ -33,7 +34,7 @@ impl TerminalInput {
 pub(super) fn Terminal(alone: bool) -> impl IntoView {
     let page = page();
     let open = RwSignal::new(false);
-    let typed = expect_context::<TerminalInput>().0;
+    let input = expect_context::<TerminalInput>().0;
     let loaded = RwSignal::new(false);
     let (failed, set_failed) = signal(false);
     let toggle = move || {
@@ -44,25 +45,26 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
         open.update(|open| *open = !*open);
         if open.get_untracked() {
             // The terminal can be focused once it is visible.
-            request_animation_frame(|| focus("kvorum-terminal"));
+            request_animation_frame(|| focus::move_to("kvorum-terminal"));
         } else {
-            focus(".dock > button");
+            focus::move_to(".dock > button");
         }
     };
     Effect::new(move |_| {
-        let Some(command) = typed.get() else { return };
+        let Some(command) = input.get() else { return };
         if !open.get_untracked() {
             toggle();
         }
         // The terminal exists from the next frame on.
-        request_animation_frame(move || type_for_its_user(&command));
+        request_animation_frame(move || run_in_terminal(&command));
     });
     if alone {
         toggle();
     } else {
         let on_key = window_event_listener(ev::keydown, move |event| {
-            let is_left = event.key() == "Escape" && open.get_untracked() && is_in_terminal(&event);
-            if is_left || event.key() == KEY && !is_typed(&event) {
+            let is_escape =
+                event.key() == "Escape" && open.get_untracked() && is_in_terminal(&event);
+            if is_escape || event.key() == KEY && !is_shortcut_or_input(&event) {
                 event.prevent_default();
                 toggle();
             }
@@ -100,7 +102,7 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
 
 /// Loads the script that defines the element `kvorum-terminal`.
 fn load(failed: impl Fn() + 'static) {
-    let script = document().create_element("script").expect("`script` is a name");
+    let script = document().create_element("script").expect("`script` is a valid tag name");
     // These attributes are always accepted.
     let _ = script.set_attribute("type", "module");
     let _ = script.set_attribute("src", SCRIPT);
@@ -110,19 +112,10 @@ fn load(failed: impl Fn() + 'static) {
     let _ = document().head().map(|head| head.append_child(&script));
 }
 
-/// Runs a command in the terminal.
-fn type_for_its_user(command: &str) {
+fn run_in_terminal(command: &str) {
     let terminal = document().query_selector("kvorum-terminal").ok().flatten();
     // `run` is a valid name for an attribute.
     let _ = terminal.map(|terminal| terminal.set_attribute("run", command));
-}
-
-fn focus(selector: &str) {
-    let element = document().query_selector(selector).ok().flatten();
-    if let Some(element) = element.and_then(|element| element.dyn_into::<HtmlElement>().ok()) {
-        // An element that cannot be focused leaves the focus unchanged.
-        let _ = element.focus();
-    }
 }
 
 fn closest(event: &KeyboardEvent, selector: &str) -> bool {
@@ -135,6 +128,6 @@ fn is_in_terminal(event: &KeyboardEvent) -> bool {
 }
 
 /// Whether a key belongs to a shortcut or is input for a field.
-fn is_typed(event: &KeyboardEvent) -> bool {
+fn is_shortcut_or_input(event: &KeyboardEvent) -> bool {
     event.ctrl_key() || event.meta_key() || event.alt_key() || closest(event, "input, textarea")
 }

@@ -10,7 +10,7 @@ use crate::browser::time;
 use crate::rules::outcome::{self, PendingRequest};
 
 /// The interval at which the time is updated.
-const TICK: Duration = Duration::from_millis(100);
+const TICK_INTERVAL: Duration = Duration::from_millis(100);
 
 #[component]
 pub(super) fn Waiting(#[prop(into)] waits: Signal<Option<PendingRequest>>) -> impl IntoView {
@@ -27,7 +27,7 @@ pub(super) fn Waiting(#[prop(into)] waits: Signal<Option<PendingRequest>>) -> im
         if waits.with(Option::is_some) {
             now.set(time::now_ms());
             let tick = move || now.set(time::now_ms());
-            clock.set_value(set_interval_with_handle(tick, TICK).ok());
+            clock.set_value(set_interval_with_handle(tick, TICK_INTERVAL).ok());
         }
     });
     on_cleanup(stop);
@@ -35,11 +35,12 @@ pub(super) fn Waiting(#[prop(into)] waits: Signal<Option<PendingRequest>>) -> im
         let awaited = || outcome::awaited(&page.notices(), page.reached.get(), page.led.get());
         waits.with(|waits| waits.as_ref()?.text(now.get(), &awaited()))
     });
-    let what = move || text.with(|text| text.as_ref().map(|(what, _)| what.clone()));
-    let how_long = move || text.with(|text| text.as_ref().map(|(_, long)| long.clone()));
+    let description =
+        move || text.with(|text| text.as_ref().map(|(description, _)| description.clone()));
+    let how_long = move || text.with(|text| text.as_ref().map(|(_, duration)| duration.clone()));
     view! {
         <p class="waits" class:none=move || text.with(Option::is_none) role="status">
-            <span>{what}</span>
+            <span>{description}</span>
             <span aria-hidden="true">{how_long}</span>
         </p>
     }

@@ -9,13 +9,10 @@ use crate::rules::glossary;
 #[component]
 pub(super) fn Word(
     /// The term in the glossary.
-    #[prop(into)]
     word: String,
-    /// The text, if it differs from the term.
-    #[prop(into, optional)]
-    written: Option<String>,
+    /// The displayed text.
+    written: String,
 ) -> impl IntoView {
-    let written = written.unwrap_or_else(|| word.clone());
     match glossary::meaning(&word) {
         None => written.into_any(),
         // The style sheet shows the explanation while the button has the focus. Safari focuses
