@@ -1,4 +1,4 @@
-//! Writes a backup while the history is read.
+//! Streams a backup file from a member's history.
 
 use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, StoredAuth};
 use api::{ETCD_CLUSTER_VERSION, Error, Message, Result};
@@ -10,14 +10,14 @@ use crate::{
     SCHEDULED_COMPACTION, USERS,
 };
 
-/// A backup in progress. The first page of the file contains the number of the last one, so the
-/// whole history is read twice: first to count the pages, and then to write them. A compaction
-/// between the two does no harm, because it only removes rows. Members see to it that none comes
-/// within one of them.
+/// A backup in progress. The file's first page contains the id of its last page, so the history is
+/// read in two passes: the first counts the pages, and the second writes them. A compaction between
+/// the passes is harmless, because it only removes rows. The member ensures that no rows are
+/// removed during a pass.
 ///
 /// ```text
 ///  while let Some(request) = export.next() {
-///      let part = ask(request)?;
+///      let part = call(request)?;
 ///      send(export.take(part)?);
 ///  }
 /// ```
@@ -26,13 +26,13 @@ pub struct Export {
     revision: i64,
     leases: Vec<GrantedLease>,
     auth: StoredAuth,
-    /// The id of the last page, once it is known.
+    /// The id of the last page; `None` during the first pass.
     end: Option<u64>,
     file: File,
     hash: Sha256,
 }
 
-/// The part of the file that is written.
+/// The file that the current pass writes.
 struct File {
     pages: Pages,
     keys: Tree,
@@ -65,16 +65,16 @@ impl Export {
         self.next
     }
 
-    /// The length of the file, once it is known.
+    /// The length of the file; `None` during the first pass.
     #[must_use]
     pub fn length(&self) -> Option<u64> {
         self.end.map(|end| (end + 1) * crate::pages::PAGE as u64 + HASH_BYTES)
     }
 
-    /// Handles the answer, and returns the next bytes of the file.
+    /// Adds the member's response, and returns the next bytes of the file.
     ///
     /// # Errors
-    /// If the history has grown since it was first read.
+    /// Fails if the history has grown since the first pass.
     pub fn take(&mut self, part: HistoryPartResponse) -> Result<Vec<u8>> {
         if self.revision == 0 {
             self.revision = part.header.revision;
@@ -86,7 +86,7 @@ impl Export {
         }
         self.next = part.next;
         if part.next.is_some() {
-            return Ok(self.written());
+            return Ok(self.drain_output());
         }
         let file = std::mem::replace(&mut self.file, File::new(0));
         let (end, bytes) =
@@ -101,7 +101,7 @@ impl Export {
         Ok([&bytes, &*self.hash.finalize_reset()].concat())
     }
 
-    fn written(&mut self) -> Vec<u8> {
+    fn drain_output(&mut self) -> Vec<u8> {
         let bytes = std::mem::take(&mut self.file.pages.out);
         if self.end.is_none() {
             return Vec::new();
@@ -111,7 +111,7 @@ impl Export {
     }
 }
 
-/// Bytes of the hash at the end of the file.
+/// The length of the SHA-256 at the end of the file.
 pub(crate) const HASH_BYTES: u64 = 32;
 
 impl File {
@@ -122,7 +122,7 @@ impl File {
         Self { pages, keys: Tree::default() }
     }
 
-    /// Writes the other buckets, and the root as the last page.
+    /// Writes the remaining buckets, then the root page. Returns its id and the pending bytes.
     fn finish(
         mut self,
         end: Option<u64>,
@@ -149,7 +149,7 @@ impl File {
         meta.add(pages, b"storageVersion", ETCD_CLUSTER_VERSION.as_bytes());
         meta.add(pages, b"term", &[0; 8]);
         let meta = meta.finish(pages);
-        // The restored cluster sets its own `clusterVersion`. etcd 3.6 panics on a later one.
+        // The restored cluster sets its own `clusterVersion`; etcd 3.6 panics on a newer version.
         let cluster = Tree::default().finish(pages);
         let mut auth = Tree::default();
         auth.add(pages, AUTH_ENABLED, &[u8::from(stored.enabled)]);
@@ -170,8 +170,8 @@ impl File {
         if let Some(end) = end {
             pages.skip_to(end);
             if pages.next > end {
-                let why = "the member's history has grown below the revision of the backup";
-                return Err(Error::Damaged(why.into()));
+                let reason = "the member's history has grown below the revision of the backup";
+                return Err(Error::Damaged(reason.into()));
             }
         }
         let mut root = Tree::default();

@@ -25,19 +25,18 @@ pub enum Invalid {
     #[error("the backup is damaged: page {0} cannot be read")]
     Page(u64),
     /// The file was changed after it was written.
-    #[error("the backup is damaged: the SHA-256 behind it is that of other bytes")]
+    #[error("the backup is damaged: its SHA-256 checksum does not match")]
     Changed,
 }
 
 pub(crate) type Result<T> = std::result::Result<T, Invalid>;
 
-/// The most pages between a root and a leaf, which is more than any file has.
-const DEPTH: usize = 32;
+/// The maximum depth of a tree. Valid files stay far below it; it stops cycles in damaged files.
+const MAX_DEPTH: usize = 32;
 
-/// A backup.
+/// An opened backup.
 pub struct Import {
     file: Bytes,
-    /// Bytes of a page.
     page_size: usize,
     /// The number of pages in the database.
     pages: u64,
@@ -47,7 +46,7 @@ pub struct Import {
 #[derive(Clone)]
 pub(crate) enum Bucket {
     Root(u64),
-    /// The page of a small bucket, which is inside that of its parent.
+    /// The page of a small bucket, which is stored inside its parent's page.
     Inline(Bytes),
 }
 
@@ -55,17 +54,17 @@ impl Import {
     /// Opens a database from a data directory, which is a backup without the hash at its end.
     ///
     /// # Errors
-    /// If the file is not a database of etcd.
+    /// Fails if the file is not an etcd database.
     pub fn open(file: Bytes) -> Result<Self> {
         let Meta { page_size, root, pages, .. } = newest_meta(&file).ok_or(Invalid::Foreign)?;
-        let mut this = Self { file, page_size, pages, buckets: BTreeMap::new() };
-        for item in this.pairs(Some(&Bucket::Root(root))) {
+        let mut import = Self { file, page_size, pages, buckets: BTreeMap::new() };
+        for item in import.pairs(Some(&Bucket::Root(root))) {
             match item? {
-                Item::Bucket(name, bucket) => this.buckets.insert(name, bucket),
+                Item::Bucket(name, bucket) => import.buckets.insert(name, bucket),
                 Item::Pair(..) => return Err(Invalid::Foreign),
             };
         }
-        if this.buckets.contains_key(KEY.as_bytes()) { Ok(this) } else { Err(Invalid::Foreign) }
+        if import.buckets.contains_key(KEY.as_bytes()) { Ok(import) } else { Err(Invalid::Foreign) }
     }
 
     /// All rows, in the order of their revisions.
@@ -79,7 +78,7 @@ impl Import {
     /// All users and roles.
     ///
     /// # Errors
-    /// If a page is damaged.
+    /// Fails if a page is damaged.
     pub fn auth(&self) -> Result<StoredAuth> {
         let revision =
             self.value(AUTH, AUTH_REVISION)?.and_then(|value| value.first_chunk().copied());
@@ -94,7 +93,7 @@ impl Import {
     /// All leases.
     ///
     /// # Errors
-    /// If a page is damaged.
+    /// Fails if a page is damaged.
     pub fn leases(&self) -> Result<Vec<GrantedLease>> {
         self.messages(LEASE)
     }
@@ -102,7 +101,7 @@ impl Import {
     /// All alarms.
     ///
     /// # Errors
-    /// If a page is damaged.
+    /// Fails if a page is damaged.
     pub fn alarms(&self) -> Result<Vec<AlarmMember>> {
         let alarms = self.bucket(ALARM.as_bytes()).map(|item| match item? {
             Item::Pair(key, _) => AlarmMember::decode(key).map_err(|_| Invalid::Foreign),
@@ -115,7 +114,7 @@ impl Import {
     /// in etcd's JSON.
     ///
     /// # Errors
-    /// If a page is damaged.
+    /// Fails if a page is damaged.
     pub fn members(&self) -> Result<Vec<(Bytes, Bytes)>> {
         let members = self.bucket(MEMBERS.as_bytes()).map(|item| match item? {
             Item::Pair(id, member) => Ok((id, member)),
@@ -133,11 +132,11 @@ impl Import {
         messages.collect()
     }
 
-    /// Whether a member has served clients with this database. After a restore, its only entries
-    /// are those that add the members.
+    /// Whether a member has served clients from this database. A freshly restored database has only
+    /// applied the entries that add its members.
     ///
     /// # Errors
-    /// If a page is damaged.
+    /// Fails if a page is damaged.
     pub fn has_served(&self) -> Result<bool> {
         let members = self.bucket(MEMBERS.as_bytes()).count() as u64;
         Ok(self.applied()?.0 > members)
@@ -147,7 +146,7 @@ impl Import {
     /// etcd 3.5.
     ///
     /// # Errors
-    /// If a page is damaged.
+    /// Fails if a page is damaged.
     pub fn applied(&self) -> Result<(u64, u64)> {
         let number = |name| {
             let value = self.value(META, name)?;
@@ -160,7 +159,7 @@ impl Import {
     /// The compact revision, or 0.
     ///
     /// # Errors
-    /// If a page is damaged.
+    /// Fails if a page is damaged.
     pub fn compact_revision(&self) -> Result<i64> {
         let Some(value) = self.value(META, SCHEDULED_COMPACTION.as_bytes())? else { return Ok(0) };
         Ok(i64::from_be_bytes(*value.first_chunk().ok_or(Invalid::Foreign)?))
@@ -193,15 +192,15 @@ impl Import {
 
     fn pairs(&self, bucket: Option<&Bucket>) -> Pairs {
         let (file, page_size) = (self.file.clone(), self.page_size);
-        let mut pairs = Pairs { file, page_size, open: Vec::new(), failed: None };
+        let mut pairs = Pairs { file, page_size, stack: Vec::new(), failed: None };
         let root = match bucket {
             None => Ok(None),
             Some(Bucket::Root(id)) => pairs.page(*id).map(Some),
-            Some(Bucket::Inline(page)) => Open::new(0, page.clone()).map(Some),
+            Some(Bucket::Inline(page)) => PageCursor::new(0, page.clone()).map(Some),
         };
         match root {
-            Ok(root) => pairs.open.extend(root),
-            Err(why) => pairs.failed = Some(why),
+            Ok(root) => pairs.stack.extend(root),
+            Err(error) => pairs.failed = Some(error),
         }
         pairs
     }
@@ -212,17 +211,17 @@ pub(crate) enum Item {
     Bucket(Bytes, Bucket),
 }
 
-/// The pairs of a bucket, in the order of their keys.
+/// An iterator over the items of a bucket, in key order.
 pub(crate) struct Pairs {
     file: Bytes,
     page_size: usize,
-    /// The pages from the root to the next pair.
-    open: Vec<Open>,
+    /// The path from the root page to the next item.
+    stack: Vec<PageCursor>,
     failed: Option<Invalid>,
 }
 
-/// A page, and the index of its next element.
-struct Open {
+/// A cursor over the elements of a page.
+struct PageCursor {
     id: u64,
     page: Bytes,
     is_branch: bool,
@@ -230,7 +229,7 @@ struct Open {
     next: usize,
 }
 
-impl Open {
+impl PageCursor {
     fn new(id: u64, page: Bytes) -> Result<Self> {
         let read = || Some((u16_at(&page, 8)?, u16_at(&page, 10)?));
         let (flags, count) = read().ok_or(Invalid::Page(id))?;
@@ -242,7 +241,8 @@ impl Open {
         Ok(Self { id, page, is_branch, count: usize::from(count), next: 0 })
     }
 
-    /// Returns the next child or the next pair.
+    /// Reads the next element: `Ok` with a child's page id in a branch, `Err` with an item in a
+    /// leaf, or `None` if the page is damaged.
     fn step(&mut self) -> Option<std::result::Result<u64, Item>> {
         let at = HEADER + ELEMENT * self.next;
         self.next += 1;
@@ -270,7 +270,7 @@ impl Open {
 }
 
 impl Pairs {
-    fn page(&self, id: u64) -> Result<Open> {
+    fn page(&self, id: u64) -> Result<PageCursor> {
         let read = || {
             let at = usize::try_from(id).ok()?.checked_mul(self.page_size)?;
             let first = self.file.get(at..at.checked_add(self.page_size)?)?;
@@ -278,22 +278,22 @@ impl Pairs {
             let end = at.checked_add(self.page_size.checked_mul(overflow.checked_add(1)?)?)?;
             (end <= self.file.len()).then(|| self.file.slice(at..end))
         };
-        Open::new(id, read().ok_or(Invalid::Page(id))?)
+        PageCursor::new(id, read().ok_or(Invalid::Page(id))?)
     }
 
     fn advance(&mut self) -> Result<Option<Item>> {
-        while let Some(open) = self.open.last_mut() {
-            if open.next == open.count {
-                self.open.pop();
+        while let Some(cursor) = self.stack.last_mut() {
+            if cursor.next == cursor.count {
+                self.stack.pop();
                 continue;
             }
-            let id = open.id;
-            match open.step().ok_or(Invalid::Page(id))? {
+            let id = cursor.id;
+            match cursor.step().ok_or(Invalid::Page(id))? {
                 Err(item) => return Ok(Some(item)),
-                Ok(_) if self.open.len() == DEPTH => return Err(Invalid::Page(id)),
+                Ok(_) if self.stack.len() == MAX_DEPTH => return Err(Invalid::Page(id)),
                 Ok(child) => {
                     let child = self.page(child)?;
-                    self.open.push(child);
+                    self.stack.push(child);
                 }
             }
         }
@@ -305,12 +305,12 @@ impl Iterator for Pairs {
     type Item = Result<Item>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if let Some(why) = self.failed.take() {
-            return Some(Err(why));
+        if let Some(error) = self.failed.take() {
+            return Some(Err(error));
         }
         let item = self.advance().transpose();
         if matches!(item, Some(Err(_))) {
-            self.open.clear();
+            self.stack.clear();
         }
         item
     }

@@ -2,11 +2,11 @@
 //! [bbolt](https://github.com/etcd-io/bbolt) database with etcd's buckets, followed by its SHA-256.
 //!
 //! ```text
-//!  HistoryPart … ──► Export ──► bytes of the file, in order
-//!  file          ──► Import ──► rows, leases, revision
+//!  HistoryPart responses ──► Export ──► bytes of the file, in order
+//!  file                  ──► Import ──► rows, leases, revision
 //! ```
 //!
-//! An export keeps only one part of the history in memory, but an import the whole file.
+//! An export holds only one part of the history in memory; an import holds the whole file.
 
 mod export;
 mod import;

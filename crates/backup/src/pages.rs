@@ -1,4 +1,4 @@
-//! bbolt's pages.
+//! Writes the pages of a bbolt database, and reads its meta pages.
 //!
 //! ```text
 //!  page      id u64 │ flags u16 │ count u16 │ overflow u32 │ elements │ keys and values
@@ -9,12 +9,11 @@
 //! ```
 //!
 //! All numbers are little endian. A position is relative to the beginning of its element. A page
-//! may continue in `overflow` others. Pages 0 and 1 are both meta pages, and the one with the later
-//! transaction counts.
+//! may continue in `overflow` further pages. Pages 0 and 1 are both meta pages; the page with the
+//! higher transaction id is current.
 //!
-//! bbolt uses pages of the same size as the machine's memory: 4 KiB on most processors, 16 or 64
-//! KiB on some with ARM or POWER. Files are written here with 4 KiB, which bbolt can read
-//! everywhere.
+//! bbolt uses the page size of the operating system: 4 KiB on most processors, 16 or 64 KiB on some
+//! ARM and POWER systems. This crate writes 4 KiB pages, which bbolt can read everywhere.
 
 use std::ops::Range;
 
@@ -34,12 +33,12 @@ pub(crate) const BUCKET: u32 = 0x01;
 
 const MAGIC: u32 = 0xed0c_daed;
 const FORMAT: u32 = 2;
-/// Marks that there is no list of free pages. bbolt then finds them itself before it writes.
+/// Marks a file without a freelist. bbolt then rebuilds the freelist before it writes.
 const NO_FREELIST: u64 = u64::MAX;
 /// The position of the checksum in a meta page, after the header.
 const CHECKSUM: usize = 56;
-/// The most children of a branch. With the keys of revisions, which have 17 or 18 bytes, they fit
-/// into one page.
+/// The maximum number of children of a branch. With revision keys of 17 or 18 bytes, a branch then
+/// fits into one page.
 const FANOUT: usize = 100;
 
 /// A page that is being filled.
@@ -74,7 +73,7 @@ impl Page {
     }
 }
 
-/// Pages that are written one after the other.
+/// Writes consecutive pages to a buffer.
 pub(crate) struct Pages {
     /// The id of the next page.
     pub(crate) next: u64,
@@ -117,7 +116,7 @@ impl Pages {
         self.out.extend((overflow as u32).to_le_bytes());
     }
 
-    /// Leaves pages unused until `id` is the next one.
+    /// Pads the file with unused pages until the next page is `id`.
     pub(crate) fn skip_to(&mut self, id: u64) {
         let free = id.saturating_sub(self.next);
         self.out.resize(self.out.len() + free as usize * PAGE, 0);
@@ -151,7 +150,6 @@ pub(crate) struct Tree {
 }
 
 impl Tree {
-    /// Adds a pair.
     pub(crate) fn add(&mut self, pages: &mut Pages, key: &[u8], value: &[u8]) {
         self.push(pages, 0, key, value);
     }
@@ -201,7 +199,6 @@ impl Tree {
 
 /// The contents of a meta page.
 pub(crate) struct Meta {
-    /// Bytes of a page of this file.
     pub(crate) page_size: usize,
     /// The page of the root.
     pub(crate) root: u64,
@@ -210,8 +207,8 @@ pub(crate) struct Meta {
     pub(crate) transaction: u64,
 }
 
-/// Reads the newer meta page of a file. The second one follows the first, which contains the page
-/// size. If the first is damaged, the second is searched at each possible size.
+/// Reads the newer of a file's two meta pages. The offset of the second page is the page size,
+/// which the first page contains. If the first page is damaged, each possible size is tried.
 pub(crate) fn newest_meta(file: &[u8]) -> Option<Meta> {
     let second = |size: usize| read_meta(file.get(size..)?).filter(|meta| meta.page_size == size);
     let mut sizes = std::iter::successors(Some(*PAGE_SIZES.start()), |size| Some(size * 2))

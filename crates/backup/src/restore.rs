@@ -6,10 +6,10 @@ use api::{Code, Error};
 use crate::export::{Export, HASH_BYTES};
 use crate::import::{Import, Invalid};
 
-/// The most rows that are processed at once.
-const ROWS: usize = 1000;
+/// The number of rows that are passed to the export at once.
+const ROWS_PER_PART: usize = 1000;
 
-/// What a database holds beside its rows.
+/// The contents of a database other than its rows.
 #[derive(Clone, Debug, Default)]
 pub struct Contents {
     /// The compact revision, or 0.
@@ -21,10 +21,10 @@ pub struct Contents {
 }
 
 /// Writes a database with the keys, leases, users and roles of a backup, but without its members.
-/// With `compacted`, the history ends at that revision, and the next write gets the following one.
+/// `compacted` overrides the compact revision, and the next write then gets the revision after it.
 ///
 /// # Errors
-/// If a page of the backup is damaged, or `write` fails.
+/// Fails if a page of the backup is damaged, or `write` fails.
 pub fn restore(
     backup: &Import,
     compacted: Option<i64>,
@@ -40,15 +40,15 @@ pub fn restore(
     self::write(&contents().map_err(damaged)?, || backup.rows(), false, write)
 }
 
-fn damaged(why: Invalid) -> Error {
-    Error::Other(Code::DataLoss, why.to_string())
+fn damaged(error: Invalid) -> Error {
+    Error::Other(Code::DataLoss, error.to_string())
 }
 
-/// Writes a database with these rows, which are read twice. With `has_hash` it is a backup: the
-/// hash of the database follows it.
+/// Writes a database with the given rows, which are read twice. With `has_hash`, appends the
+/// database's SHA-256, which makes the file a backup.
 ///
 /// # Errors
-/// If a row cannot be read, or `write` fails.
+/// Fails if a row cannot be read, or `write` fails.
 pub fn write<R: Iterator<Item = Result<HistoryRow, Invalid>>>(
     contents: &Contents,
     rows: impl Fn() -> R,
@@ -59,7 +59,11 @@ pub fn write<R: Iterator<Item = Result<HistoryRow, Invalid>>>(
     while export.next().is_some() {
         let mut rows = rows().peekable();
         loop {
-            let part = rows.by_ref().take(ROWS).collect::<Result<Vec<_>, _>>().map_err(damaged)?;
+            let part = rows
+                .by_ref()
+                .take(ROWS_PER_PART)
+                .collect::<Result<Vec<_>, _>>()
+                .map_err(damaged)?;
             let is_last = rows.peek().is_none();
             let mut part = HistoryPartResponse {
                 rows: part,

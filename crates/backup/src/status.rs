@@ -36,11 +36,11 @@ pub struct KvHash {
     pub compact_revision: i64,
 }
 
-/// Checks the SHA-256 at the end of a backup, and returns the backup without it. `None` if there is
-/// no hash.
+/// Verifies the SHA-256 at the end of a backup, and returns the database before it; `None` if the
+/// file has no hash.
 ///
 /// # Errors
-/// If the hash does not match.
+/// Fails if the hash does not match.
 pub fn check(file: &Bytes) -> Result<Option<Bytes>> {
     // Without the hash, the length is a multiple of 512.
     if file.len() % 512 != HASH_BYTES as usize {
@@ -60,10 +60,10 @@ fn revision(key: &[u8]) -> Result<(i64, bool)> {
 }
 
 impl Import {
-    /// Reads the whole backup.
+    /// Computes the status, which reads the whole backup.
     ///
     /// # Errors
-    /// If a page is damaged.
+    /// Fails if a page is damaged.
     pub fn status(&self) -> Result<Status> {
         let (mut hash, mut newest, mut keys) = (0, 0, BTreeSet::new());
         for name in self.names() {
@@ -96,38 +96,38 @@ impl Import {
     /// revision.
     ///
     /// # Errors
-    /// If a page is damaged.
-    pub fn hash_kv(&self, asked: i64) -> Result<Option<KvHash>> {
+    /// Fails if a page is damaged.
+    pub fn hash_kv(&self, requested: i64) -> Result<Option<KvHash>> {
         let compacted = match self.compact_revision()? {
             0 => -1,
             revision => revision,
         };
         let mut newest = compacted.max(1);
         // A row before the compact revision counts only if it is still current at that revision.
-        let mut living: BTreeMap<Bytes, Bytes> = BTreeMap::new();
+        let mut live: BTreeMap<Bytes, Bytes> = BTreeMap::new();
         for row in self.rows() {
             let row = row?;
             let (main, is_deletion) = revision(&row.key)?;
             newest = newest.max(main);
-            if asked > 0 && main > asked {
+            if requested > 0 && main > requested {
                 continue;
             }
             let pair = KeyValue::decode(row.value).map_err(|_| Invalid::Foreign)?;
             match is_deletion {
-                true => living.remove(&pair.key),
-                false => living.insert(pair.key, row.key),
+                true => live.remove(&pair.key),
+                false => live.insert(pair.key, row.key),
             };
         }
-        let last = if asked > 0 { asked } else { newest };
+        let last = if requested > 0 { requested } else { newest };
         if last > newest || last < compacted {
             return Ok(None);
         }
-        let living: BTreeSet<Bytes> = living.into_values().collect();
+        let live: BTreeSet<Bytes> = live.into_values().collect();
         let mut hash = crc32c::crc32c(KEY.as_bytes());
         for row in self.rows() {
             let row = row?;
             let (main, is_deletion) = revision(&row.key)?;
-            let is_dropped = main <= compacted && !living.is_empty() && !living.contains(&row.key);
+            let is_dropped = main <= compacted && !live.is_empty() && !live.contains(&row.key);
             if main <= last && !is_dropped && !(main == compacted && is_deletion) {
                 hash = crc32c::crc32c_append(crc32c::crc32c_append(hash, &row.key), &row.value);
             }

@@ -1,4 +1,4 @@
-//! The changes in etcd's log.
+//! Decodes the payloads of etcd's log entries.
 
 use api::Bytes;
 use api::session::Request;
@@ -14,10 +14,10 @@ pub enum Change {
     Command(Command),
     /// A change of the cluster's members.
     Member {
-        /// raft's number for the change: 0 adds a voter, or promotes a learner; 1 removes the
-        /// member; 2 changes its addresses; 3 adds a learner.
+        /// raft's `ConfChangeType`: 0 adds a voter or promotes a learner; 1 removes the member;
+        /// 2 changes its addresses; 3 adds a learner.
         kind: u64,
-        /// The member.
+        /// The member's id.
         id: u64,
         /// The member in etcd's JSON; empty if it is removed.
         member: Bytes,
@@ -35,13 +35,12 @@ pub struct Command {
     pub auth_revision: u64,
 }
 
-/// The field that names the user.
+/// The field of etcd's `InternalRaftRequest` whose message names the user.
 const HEADER: u64 = 100;
-/// The field of an operation of the v2 API. Since etcd 3.0, these are only about members and
-/// versions.
+/// The field for a request of the v2 API. Since etcd 3.0, these only concern members and versions.
 const V2: u64 = 2;
 
-/// The fields with etcd's operations, and the names of the calls with the same messages.
+/// The field number of each operation, and the name of the request that has the same message.
 const CALLS: &[(u64, &str)] = &[
     (4, "Put"),
     (5, "DeleteRange"),
@@ -65,23 +64,22 @@ const CALLS: &[(u64, &str)] = &[
 
 /// Fields without an effect on the store: ids and reads; the remaining TTL of leases, which a new
 /// leader restarts; logins, which end with the process; versions and names of members.
-const NOTHING: &[u64] =
+const IGNORED_FIELDS: &[u64] =
     &[1, 3, 11, HEADER, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302, 9900];
 
-/// Decodes a normal entry; `None` if this version does not know a part of it.
+/// Decodes a normal entry; `None` if it is invalid or has an unknown field.
 pub(crate) fn command(data: &Bytes) -> Option<Change> {
     if data.is_empty() {
         return Some(Change::Nothing);
     }
     let fields = Fields::read(data)?;
-    // The whole entry may also be an operation of the v2 API. This field is then the name of its
-    // method.
+    // The entry may also be a bare v2 request, in which this field holds the name of the method.
     if !fields.bytes(V2).is_empty() {
         return Some(Change::Nothing);
     }
     let header = Fields::read(&fields.bytes(HEADER))?;
     let mut change = Change::Nothing;
-    for (field, value) in fields.iter().filter(|(field, _)| !NOTHING.contains(field)) {
+    for (field, value) in fields.iter().filter(|(field, _)| !IGNORED_FIELDS.contains(field)) {
         let (_, call) = CALLS.iter().find(|(known, _)| known == field)?;
         let Value::Bytes(message) = value else { return None };
         change = Change::Command(Command {

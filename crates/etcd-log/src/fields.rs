@@ -1,4 +1,4 @@
-//! A simple decoder for protobuf, for the messages of etcd that contain its operations.
+//! A schemaless protobuf decoder, for the records and envelopes around etcd's requests.
 
 use api::Bytes;
 
@@ -9,7 +9,7 @@ pub(crate) enum Value {
     Bytes(Bytes),
 }
 
-/// The fields of a message. If a number occurs several times, the last value counts.
+/// The fields of a message, by number. If a field occurs several times, the last value wins.
 pub(crate) struct Fields(Vec<(u64, Value)>);
 
 impl Fields {

@@ -2,17 +2,17 @@
 
 use crate::Invalid;
 
-/// Selects the files with the entries from `applied` on, in order, from the names in a directory.
-/// The name of a file contains its number and its first entry.
+/// Selects, from the names in a directory, the files that hold the entries from `applied` on, in
+/// order. A file's name contains its sequence number and the index of its first entry.
 ///
 /// # Errors
-/// If a file is missing between two others.
+/// Fails if a file is missing between two others.
 pub fn files(
     names: impl IntoIterator<Item = String>,
     applied: u64,
 ) -> Result<Vec<String>, Invalid> {
     let mut files: Vec<_> =
-        names.into_iter().filter_map(|name| Some((read(&name)?, name))).collect();
+        names.into_iter().filter_map(|name| Some((parse_name(&name)?, name))).collect();
     files.sort_unstable();
     let first = files.iter().rposition(|((_, entry), _)| *entry <= applied).unwrap_or(0);
     let needed = files.split_off(first);
@@ -22,8 +22,8 @@ pub fn files(
     Ok(needed.into_iter().map(|(_, name)| name).collect())
 }
 
-/// The number and the first entry in a file's name.
-fn read(name: &str) -> Option<(u64, u64)> {
+/// Parses a file name into its sequence number and first index.
+fn parse_name(name: &str) -> Option<(u64, u64)> {
     let (number, entry) = name.strip_suffix(".wal")?.split_once('-')?;
     let hex = |text| u64::from_str_radix(text, 16).ok();
     Some((hex(number)?, hex(entry)?))
@@ -40,7 +40,7 @@ mod tests {
     #[test]
     fn files_older_than_the_database_are_skipped() {
         let all = || [name(3, 40), "0.tmp".into(), name(2, 20), name(1, 9)];
-        let needed = |applied| files(all(), applied).expect("none is missing");
+        let needed = |applied| files(all(), applied).expect("no file is missing");
         assert_eq!(needed(40), [name(3, 40)]);
         assert_eq!(needed(39), [name(2, 20), name(3, 40)]);
         assert_eq!(needed(3), [name(1, 9), name(2, 20), name(3, 40)]);

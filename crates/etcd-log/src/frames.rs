@@ -1,4 +1,4 @@
-//! The records in a file of the log.
+//! Reads the records in one file of etcd's log.
 //!
 //! ```text
 //!  8 bytes              bytes of the record   0 to 7 bytes
@@ -8,8 +8,8 @@
 //! └───────────────────┴─────────────────────┴────────────────┘
 //! ```
 //!
-//! `crc` is the checksum of all data so far. The first record of a file has no data, but the
-//! checksum of the previous file.
+//! `crc` is a running checksum of all data so far. The first record of a file has no data; it only
+//! carries the checksum over from the previous file.
 
 use api::Bytes;
 
@@ -46,7 +46,7 @@ pub(crate) struct Frames {
 }
 
 impl Frames {
-    /// Begins to read a file. `checksum` is that of the previous file.
+    /// Starts to read a file, with the checksum at the end of the previous file.
     pub(crate) fn new(file: Bytes, checksum: u32) -> Self {
         Self { file, at: 0, checksum }
     }
@@ -84,7 +84,7 @@ impl Frames {
         let record = Fields::read(record)?;
         let (kind, data) = (record.number(1), record.bytes(3));
         let stored = u32::try_from(record.number(2)).ok()?;
-        // The first file has no predecessor, so its checksum is the initial value.
+        // In the first file that is read, the stored checksum initializes the running checksum.
         let is_first = kind == CHECKSUM && self.checksum == 0;
         let checksum = crc32c::crc32c_append(self.checksum, &data);
         if checksum != stored && !is_first {

@@ -7,8 +7,8 @@
 //!  the database has entries up to 120 ──► Log::behind ───┴─► 121 … 130
 //! ```
 //!
-//! The caller passes the names and the contents of the files. The operations are returned as
-//! messages of [`api`].
+//! This crate does no I/O: the caller passes the names and contents of the files. The logged
+//! operations are returned as requests of the crate [`api`].
 
 mod command;
 mod fields;
@@ -25,7 +25,7 @@ use thiserror::Error;
 /// The reason why a log cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Invalid {
-    /// A record is damaged that is not the last one.
+    /// A record before the end of the log is damaged.
     #[error("{file} is damaged at byte {at}")]
     Damaged {
         /// The file's name.
@@ -36,7 +36,7 @@ pub enum Invalid {
     /// A file is missing between others.
     #[error("there is no file between {0} and {1}")]
     Gap(String, String),
-    /// Entries are missing before the first one.
+    /// The log begins after the first entry that is needed.
     #[error("entries {from} to {to} are missing")]
     Missing {
         /// The first missing entry.
@@ -45,6 +45,6 @@ pub enum Invalid {
         to: u64,
     },
     /// An entry was written by a later version of etcd.
-    #[error("entry {0} holds what this version does not know")]
+    #[error("entry {0} has a type or field that this version cannot decode")]
     Unknown(u64),
 }

@@ -28,7 +28,7 @@ pub struct Entry {
 /// An entry as it is stored. Only entries that are not in the database are decoded.
 struct Raw {
     at: Position,
-    /// raft's number for the kind of entry: a command, or a change of members.
+    /// raft's `EntryType`: 0 for a command, 1 for a change of members.
     kind: u64,
     data: Bytes,
 }
@@ -42,29 +42,28 @@ pub struct Log {
     pub cluster: u64,
     /// raft's term.
     pub term: u64,
-    /// The last entry that is known to be committed. Later ones may be as well, because etcd does
-    /// not sync this.
+    /// The stored commit index. Later entries may be committed too, because etcd does not sync it.
     pub commit: u64,
-    /// The positions of snapshots, of this member or of a leader.
+    /// The positions of the snapshots that this member made or received from a leader.
     snapshots: Vec<Position>,
-    /// Invariant: without gaps.
+    /// Entries with consecutive indexes.
     entries: Vec<Raw>,
     checksum: u32,
 }
 
 impl Log {
-    /// Reads the next one of [the files that are needed](crate::files()). Only the last file may
-    /// end with an incomplete record, which was never acknowledged.
+    /// Reads the next file from the list that [`files`](crate::files()) returned. Only the last
+    /// file may end with a torn record, which was never acknowledged.
     ///
     /// # Errors
-    /// If the file is damaged.
+    /// Fails if the file is damaged.
     pub fn read(&mut self, name: &str, file: Bytes, is_last: bool) -> Result<(), Invalid> {
         let mut frames = Frames::new(file, self.checksum);
         loop {
             let at = frames.at;
             let damaged = || Invalid::Damaged { file: name.to_owned(), at };
             match frames.next() {
-                Ok((kind, data)) => self.take(kind, &data).ok_or_else(damaged)?,
+                Ok((kind, data)) => self.add_record(kind, &data).ok_or_else(damaged)?,
                 Err(End::Clean) => break,
                 Err(End::Torn) if is_last => break,
                 Err(End::Torn | End::Damaged) => return Err(damaged()),
@@ -96,10 +95,10 @@ impl Log {
         entries.chain(&self.snapshots).find(|at| at.index == index).map(|at| at.term)
     }
 
-    /// The entries after this index, which may not be committed.
+    /// The entries after `index`, including those that are not known to be committed.
     ///
     /// # Errors
-    /// If entries are missing, or this version does not know a part of one.
+    /// Fails if entries are missing, or an entry cannot be decoded.
     pub fn behind(&self, index: u64) -> Result<Vec<Entry>, Invalid> {
         let entries = self.entries.iter().filter(|entry| entry.at.index > index);
         let entries = entries.map(|entry| {
@@ -121,7 +120,7 @@ impl Log {
     }
 
     /// Handles a record; `None` if it is damaged.
-    fn take(&mut self, kind: u64, data: &Bytes) -> Option<()> {
+    fn add_record(&mut self, kind: u64, data: &Bytes) -> Option<()> {
         let record = Fields::read(data)?;
         match kind {
             METADATA => (self.member, self.cluster) = (record.number(1), record.number(2)),
@@ -140,10 +139,10 @@ impl Log {
         Some(())
     }
 
-    /// Adds an entry, and removes existing ones from its index on. After a leader's snapshot, the
-    /// log continues at another index.
+    /// Appends an entry, replacing the entries from its index on. If that leaves a gap, as after a
+    /// leader's snapshot, all earlier entries are dropped.
     fn add(&mut self, entry: Raw) {
-        let kept = self.entries.partition_point(|held| held.at.index < entry.at.index);
+        let kept = self.entries.partition_point(|stored| stored.at.index < entry.at.index);
         self.entries.truncate(kept);
         if self.entries.last().is_some_and(|last| last.at.index + 1 != entry.at.index) {
             self.entries.clear();

@@ -12,8 +12,8 @@
 //!
 //! The next start removes the old files, as it removes all files before a gap. After a crash,
 //! [`migrate`] starts again if the new files do not contain the identity, and otherwise continues
-//! with the second step. Until the conversion is complete, versions without this code refuse the
-//! directory, and change nothing.
+//! with the second step. Until the conversion is complete, versions without this crate reject the
+//! directory and leave it unchanged.
 
 mod log;
 mod old;
@@ -46,7 +46,7 @@ pub enum MigrateError {
          version that wrote it, or replace this member"
     )]
     Unreadable(String),
-    /// The host opens files asynchronously, and has not opened this one yet.
+    /// The host opens files asynchronously, and has not opened the named file yet.
     #[error("{0}: the host has not opened this file yet")]
     NotOpen(String),
 }
@@ -55,11 +55,11 @@ pub enum MigrateError {
 /// interrupted. Returns whether it can now be opened.
 ///
 /// `peer_urls` returns the URLs of an initial member, because the old format does not contain them.
-/// A member behind a relay has none.
+/// They are empty for a member behind a relay.
 ///
 /// # Errors
-/// If a file fails, the disk is full, or the directory is damaged. The old files are then
-/// unchanged, and the next attempt continues with the new ones.
+/// Fails on an I/O error, a full disk or a damaged directory. The old files are then unchanged, and
+/// the conversion can be retried.
 pub fn migrate<D>(
     directory: &D,
     options: LogOptions,
@@ -105,16 +105,16 @@ where
 
 /// Converts the summary of a store; `None` if it already has the current format.
 fn summary(bytes: &[u8]) -> Result<Option<Summary>, FileError> {
-    // A summary cannot be valid in both formats, except for that of a store at revision 8 that is
-    // compacted at 16, which is impossible.
+    // The formats cannot be confused: bytes that are valid in both would describe a store at
+    // revision 8 that is compacted at revision 16.
     if Summary::read(bytes).is_ok_and(|summary| summary.write() == bytes) {
         return Ok(None);
     }
-    let wrong =
+    let damaged =
         |error: String| FileError::other(format!("the store's summary is damaged: {error}"));
-    let old = old::Summary::read(bytes).map_err(wrong)?;
+    let old = old::Summary::read(bytes).map_err(damaged)?;
     let next = old.next.map(|(main, sub)| Revision { main: main.cast_signed(), sub });
-    let (applied, alarms) = old::applied_state(&old.note).map_err(wrong)?;
+    let (applied, alarms) = old::applied_state(&old.note).map_err(damaged)?;
     Ok(Some(Summary {
         revision: old.revision.cast_signed(),
         compact_revision: old.compact_revision.cast_signed(),

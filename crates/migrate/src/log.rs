@@ -1,4 +1,4 @@
-//! The new log, whose files come after those of the old one.
+//! Writes the converted log, whose files are numbered after the files of the old log.
 
 use storage::{Batch, Directory, File as _, FileError, Log, LogError, LogOptions, Recovered};
 use wal::Record;
@@ -9,10 +9,10 @@ use crate::old::OldLog;
 /// The files of a log are `log-00000001` and so on.
 const PREFIX: &str = "log-";
 
-/// The size at which a batch is written. Even with one more entry, it is far below its limit.
+/// The size at which a batch is written. One more entry cannot push it near the log's batch limit.
 const BATCH_BYTES: usize = 16 * 1024;
 
-/// The new log. It is a directory that contains only the files after the gap, numbered from 1.
+/// The new log, as a view of the directory: only the files after the gap, renumbered from 1.
 #[derive(Clone, Debug)]
 pub(crate) struct NewLog<D> {
     directory: D,
@@ -63,7 +63,7 @@ impl<D: Directory + Clone> NewLog<D> {
         Ok(Self { directory: directory.clone(), gap })
     }
 
-    /// Writes and syncs the whole log. The slots are last, and with them the identity.
+    /// Writes and syncs the whole log. The slots come last, so the identity marks it as complete.
     pub(crate) fn write(&self, options: LogOptions, old: OldLog) -> Result<(), MigrateError> {
         let (mut log, recovered) = Log::open(self.clone(), options)?;
         let (mut number, mut bytes) = (recovered.next, 0);
@@ -102,7 +102,7 @@ impl<D: Directory + Clone> NewLog<D> {
         Ok(())
     }
 
-    /// Makes this the log of the directory.
+    /// Removes the empty file, which makes the new log the directory's log.
     pub(crate) fn replace_old(&self) -> Result<(), FileError> {
         self.directory.remove(&name_of(self.gap))
     }

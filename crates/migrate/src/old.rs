@@ -21,9 +21,9 @@ const HARD_STATE: u8 = 3;
 const PEERS: u8 = 4;
 const STORED: u8 = 5;
 
-/// Slot 1.
+/// Slot 1: the member's identity.
 #[derive(Deserialize)]
-struct Names {
+struct OldIdentity {
     cluster: String,
     token: String,
     name: String,
@@ -37,7 +37,7 @@ struct OldFormation {
     members: Vec<(String, Incarnation)>,
 }
 
-/// Slot 2.
+/// Slot 2: the member's own boots.
 #[derive(Default, Deserialize)]
 struct Boots {
     first: u64,
@@ -67,8 +67,7 @@ impl Summary {
     }
 }
 
-/// Decodes the note in the store's summary: index and term of the last entry in the store, and the
-/// alarms.
+/// Decodes [`Summary::note`]: the index and term of the last applied entry, and the alarms.
 pub(crate) fn applied_state(bytes: &[u8]) -> Result<((u64, u64), Vec<AlarmMember>), String> {
     let (applied, alarms): (_, Vec<(u64, u32)>) = read(bytes)?;
     let alarm =
@@ -90,14 +89,14 @@ impl OldLog {
     ) -> Result<Option<Self>, String> {
         let is_current = node::owner(&recovered).is_ok();
         let slots = recovered.slots;
-        let Some(names) = slots.get(&IDENTITY).filter(|_| !is_current) else { return Ok(None) };
+        let Some(identity) = slots.get(&IDENTITY).filter(|_| !is_current) else { return Ok(None) };
         // The log has neither format. The caller reports that.
-        let Ok(names) = read::<Names>(names) else { return Ok(None) };
+        let Ok(identity) = read::<OldIdentity>(identity) else { return Ok(None) };
         let slot = |number: u8| slots.get(&number);
         let boots: Boots = slot(BOOTS).map_or_else(|| Ok(Boots::default()), |s| read(s))?;
         let peers: Peers = slot(PEERS).map_or_else(|| Ok(Peers::new()), |s| read(s))?;
         let stored: Option<Stored> = slot(STORED).map(|s| read(s)).transpose()?;
-        let formation = names.formation.map(|OldFormation { token, members }| {
+        let formation = identity.formation.map(|OldFormation { token, members }| {
             let members = members.into_iter().map(|(name, incarnation)| {
                 let peer_urls = peer_urls(&name);
                 InitialMember { name, incarnation, peer_urls }
@@ -110,10 +109,10 @@ impl OldLog {
             acknowledged,
         });
         let state = LogState {
-            cluster: names.cluster,
-            token: names.token,
-            name: names.name,
-            incarnation: names.incarnation,
+            cluster: identity.cluster,
+            token: identity.token,
+            name: identity.name,
+            incarnation: identity.incarnation,
             formation,
             first_boot: boots.first,
             nonces: boots.nonces,
@@ -149,7 +148,7 @@ impl OldLog {
 fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     match postcard::take_from_bytes(bytes) {
         Ok((value, [])) => Ok(value),
-        Ok((_, rest)) => Err(format!("{} bytes too many", rest.len())),
+        Ok((_, rest)) => Err(format!("{} trailing bytes", rest.len())),
         Err(error) => Err(error.to_string()),
     }
 }

@@ -35,16 +35,16 @@ struct Contents {
 fn old_files() -> BTreeMap<String, Vec<u8>> {
     let dir = tempfile::tempdir().expect("a directory");
     let unpacked = Command::new("tar").args(["-xzf", OLD, "-C"]).arg(dir.path()).status();
-    assert!(unpacked.expect("there is a tar").success());
-    let files = fs::read_dir(dir.path()).expect("it can be listed").map(|file| {
-        let file = file.expect("it can be listed");
-        let mut bytes = fs::read(file.path()).expect("it can be read");
+    assert!(unpacked.expect("run tar").success());
+    let files = fs::read_dir(dir.path()).expect("list the directory").map(|file| {
+        let file = file.expect("read a directory entry");
+        let mut bytes = fs::read(file.path()).expect("read the file");
         if file.file_name().to_str().is_some_and(|name| name.starts_with("log-")) {
             // The rest of the file is preallocated.
-            let end = bytes.iter().rposition(|byte| *byte != 0).expect("it is a log");
+            let end = bytes.iter().rposition(|byte| *byte != 0).expect("the log is not empty");
             bytes.truncate((end + 1).next_multiple_of(8));
         }
-        (file.file_name().into_string().expect("it is one of ours"), bytes)
+        (file.file_name().into_string().expect("a UTF-8 name"), bytes)
     });
     files.collect()
 }
@@ -62,7 +62,7 @@ where
     };
     let opened = Opened::open(directory.clone(), LOG, worker, node::generation)?;
     let base = opened.base.expect("the log names a store");
-    let rows = base.rows(Revision::first(0)).map(|row| row.expect("it can be read"));
+    let rows = base.rows(Revision::first(0)).map(|row| row.expect("read a row"));
     let lowest = Bytes::from_static(&[0]);
     let all = KeyRange::new(&lowest, &lowest);
     Ok(Contents {
@@ -82,33 +82,33 @@ fn urls(name: &str) -> Vec<String> {
 fn start(directory: &MemDirectory) -> Contents {
     open(directory).unwrap_or_else(|error| {
         let converted = migrate(directory, LOG, CACHE_BYTES, urls);
-        assert!(converted.expect("nothing is wrong any more"), "{error}");
-        open(directory).expect("it is converted")
+        assert!(converted.expect("migrate without faults"), "{error}");
+        open(directory).expect("open the converted directory")
     })
 }
 
 #[test]
 fn a_conversion_survives_a_crash_at_any_point() {
     let files = old_files();
-    let whole = start(&MemDirectory::with_files(files.clone()));
-    assert_eq!((whole.summary.compact_revision, whole.slots.len()), (300, 5));
-    assert!(whole.entries.len() > 100 && whole.rows.len() > 100 && whole.keys > 100);
+    let expected = start(&MemDirectory::with_files(files.clone()));
+    assert_eq!((expected.summary.compact_revision, expected.slots.len()), (300, 5));
+    assert!(expected.entries.len() > 100 && expected.rows.len() > 100 && expected.keys > 100);
     let mut call = 0;
     loop {
-        let mut was_hit = false;
+        let mut has_failed = false;
         for crash in [Crash::Keep, Crash::Lose, Crash::Scatter(call)] {
             let memory = MemDirectory::with_files(files.clone());
             let faults = Faults { calls: [(call, Fault::Fail)].into(), ..Faults::default() };
             let faulty = FaultyDirectory::new(memory.clone(), faults);
-            was_hit = migrate(&faulty, LOG, CACHE_BYTES, urls).is_err();
+            has_failed = migrate(&faulty, LOG, CACHE_BYTES, urls).is_err();
             drop(faulty);
             memory.crash(crash);
-            assert_eq!(start(&memory), whole, "call {call}, {crash:?}");
-            // The old files are removed, but a crash may restore them.
+            assert_eq!(start(&memory), expected, "call {call}, {crash:?}");
+            // The start has removed the old files, but a crash may bring them back.
             memory.crash(crash);
-            assert_eq!(start(&memory), whole, "call {call}, {crash:?} twice");
+            assert_eq!(start(&memory), expected, "call {call}, {crash:?} twice");
         }
-        if !was_hit {
+        if !has_failed {
             break;
         }
         call += 1;
@@ -122,7 +122,7 @@ fn a_full_disk_leaves_the_old_files() {
     let memory = MemDirectory::with_files(files.clone());
     let faults = Faults { capacity: Some(1), ..Faults::default() };
     let full = FaultyDirectory::new(memory.clone(), faults);
-    let error = migrate(&full, LOG, CACHE_BYTES, urls).expect_err("there is no room");
+    let error = migrate(&full, LOG, CACHE_BYTES, urls).expect_err("the disk is full");
     assert!(error.to_string().contains("no space left"), "{error}");
     let image = memory.image();
     assert!(files.iter().all(|(name, bytes)| image.get(name) == Some(bytes)));
@@ -135,31 +135,31 @@ fn a_directory_in_the_current_format_is_left_alone() {
     assert!(open(&directory).is_err_and(|error| error.to_string().contains("early version")));
     start(&directory);
     let before = directory.image();
-    assert!(!migrate(&directory, LOG, CACHE_BYTES, urls).expect("it can be read"));
+    assert!(!migrate(&directory, LOG, CACHE_BYTES, urls).expect("migrate"));
     assert_eq!(directory.image(), before);
-    assert!(!migrate(&MemDirectory::new(), LOG, CACHE_BYTES, urls).expect("it is empty"));
+    assert!(!migrate(&MemDirectory::new(), LOG, CACHE_BYTES, urls).expect("migrate"));
 }
 
 /// A member whose log still had all entries, and whose cluster had not formed yet.
 #[test]
 fn a_member_without_a_store_is_converted() {
-    let (_, old) = Log::open(MemDirectory::with_files(old_files()), LOG).expect("it is a log");
+    let (_, old) = Log::open(MemDirectory::with_files(old_files()), LOG).expect("open the old log");
     let directory = MemDirectory::new();
-    let (mut log, start) = Log::open(directory.clone(), LOG).expect("it is empty");
+    let (mut log, start) = Log::open(directory.clone(), LOG).expect("create a log");
     let set = |slot| Record::Set { slot, value: old.slots[&slot].clone() };
-    log.append(&Batch { number: start.next, records: vec![set(1), set(2)] }).expect("room");
-    log.sync().expect("it is in memory");
+    log.append(&Batch { number: start.next, records: vec![set(1), set(2)] }).expect("append");
+    log.sync().expect("sync the log");
     drop(log);
-    assert!(migrate(&directory, LOG, CACHE_BYTES, urls).expect("it can be read"));
-    let (_, recovered) = Log::open(directory, LOG).expect("it is a log");
-    let owner = node::owner(&recovered).expect("it is of today").expect("it has one");
+    assert!(migrate(&directory, LOG, CACHE_BYTES, urls).expect("migrate"));
+    let (_, recovered) = Log::open(directory, LOG).expect("open the new log");
+    let owner = node::owner(&recovered).expect("the current format").expect("an identity");
     assert_eq!((&*owner.name, node::generation(&recovered)), ("a", Ok(None)));
 }
 
 #[test]
 fn the_initial_members_get_their_addresses() {
     let contents = start(&MemDirectory::with_files(old_files()));
-    let (_, names) = &contents.slots[0];
-    let text = String::from_utf8_lossy(names);
+    let (_, identity) = &contents.slots[0];
+    let text = String::from_utf8_lossy(identity);
     assert!(["a", "b", "c"].iter().all(|name| text.contains(&urls(name)[0])), "{text}");
 }

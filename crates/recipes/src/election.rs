@@ -11,12 +11,12 @@ use api::watch::EventType;
 use api::{Bytes, Error, Result};
 
 use crate::queue::{self, Queue, QueuedKey};
-use crate::{Events as _, Member, ask, refusal, unknown};
+use crate::{Events as _, Member, call_typed, to_service_error, unknown};
 
 /// Waits until the caller is elected. Dropping the future withdraws the candidate.
 ///
 /// # Errors
-/// etcd's error, if a call fails or the lease ends.
+/// Fails if a call fails or the lease ends.
 pub async fn campaign(member: &impl Member, request: CampaignRequest) -> Result<CampaignResponse> {
     let CampaignRequest { name, lease, value } = request;
     let queue = Queue::new(member, &name);
@@ -29,7 +29,7 @@ pub async fn campaign(member: &impl Member, request: CampaignRequest) -> Result<
 /// Changes the value that the leader proclaims.
 ///
 /// # Errors
-/// etcd's error, if a call fails or the caller does not lead.
+/// Fails if a call fails or the caller does not lead.
 pub async fn proclaim(member: &impl Member, request: ProclaimRequest) -> Result<ProclaimResponse> {
     let ProclaimRequest { leader, value } = request;
     let LeaderKey { key, rev, lease, .. } = leader_key(leader)?;
@@ -40,7 +40,7 @@ pub async fn proclaim(member: &impl Member, request: ProclaimRequest) -> Result<
 /// Returns the current leader.
 ///
 /// # Errors
-/// etcd's error, if a call fails or nobody leads.
+/// Fails if a call fails or nobody leads.
 pub async fn leader(member: &impl Member, request: LeaderRequest) -> Result<LeaderResponse> {
     let (header, kv) = Queue::new(member, &request.name).first().await?;
     match kv.is_some() {
@@ -52,10 +52,10 @@ pub async fn leader(member: &impl Member, request: LeaderRequest) -> Result<Lead
 /// Gives up leadership.
 ///
 /// # Errors
-/// etcd's error, if a call fails.
+/// Fails if a call fails.
 pub async fn resign(member: &impl Member, request: ResignRequest) -> Result<ResignResponse> {
     let LeaderKey { key, rev, .. } = leader_key(request.leader)?;
-    let answer: TxnResponse = ask(member, queue::deletion(&key, rev).into()).await?;
+    let answer: TxnResponse = call_typed(member, queue::deletion(&key, rev).into()).await?;
     Ok(ResignResponse { header: answer.header })
 }
 
@@ -77,19 +77,19 @@ impl<M: Member> Observer<M> {
     /// Starts with the current leader, if there is one.
     ///
     /// # Errors
-    /// etcd's error, if a call fails.
+    /// Fails if a call fails.
     pub async fn new(member: M, request: LeaderRequest) -> Result<Self> {
         let name = request.name;
         let queue = Queue::new(&member, &name);
         let (header, _) = queue.first().await?;
         let events = queue.events(header.revision);
         let mut observer = Self { member, name, events, leader: None, answers: VecDeque::new() };
-        observer.look().await?;
+        observer.read_leader().await?;
         Ok(observer)
     }
 
-    /// Reads the current leader, and queues an answer with it.
-    async fn look(&mut self) -> Result<()> {
+    /// Reads the current leader and, if there is one, queues a response.
+    async fn read_leader(&mut self) -> Result<()> {
         let (header, kv) = Queue::new(&self.member, &self.name).first().await?;
         self.leader.clone_from(&kv);
         if kv.is_some() {
@@ -98,32 +98,33 @@ impl<M: Member> Observer<M> {
         Ok(())
     }
 
-    /// The next answer.
+    /// Waits for the next change of the leader or its value.
     ///
     /// # Errors
-    /// etcd's error, if the watch or a call fails. There is no answer after an error.
+    /// Fails if the watch or a call fails. An error ends the observation.
     pub async fn next(&mut self) -> Result<LeaderResponse> {
         loop {
             if let Some(answer) = self.answers.pop_front() {
                 return Ok(answer);
             }
-            let seen = self.events.next().await.map_err(refusal)?;
-            if seen.canceled {
-                return Err(refusal(Error::Compacted));
+            let response = self.events.next().await.map_err(to_service_error)?;
+            if response.canceled {
+                return Err(to_service_error(Error::Compacted));
             }
-            for event in seen.events {
+            for event in response.events {
                 let (kind, kv) = (event.kind(), event.kv);
                 match &self.leader {
-                    None if kind == EventType::Put => self.look().await?,
-                    // Skip events of changes that `look` has already found.
+                    None if kind == EventType::Put => self.read_leader().await?,
+                    // Skip events that `read_leader` has already seen.
                     Some(leader)
                         if leader.key == kv.key && leader.mod_revision < kv.mod_revision =>
                     {
                         match kind {
-                            EventType::Delete => self.look().await?,
+                            EventType::Delete => self.read_leader().await?,
                             EventType::Put => {
                                 self.leader = Some(kv.clone());
-                                let answer = LeaderResponse { header: seen.header, kv: Some(kv) };
+                                let answer =
+                                    LeaderResponse { header: response.header, kv: Some(kv) };
                                 self.answers.push_back(answer);
                             }
                         }

@@ -22,12 +22,12 @@ pub fn version() -> String {
 /// Checks whether a member is healthy, for `/health`.
 ///
 /// A member is healthy if it has no alarm, knows a leader and answers a linearizable read. With
-/// `serializable=true` in the query, a serializable read is enough, and no leader is needed. So
-/// liveness probes with it do not restart members when others are down. `exclude=NOSPACE` ignores
-/// that alarm.
+/// `serializable=true` in the query, a serializable read is enough and no leader is needed, so a
+/// liveness probe does not restart a member because others are down. `exclude=NOSPACE` ignores that
+/// alarm.
 ///
 /// # Errors
-/// The problem, with etcd's text.
+/// Fails with etcd's text for the problem if the member is unhealthy.
 pub async fn health(member: &impl Member, query: &str) -> Result<(), String> {
     let is_serializable = has_pair(query, "serializable", "true");
     let failed = |error| format!("RANGE ERROR:{error}");
@@ -44,15 +44,15 @@ pub async fn health(member: &impl Member, query: &str) -> Result<(), String> {
     read(member, is_serializable).await.map_err(failed)
 }
 
-/// The member's status. If it requires a login, the member is assumed to know a leader.
+/// The member's status. If authentication denies the call, returns a placeholder with a leader.
 ///
 /// # Errors
-/// The reason why the status is not available.
+/// Fails if the member does not return its status.
 pub async fn status(member: &impl Member) -> Result<StatusResponse, String> {
     match member.call(Request::Status(StatusRequest {})).await {
         Ok(Response::Status(status)) => Ok(status),
         Ok(_) => Err(mismatch().text().into()),
-        Err(error) if is_about_users(&error) => {
+        Err(error) if is_auth_error(&error) => {
             Ok(StatusResponse { leader: 1, ..StatusResponse::default() })
         }
         Err(error) => Err(error.text().into()),
@@ -62,11 +62,11 @@ pub async fn status(member: &impl Member) -> Result<StatusResponse, String> {
 /// Reads the key that etcd's health check reads.
 ///
 /// # Errors
-/// The reason why it cannot be read.
+/// Fails if the read fails for a reason other than authentication.
 pub async fn read(member: &impl Member, serializable: bool) -> Result<(), String> {
     let read = RangeRequest { key: "health".into(), limit: 1, serializable, ..<_>::default() };
     match member.call(Request::Range(read)).await {
-        Err(error) if !is_about_users(&error) => Err(error.text().into()),
+        Err(error) if !is_auth_error(&error) => Err(error.text().into()),
         _ => Ok(()),
     }
 }
@@ -84,6 +84,6 @@ pub fn has_pair(query: &str, name: &str, value: &str) -> bool {
 }
 
 /// Whether a call was refused because of a missing login or permission. The member is then healthy.
-fn is_about_users(error: &Error) -> bool {
+fn is_auth_error(error: &Error) -> bool {
     matches!(error, Error::UserEmpty | Error::PermissionDenied)
 }

@@ -1,5 +1,5 @@
-//! etcd's Lock and Election services, and health checks. They are implemented by other requests to
-//! a member, and used by every host: the native server, Node and Durable Objects.
+//! etcd's Lock and Election services, and health checks, built on a member's KV, lease and watch
+//! requests. Every host uses them: the native server, Node and Durable Objects.
 //!
 //! ```text
 //!  lock(&member, request) ─► member.call(Txn) ─► member.call(Range) ─► member.watch(…) ─► answer
@@ -31,19 +31,19 @@ pub trait Member: Clone + Send + Sync + 'static {
 
 /// The events of a watch. Dropping this ends the watch.
 pub trait Events: Send + 'static {
-    /// The next answer of the watch. Nothing follows an error.
+    /// The next response of the watch. An error ends the watch.
     fn next(&mut self) -> impl Future<Output = Result<WatchResponse>> + Send;
 }
 
-/// Sends a request to a member, and returns its answer as this type.
-async fn ask<A: TryFrom<Response>>(member: &impl Member, request: Request) -> Result<A> {
-    let answer = member.call(request).await.map_err(refusal)?;
+/// Calls a member, and converts its response to the expected type.
+async fn call_typed<A: TryFrom<Response>>(member: &impl Member, request: Request) -> Result<A> {
+    let answer = member.call(request).await.map_err(to_service_error)?;
     A::try_from(answer).map_err(|_| mismatch())
 }
 
-/// The error for the caller. In etcd, these services are clients of the others, and forward the
-/// text of an error without its code. Only Unavailable keeps its code, because callers then retry.
-fn refusal(error: Error) -> Error {
+/// Converts the error of an inner call. etcd's Lock and Election services pass on an error's text
+/// without its code. Only `Unavailable` keeps its code, because callers retry on it.
+fn to_service_error(error: Error) -> Error {
     match error.code() {
         Code::Unavailable => error,
         _ => unknown(error.text()),
@@ -56,6 +56,6 @@ fn unknown(text: &str) -> Error {
 
 /// The error for an answer that does not match its request.
 fn mismatch() -> Error {
-    let text = "the member's answer is of another kind than the request";
+    let text = "the member's response type does not match the request";
     Error::Other(Code::Internal, text.into())
 }

@@ -5,12 +5,12 @@ use api::lock::{LockRequest, LockResponse, UnlockRequest, UnlockResponse};
 use api::{Bytes, Result};
 
 use crate::queue::Queue;
-use crate::{Member, ask};
+use crate::{Member, call_typed};
 
 /// Waits for a lock. Dropping the future stops waiting.
 ///
 /// # Errors
-/// etcd's error, if a call fails or the lease ends.
+/// Fails if a call fails or the lease ends.
 pub async fn lock(member: &impl Member, request: LockRequest) -> Result<LockResponse> {
     let queue = Queue::new(member, &request.name);
     let queued = queue.join(request.lease, Bytes::new()).await?;
@@ -21,9 +21,9 @@ pub async fn lock(member: &impl Member, request: LockRequest) -> Result<LockResp
 /// Releases a lock.
 ///
 /// # Errors
-/// etcd's error, if a call fails.
+/// Fails if a call fails.
 pub async fn unlock(member: &impl Member, request: UnlockRequest) -> Result<UnlockResponse> {
     let delete = DeleteRangeRequest { key: request.key, ..DeleteRangeRequest::default() };
-    let answer: DeleteRangeResponse = ask(member, delete.into()).await?;
+    let answer: DeleteRangeResponse = call_typed(member, delete.into()).await?;
     Ok(UnlockResponse { header: answer.header })
 }

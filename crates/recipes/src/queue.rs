@@ -6,8 +6,8 @@
 //!  NAME/5a   created at revision 9   ◄── waits until the previous key is deleted
 //! ```
 //!
-//! Each key belongs to the lease in its name, and is deleted with it. So a caller that loses its
-//! connection can continue with the same lease, and still has its key.
+//! Each key is attached to the lease whose id is in its name, and is deleted with that lease. A
+//! caller that reconnects with the same lease therefore keeps its position.
 
 use api::kv::{
     Compare, CompareResult, DeleteRangeRequest, KeyValue, PutRequest, RangeRequest, RangeResponse,
@@ -18,7 +18,7 @@ use api::lease::{LeaseGrantRequest, LeaseGrantResponse};
 use api::watch::{EventType, WatchCreateRequest};
 use api::{Bytes, Result};
 
-use crate::{Events as _, Member, ask, mismatch, refusal, unknown};
+use crate::{Events as _, Member, call_typed, mismatch, to_service_error, unknown};
 
 /// The TTL of the lease if the caller has none, in seconds. This lease is not renewed.
 const LEASE_SECONDS: i64 = 60;
@@ -38,10 +38,10 @@ pub(crate) struct QueuedKey {
     pub(crate) created: i64,
 }
 
-/// Deletes a caller's key on drop, because the caller has stopped waiting.
-struct Waiting<'a, M: Member>(Option<(&'a M, &'a QueuedKey)>);
+/// A drop guard that deletes a caller's key if its wait is cancelled or fails.
+struct DeleteOnDrop<'a, M: Member>(Option<(&'a M, &'a QueuedKey)>);
 
-impl<M: Member> Drop for Waiting<'_, M> {
+impl<M: Member> Drop for DeleteOnDrop<'_, M> {
     fn drop(&mut self) {
         if let Some((member, queued)) = self.0.take() {
             // If this fails, the key is deleted when its lease ends.
@@ -60,7 +60,7 @@ impl<'a, M: Member> Queue<'a, M> {
         let lease = match lease {
             0 => {
                 let grant = LeaseGrantRequest { ttl: LEASE_SECONDS, id: 0 };
-                ask::<LeaseGrantResponse>(self.member, grant.into()).await?.id
+                call_typed::<LeaseGrantResponse>(self.member, grant.into()).await?.id
             }
             lease => lease,
         };
@@ -72,7 +72,7 @@ impl<'a, M: Member> Queue<'a, M> {
             success: vec![RequestOp::Put(put.clone())],
             failure: vec![RequestOp::Range(get)],
         };
-        let answer: TxnResponse = ask(self.member, txn.into()).await?;
+        let answer: TxnResponse = call_typed(self.member, txn.into()).await?;
         let queued = |created| QueuedKey { key: key.clone(), lease, created };
         let Some(ResponseOp::Range(found)) = answer.responses.first() else {
             return Ok(queued(answer.header.revision));
@@ -85,36 +85,36 @@ impl<'a, M: Member> Queue<'a, M> {
         Ok(queued)
     }
 
-    /// Waits until all keys that are older than this one are gone.
+    /// Waits until all keys that are older than `queued` are deleted.
     pub(crate) async fn wait(&self, queued: &QueuedKey) -> Result<ResponseHeader> {
-        let mut waiting = Waiting(Some((self.member, queued)));
+        let mut guard = DeleteOnDrop(Some((self.member, queued)));
         loop {
             let older = RangeRequest {
                 max_create_revision: queued.created - 1,
-                ..self.one(SortOrder::Descend)
+                ..self.first_by_creation(SortOrder::Descend)
             };
-            let older: RangeResponse = ask(self.member, older.into()).await?;
+            let older: RangeResponse = call_typed(self.member, older.into()).await?;
             let Some(next_older) = older.kvs.first() else { break };
             self.wait_until_gone(&next_older.key, older.header.revision).await?;
         }
         // The lease may have expired meanwhile.
         let ours = RangeRequest { key: queued.key.clone(), ..RangeRequest::default() };
-        let ours: RangeResponse = ask(self.member, ours.into()).await?;
-        waiting.0 = None;
+        let ours: RangeResponse = call_typed(self.member, ours.into()).await?;
+        guard.0 = None;
         match ours.kvs.first().is_some_and(|kv| kv.create_revision == queued.created) {
             true => Ok(ours.header),
             false => Err(unknown("mutex: session is expired")),
         }
     }
 
-    async fn wait_until_gone(&self, key: &Bytes, seen: i64) -> Result<()> {
+    async fn wait_until_gone(&self, key: &Bytes, revision: i64) -> Result<()> {
         let mut events = self.member.watch(WatchCreateRequest {
             key: key.clone(),
-            start_revision: seen + 1,
+            start_revision: revision + 1,
             ..WatchCreateRequest::default()
         });
         loop {
-            let answer = events.next().await.map_err(refusal)?;
+            let answer = events.next().await.map_err(to_service_error)?;
             // If the watch is cancelled because of a compaction, the caller reads the queue again.
             let gone = answer.events.iter().any(|event| event.kind() == EventType::Delete);
             if gone || answer.canceled {
@@ -125,7 +125,8 @@ impl<'a, M: Member> Queue<'a, M> {
 
     /// The oldest key, which has the lock or leads.
     pub(crate) async fn first(&self) -> Result<(ResponseHeader, Option<KeyValue>)> {
-        let mut first: RangeResponse = ask(self.member, self.one(SortOrder::Ascend).into()).await?;
+        let mut first: RangeResponse =
+            call_typed(self.member, self.first_by_creation(SortOrder::Ascend).into()).await?;
         Ok((first.header, first.kvs.pop()))
     }
 
@@ -139,8 +140,8 @@ impl<'a, M: Member> Queue<'a, M> {
         })
     }
 
-    /// Reads the first key in this order of creation.
-    fn one(&self, order: SortOrder) -> RangeRequest {
+    /// A request for the oldest key (`Ascend`) or the newest key (`Descend`).
+    fn first_by_creation(&self, order: SortOrder) -> RangeRequest {
         RangeRequest {
             key: self.prefix.clone(),
             range_end: self.end(),
@@ -161,7 +162,7 @@ impl<'a, M: Member> Queue<'a, M> {
     }
 }
 
-/// Changes the value of a key, unless the key was created again after this revision.
+/// Changes the value of a key, if its create revision is still `created`.
 pub(crate) async fn proclaim(
     member: &impl Member,
     key: &Bytes,
@@ -170,14 +171,14 @@ pub(crate) async fn proclaim(
 ) -> Result<ResponseHeader> {
     let compare = vec![created_at(key, created)];
     let txn = TxnRequest { compare, success: vec![RequestOp::Put(put)], failure: Vec::new() };
-    let answer: TxnResponse = ask(member, txn.into()).await?;
+    let answer: TxnResponse = call_typed(member, txn.into()).await?;
     match answer.succeeded {
         true => Ok(answer.header),
         false => Err(unknown("election: not leader")),
     }
 }
 
-/// Deletes a key, unless it was created again after this revision.
+/// A transaction that deletes a key, if its create revision is still `created`.
 pub(crate) fn deletion(key: &Bytes, created: i64) -> TxnRequest {
     let delete = DeleteRangeRequest { key: key.clone(), ..DeleteRangeRequest::default() };
     TxnRequest {

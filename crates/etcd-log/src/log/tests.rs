@@ -17,11 +17,11 @@ struct Writer {
 
 impl Writer {
     fn begin() -> Self {
-        Self::default().then()
+        Self::default().next_file()
     }
 
     /// Begins the next file.
-    fn then(self) -> Self {
+    fn next_file(self) -> Self {
         let mut next = Self { file: Vec::new(), checksum: self.checksum };
         next.record(CHECKSUM, &[]);
         next.record(METADATA, &message(&[(1, &5), (2, &7)]));
@@ -105,10 +105,10 @@ fn read(files: &[&Writer]) -> Result<Log, Invalid> {
 
 /// The indexes, terms and values of the puts after an entry.
 fn puts(log: &Log, index: u64) -> Vec<(u64, u64, String)> {
-    let entries = log.behind(index).expect("they can be read").into_iter();
+    let entries = log.behind(index).expect("decode the entries").into_iter();
     let put = |entry: Entry| {
         let Change::Command(Command { request: Request::Put(put), .. }) = entry.change else {
-            panic!("it is not a put: {:?}", entry.change)
+            panic!("not a put: {:?}", entry.change)
         };
         let value = String::from_utf8(put.value.into()).expect("text");
         (entry.at.index, entry.at.term, value)
@@ -123,21 +123,21 @@ fn entries_continue_from_file_to_file() {
     first.put((2, 1), "longer");
     first.commit(1, 1);
     let ended = Writer { file: first.file.clone(), checksum: first.checksum };
-    let mut second = first.then();
+    let mut second = first.next_file();
     second.put((3, 2), "b");
     second.commit(2, 3);
     second.file.resize(4096, 0);
 
-    let log = read(&[&ended, &second]).expect("it is whole");
+    let log = read(&[&ended, &second]).expect("read the log");
     assert_eq!((log.member, log.cluster, log.term, log.commit), (5, 7, 2, 3));
     assert_eq!(puts(&log, 1), [(2, 1, "longer".into()), (3, 2, "b".into())]);
     assert_eq!((log.term_of(2), log.term_of(4)), (Some(1), None));
-    let entries = log.behind(2).expect("it is there");
+    let entries = log.behind(2).expect("decode the entries");
     let Change::Command(command) = &entries[0].change else { panic!("{entries:?}") };
     assert_eq!((command.user.as_str(), command.auth_revision), ("u", 4));
 
     // The second file can be read without the first.
-    let log = read(&[&second]).expect("it is whole");
+    let log = read(&[&second]).expect("read the log");
     assert_eq!(puts(&log, 2), [(3, 2, "b".into())]);
     assert_eq!(log.behind(1), Err(Invalid::Missing { from: 2, to: 2 }));
 }
@@ -149,7 +149,7 @@ fn a_later_leader_replaces_entries() {
         file.put((index, 1), "old");
     }
     file.put((3, 2), "new");
-    let log = read(&[&file]).expect("it is whole");
+    let log = read(&[&file]).expect("read the log");
     assert_eq!(puts(&log, 1), [(2, 1, "old".into()), (3, 2, "new".into())]);
 }
 
@@ -161,8 +161,8 @@ fn the_log_continues_after_a_leaders_snapshot() {
     file.record(SNAPSHOT, &message(&[(1, &90), (2, &3)]));
     file.put((51, 3), "new");
     file.commit(3, 51);
-    let log = read(&[&file]).expect("it is whole");
-    assert_eq!(log.snapshot(), Position { index: 50, term: 3 }, "the other is not committed");
+    let log = read(&[&file]).expect("read the log");
+    assert_eq!(log.snapshot(), Position { index: 50, term: 3 }, "snapshot 90 is not committed");
     assert_eq!(log.term_of(50), Some(3));
     assert_eq!(puts(&log, 50), [(51, 3, "new".into())]);
 }
@@ -171,25 +171,25 @@ fn the_log_continues_after_a_leaders_snapshot() {
 fn a_partly_written_record_ends_the_log() {
     let mut file = Writer::begin();
     file.put((1, 1), "a");
-    let whole = file.file.len();
+    let start = file.file.len();
     file.put((2, 1), &"b".repeat(2000));
     let end = file.file.len();
-    for written in [whole + 3, whole + 8, whole + 600, end - 1] {
+    for written in [start + 3, start + 8, start + 600, end - 1] {
         let mut torn = Writer { file: file.file[..written].to_vec(), checksum: 0 };
-        let log = read(&[&torn]).expect("the rest is whole");
+        let log = read(&[&torn]).expect("ignore the torn record");
         assert_eq!(puts(&log, 0), [(1, 1, "a".into())], "{written}");
-        assert!(read(&[&torn, &file]).is_err(), "{written}: others are behind it");
+        assert!(read(&[&torn, &file]).is_err(), "{written}: torn, but not the last file");
         // etcd allocates a file before it writes to it.
         torn.file.resize(end + 4096, 0);
         if written < end - SECTOR {
-            let log = read(&[&torn]).expect("the rest is whole");
+            let log = read(&[&torn]).expect("ignore the torn record");
             assert_eq!(puts(&log, 0), [(1, 1, "a".into())], "{written}");
         }
     }
 }
 
 #[test]
-fn changed_bytes_are_refused() {
+fn a_flipped_bit_is_detected() {
     let mut file = Writer::begin();
     let at = file.file.len();
     file.put((1, 1), "abc");
@@ -210,13 +210,13 @@ fn entries_without_effect_have_no_command() {
     for (index, data) in [&[][..], &version, &v2, &wrapped, &later].into_iter().enumerate() {
         file.entry((index as u64 + 1, 1), data);
     }
-    let log = read(&[&file]).expect("it is whole");
+    let log = read(&[&file]).expect("read the log");
     assert_eq!(log.behind(0), Err(Invalid::Unknown(5)));
     file = Writer::begin();
     for (index, data) in [&[][..], &version, &v2, &wrapped].into_iter().enumerate() {
         file.entry((index as u64 + 1, 1), data);
     }
-    let entries = read(&[&file]).expect("it is whole").behind(0).expect("they are known");
+    let entries = read(&[&file]).expect("read the log").behind(0).expect("decode the entries");
     assert!(entries.iter().all(|entry| entry.change == Change::Nothing), "{entries:?}");
 }
 
@@ -225,7 +225,7 @@ fn changes_of_members_keep_etcds_data() {
     let add = message(&[(1, &9), (2, &3), (3, &77), (4, &b"{}".as_slice())]);
     let mut file = Writer::begin();
     file.record(ENTRY, &message(&[(1, &1), (2, &1), (3, &1), (4, &add.as_slice())]));
-    let entries = read(&[&file]).expect("it is whole").behind(0).expect("it is known");
+    let entries = read(&[&file]).expect("read the log").behind(0).expect("decode the entries");
     let change = Change::Member { kind: 3, id: 77, member: "{}".into() };
     assert_eq!(entries[0].change, change);
 }

@@ -103,7 +103,7 @@ pub(super) fn read(data: &[u8]) -> Result<IdentifiedRequest, String> {
     Ok(IdentifiedRequest { member, nonce, sequence, request })
 }
 
-/// The kind of an alarm. The old format counted from 0, but etcd counts from 1.
+/// Converts an alarm's type: the old format counted from 0, but etcd counts from 1.
 pub(super) fn alarm_type(kind: Option<u32>) -> i32 {
     kind.map_or(0, |kind| number(kind).saturating_add(1))
 }
@@ -180,7 +180,7 @@ impl TryFrom<Guard> for Compare {
 
     fn try_from(guard: Guard) -> Result<Self, String> {
         let result = CompareResult::try_from(number(guard.result));
-        let result = result.map_err(|_| "a comparison of no known kind".to_owned())?;
+        let result = result.map_err(|_| "unknown comparison operator".to_owned())?;
         let operand = match guard.target {
             Target::Version(number) => TargetUnion::Version(number),
             Target::Create(revision) => TargetUnion::CreateRevision(revision),
@@ -202,11 +202,11 @@ mod tests {
     /// Encodes an operation as the index of its variant and its fields.
     fn request<T: Serialize>(variant: u32, fields: T) -> Request {
         let id = (RaftId(u64::MAX), 8u64, 9u64);
-        let bytes = postcard::to_stdvec(&(id, variant, fields)).expect("plain data");
+        let bytes = postcard::to_stdvec(&(id, variant, fields)).expect("encode the command");
         let IdentifiedRequest { member, nonce, sequence, request } =
             read(&bytes).expect("a command");
         assert_eq!((member, nonce, sequence), (RaftId(u64::MAX), 8, 9));
-        assert!(read(&bytes[..bytes.len() - 1]).is_err(), "cut off");
+        assert!(read(&bytes[..bytes.len() - 1]).is_err(), "a truncated command is rejected");
         request
     }
 
