@@ -1,9 +1,9 @@
 //! Thin, safe wrappers of the browser APIs that the page uses.
 
-pub(crate) mod bell;
 pub(crate) mod build;
 pub(crate) mod channel;
 pub(crate) mod clipboard;
+pub(crate) mod drop_signal;
 pub(crate) mod files;
 pub(crate) mod folder;
 pub(crate) mod js;

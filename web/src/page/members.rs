@@ -6,8 +6,8 @@ use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
 use super::Page;
-use crate::browser::bell::Bell;
 use crate::browser::channel::TabMessage;
+use crate::browser::drop_signal::DropSignal;
 use crate::browser::locks::{self, Held};
 use crate::browser::worker::{Backup, FromWorker, Start, ToWorker, Worker};
 use crate::browser::{shared, storage, time, visit};
@@ -34,7 +34,7 @@ pub(crate) struct Host {
     /// The lock that marks the member as active for other tabs.
     pub(super) at_work: Option<Held>,
     /// Fires when the member has left.
-    leaving: Option<Bell>,
+    leaving: Option<DropSignal>,
     /// Incremented for each Worker, so that messages of an older one are ignored.
     worker_number: u32,
 }
@@ -458,8 +458,8 @@ impl Page {
     /// Waits until a member has left, but at most [`LEAVE_TIMEOUT_MS`].
     async fn wait_until_left(self, name: &str) {
         let left = self.hosts.try_update_value(|hosts| {
-            let left_signal = hosts.get_mut(name)?.leaving.get_or_insert_with(Bell::new);
-            Some(left_signal.rings_within(LEAVE_TIMEOUT_MS))
+            let left_signal = hosts.get_mut(name)?.leaving.get_or_insert_with(DropSignal::new);
+            Some(left_signal.wait_timeout(LEAVE_TIMEOUT_MS))
         });
         if let Some(left) = left.flatten() {
             left.await;

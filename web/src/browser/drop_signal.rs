@@ -7,12 +7,12 @@ use wasm_bindgen_futures::JsFuture;
 use super::time;
 
 /// A signal that fires when it is dropped.
-pub(crate) struct Bell {
+pub(crate) struct DropSignal {
     promise: Promise,
     resolver: Function,
 }
 
-impl Bell {
+impl DropSignal {
     pub(crate) fn new() -> Self {
         let mut resolver = None;
         let promise = Promise::new(&mut |resolve: Function, _| resolver = Some(resolve));
@@ -20,7 +20,7 @@ impl Bell {
     }
 
     /// Waits until the signal fires, but at most `ms` milliseconds.
-    pub(crate) fn rings_within(&self, ms: u32) -> impl Future<Output = ()> + use<> {
+    pub(crate) fn wait_timeout(&self, ms: u32) -> impl Future<Output = ()> + use<> {
         let first = Promise::race(&Array::of2(&self.promise, &time::after(ms)));
         async move {
             // Neither promise is ever rejected.
@@ -29,7 +29,7 @@ impl Bell {
     }
 }
 
-impl Drop for Bell {
+impl Drop for DropSignal {
     fn drop(&mut self) {
         // The function only resolves a promise.
         let _ = self.resolver.call0(&JsValue::UNDEFINED);
