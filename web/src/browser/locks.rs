@@ -13,11 +13,11 @@ use web_sys::AbortSignal;
 use super::{js, time};
 
 /// Releases a lock when it is dropped.
-pub(crate) struct Held {
+pub(crate) struct LockGuard {
     release: Function,
 }
 
-impl Drop for Held {
+impl Drop for LockGuard {
     fn drop(&mut self) {
         // The function only resolves a promise.
         let _ = self.release.call0(&JsValue::UNDEFINED);
@@ -37,13 +37,13 @@ fn method(object: &JsValue, name: &str) -> Result<Function, JsValue> {
 /// Acquires a lock, or returns `None` if another page still holds it after `wait_ms`. The request
 /// is made immediately, not on the first poll. A busy browser may time out even though the lock is
 /// free; the request is then retried.
-pub(crate) fn take(name: &str, wait_ms: u32) -> impl Future<Output = Option<Held>> + use<> {
+pub(crate) fn acquire(name: &str, wait_ms: u32) -> impl Future<Output = Option<LockGuard>> + use<> {
     let name = name.to_owned();
     let mut pending = request(&name, wait_ms);
     async move {
         loop {
             if let Ok(release) = JsFuture::from(pending.ok()?).await {
-                return Some(Held { release: release.dyn_into().ok()? });
+                return Some(LockGuard { release: release.dyn_into().ok()? });
             }
             if names("held").await.ok()?.contains(&name) {
                 return None;

@@ -30,7 +30,7 @@ pub(crate) fn port(secret: &str) -> Option<MessagePort> {
 /// every browser has a `close` event for ports, and support for it cannot be detected.
 fn hold_lock(port: &MessagePort) {
     let name = format!("kvorum-port/{:x}", (js_sys::Math::random() * 2_f64.powi(52)) as u64);
-    let lock = locks::take(&name, LOCK_WAIT_MS);
+    let lock = locks::acquire(&name, LOCK_WAIT_MS);
     // An object of strings can always be cloned.
     let _ = port.post_message(&js::object(&[("lock", name.into())]));
     spawn_local(async move {

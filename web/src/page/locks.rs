@@ -5,7 +5,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use super::Page;
 use super::members::LOCK_WAIT_MS;
-use crate::browser::locks::{self, Held};
+use crate::browser::locks::{self, LockGuard};
 use crate::browser::time;
 use crate::rules::lifecycle::Lifecycle;
 use crate::rules::plan;
@@ -53,7 +53,7 @@ impl Page {
         if is_active && !was_active {
             let name = name.to_owned();
             spawn_local(async move {
-                let lock = locks::take(&self.work_lock_name(&name), LOCK_WAIT_MS).await;
+                let lock = locks::acquire(&self.work_lock_name(&name), LOCK_WAIT_MS).await;
                 // The member may have stopped meanwhile.
                 if lock.is_some() && self.at_work(&name) {
                     self.set_work_lock(&name, lock);
@@ -62,7 +62,7 @@ impl Page {
         }
     }
 
-    fn set_work_lock(self, name: &str, lock: Option<Held>) {
+    fn set_work_lock(self, name: &str, lock: Option<LockGuard>) {
         self.hosts.update_value(|hosts| {
             if let Some(host) = hosts.get_mut(name) {
                 host.at_work = lock;

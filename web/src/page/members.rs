@@ -8,7 +8,7 @@ use wasm_bindgen_futures::spawn_local;
 use super::Page;
 use crate::browser::channel::TabMessage;
 use crate::browser::drop_signal::DropSignal;
-use crate::browser::locks::{self, Held};
+use crate::browser::locks::{self, LockGuard};
 use crate::browser::worker::{Backup, FromWorker, Start, ToWorker, Worker};
 use crate::browser::{shared, storage, time, visit};
 use crate::rules::lifecycle::{Lifecycle, MemberEvent, Phase, Reaction, Storage};
@@ -30,9 +30,9 @@ pub(crate) struct Host {
     /// Whether [`ToWorker::Start`] was sent to the Worker.
     is_started: bool,
     /// `None` for a branch, which also runs in insecure contexts, where there are no Web Locks.
-    _lock: Option<Held>,
+    _lock: Option<LockGuard>,
     /// The lock that marks the member as active for other tabs.
-    pub(super) at_work: Option<Held>,
+    pub(super) at_work: Option<LockGuard>,
     /// Fires when the member has left.
     leaving: Option<DropSignal>,
     /// Incremented for each Worker, so that messages of an older one are ignored.
@@ -103,7 +103,7 @@ impl Page {
         if self.hosts.with_value(|hosts| hosts.contains_key(&name)) {
             return;
         }
-        let lock = locks::take(&self.lock_name(&name), LOCK_WAIT_MS);
+        let lock = locks::acquire(&self.lock_name(&name), LOCK_WAIT_MS);
         if request_handover {
             self.broadcast(&TabMessage::HandOver(name.clone()));
         }
@@ -196,7 +196,7 @@ impl Page {
 
     /// Stores a member's lock, and creates its Worker. The Worker loads its module while the page
     /// decides whether the member may start.
-    fn add_host(self, name: String, lock: Option<Held>, lifecycle: Lifecycle) {
+    fn add_host(self, name: String, lock: Option<LockGuard>, lifecycle: Lifecycle) {
         let host = Host {
             worker: None,
             is_started: false,
@@ -515,7 +515,7 @@ impl Page {
                 continue;
             }
             spawn_local(async move {
-                let Some(lock) = locks::take(&self.lock_name(&name), LOCK_WAIT_MS).await else {
+                let Some(lock) = locks::acquire(&self.lock_name(&name), LOCK_WAIT_MS).await else {
                     return;
                 };
                 let held = if lifecycle.can_restart() { lifecycle } else { Lifecycle::default() };
