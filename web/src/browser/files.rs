@@ -16,11 +16,11 @@ const URL_LIFETIME: Duration = Duration::from_secs(60);
 
 /// A file that is built in parts and then saved as a download. The browser keeps large parts on
 /// disk.
-pub(crate) struct Draft {
+pub(crate) struct Download {
     parts: Array,
 }
 
-impl Draft {
+impl Download {
     pub(crate) fn new() -> Self {
         Self { parts: Array::new() }
     }

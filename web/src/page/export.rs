@@ -7,7 +7,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use super::pages::Pages;
 use super::{Page, progress};
-use crate::browser::files::Draft;
+use crate::browser::files::Download;
 use crate::rules::export::Writer;
 use crate::rules::progress::Progress;
 use crate::rules::scope::Scope;
@@ -38,7 +38,7 @@ impl Export {
     async fn run(self) -> Result<String, String> {
         let cluster = self.page.address().cluster;
         let id = self.page.cluster_id().map(|id| id.to_string()).unwrap_or_default();
-        let (mut writer, draft) = (Writer::default(), Draft::new());
+        let (mut writer, download) = (Writer::default(), Download::new());
         let (readable, mut keys) = (self.readable.get_untracked(), 0);
         let scope = Scope { prefix: self.prefix.get_untracked(), ..Scope::default() };
         let range = RangeRequest { keys_only: false, ..scope.range(0) };
@@ -46,23 +46,23 @@ impl Export {
         while let Some(page) = pages.next().await.map_err(|error| error_text(&error))? {
             if revision == 0 {
                 revision = page.header.revision;
-                draft.push(&match readable {
+                download.push(&match readable {
                     true => format!("# Cluster {cluster} ({id}) at revision {revision}\n"),
                     false => writer.head(&cluster, &id, revision),
                 })?;
             }
             let line = |kv| if readable { readable::entry(kv) } else { writer.pair(kv) };
-            draft.push(&page.kvs.iter().map(line).collect::<String>())?;
+            download.push(&page.kvs.iter().map(line).collect::<String>())?;
             keys += page.kvs.len() as u64;
             let text = format!("{keys} of {} keys read.", page.count);
             self.progress.set(Progress::Busy(text));
         }
         if !readable {
-            draft.push(&writer.end())?;
+            download.push(&writer.end())?;
         }
         let kind = if readable { "yaml" } else { "jsonl" };
         let name = format!("kvorum-{cluster}-{revision}.{kind}");
-        draft.save(&name)?;
+        download.save(&name)?;
         Ok(format!("{} at revision {revision} saved as {name}.", text::keys(keys)))
     }
 }
