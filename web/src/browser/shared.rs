@@ -40,12 +40,12 @@ fn hold_lock(port: &MessagePort) {
 }
 
 /// A link to the relay, which carries frames. It is closed when this is dropped.
-pub(crate) struct Shared {
+pub(crate) struct SharedLink {
     port: MessagePort,
     _on_message: Closure<dyn FnMut(MessageEvent)>,
 }
 
-impl Shared {
+impl SharedLink {
     /// Opens the link. It can be used at once: frames are queued until the relay has started.
     pub(crate) fn open(secret: &str, on_event: impl Fn(SocketEvent) + 'static) -> Option<Self> {
         let port = port(secret)?;
@@ -69,7 +69,7 @@ impl Shared {
     }
 }
 
-impl Drop for Shared {
+impl Drop for SharedLink {
     fn drop(&mut self) {
         self.port.set_onmessage(None);
         // Null can always be cloned.

@@ -8,7 +8,7 @@ use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
 use super::{Link, Page};
-use crate::browser::shared::Shared;
+use crate::browser::shared::SharedLink;
 use crate::browser::socket::{Socket, SocketEvent};
 use crate::browser::{build, time, visit};
 use crate::rules::backoff;
@@ -33,7 +33,7 @@ enum Transport {
     /// To a hub.
     Socket(Socket),
     /// To the SharedWorker of this browser.
-    Shared(Shared),
+    Shared(SharedLink),
 }
 
 impl Page {
@@ -84,7 +84,7 @@ impl Page {
         if self.binding.get_untracked() == Binding::Unknown {
             self.binding.set(Binding::Free);
         }
-        let shared = Shared::open(&self.secret.get_value(), move |event| match event {
+        let shared = SharedLink::open(&self.secret.get_value(), move |event| match event {
             SocketEvent::Frame(bytes) => self.handle_frame(&bytes),
             SocketEvent::Open | SocketEvent::Closed { .. } => {
                 self.disconnect();
