@@ -1,4 +1,4 @@
-//! Compares append and sync of the log with a raw write and sync, in turns, on the same disk.
+//! Compares the log's append and sync with a raw write and sync, alternating on the same disk.
 //!
 //! `cargo run -p storage --example log_bench --features std-fs --release [DIRECTORY]`
 
@@ -43,8 +43,8 @@ fn measure(directory: &Path) -> Outcome<()> {
     let frame = batch(1).encoded_bytes();
     println!("{ROUNDS} rounds of a batch with one entry of {PAYLOAD_BYTES} B: {frame} B on disk");
 
-    // Both files are written in turns, so that the state of the disk is the same for both. Like the
-    // log, the raw file overwrites existing bytes.
+    // Alternate between the files, so that both see the same state of the disk. Like the log, the
+    // raw file overwrites existing bytes.
     let raw = fs::File::create_new(directory.join("raw"))?;
     raw.write_all_at(&vec![0; ROUNDS * frame], 0)?;
     raw.sync_all()?;
@@ -84,14 +84,14 @@ fn measure(directory: &Path) -> Outcome<()> {
     drop(log);
     let begin = Instant::now();
     let (_, recovered) = Log::open(StdDirectory::open(&path)?, LogOptions::new(1, RESERVE))?;
-    let (entries, took) = (recovered.entries.len(), begin.elapsed());
-    println!("recovery of {entries} batches in {segments} segments: {took:.2?}");
+    let (entries, elapsed) = (recovered.entries.len(), begin.elapsed());
+    println!("recovery of {entries} batches in {segments} segments: {elapsed:.2?}");
     Ok(())
 }
 
-fn report(what: &str, times: &mut [Duration]) {
+fn report(label: &str, times: &mut [Duration]) {
     times.sort_unstable();
     let at = |percent: usize| times[(times.len() - 1) * percent / 100];
     let mean = times.iter().sum::<Duration>() / times.len() as u32;
-    println!("{what:24} mean {mean:.1?}, p50 {:.1?}, p99 {:.1?}", at(50), at(99));
+    println!("{label:24} mean {mean:.1?}, p50 {:.1?}, p99 {:.1?}", at(50), at(99));
 }

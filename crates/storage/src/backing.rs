@@ -1,8 +1,8 @@
 //! The file of a generation, as a storage backend of redb.
 //!
-//! redb never overwrites data in use, except for its header in the first page. A crash may leave
-//! any part of a write. So the file has two copies of the header, each with a checksum, and a write
-//! replaces only the copy that the last sync has made obsolete.
+//! redb never overwrites data in use, except for its header in the first page, and a crash can tear
+//! that write. So the file has two copies of the header, each with a checksum, and a write never
+//! touches the copy that was last synced.
 //!
 //! ```text
 //!  0           4096      8192        12288     16384
@@ -12,8 +12,9 @@
 //!  trailer: 'K' 'V' 'R' 'M' 'S' 'T' 'O' '\n' │ format, 4 bytes │ count, 8 │ CRC-32C of all before
 //! ```
 //!
-//! The valid copy with the higher count is the header. The format is in the trailer, because redb
-//! writes to a file as soon as it opens it, and the trailer can be read before that.
+//! `count` increases with each write, and the valid copy with the higher count is current. The
+//! format version is in the trailer so that it can be checked before redb opens the file, because
+//! redb writes to a file as soon as it opens it.
 
 use std::fmt;
 use std::io;
@@ -40,8 +41,8 @@ const SHIFT: u64 = 2 * STRIDE - PAGE as u64;
 /// State of a generation's file that redb does not report.
 #[derive(Debug, Default)]
 pub(crate) struct FileState {
-    /// Whether the disk is full, although redb was told that its file has grown. The changes in
-    /// progress must not be committed.
+    /// Whether the file could not grow, which [`Backing`] hides from redb. The current transaction
+    /// must not be committed.
     full: AtomicBool,
     /// The length of the file that redb sees.
     length: AtomicU64,
@@ -61,7 +62,7 @@ impl FileState {
     /// commit, and would be written beyond the real end of the file.
     pub(crate) fn check(&self) -> Result<(), Damage> {
         match self.full.load(Ordering::Relaxed) {
-            true => Err(Damage("there is no room".into())),
+            true => Err(Damage("the disk is full".into())),
             false => Ok(()),
         }
     }
@@ -83,8 +84,8 @@ impl FileState {
         self.error.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Records an error after which redb refuses all calls. This includes a lack of space, because
-    /// the file already had this space.
+    /// Records an I/O error, after which redb fails all calls. Even a lack of space counts as fatal
+    /// here, because the space was already allocated.
     fn fail(&self, error: FileError) -> io::Error {
         let text = error.to_string();
         let error = FileError { kind: FileErrorKind::Other, ..error };
@@ -95,9 +96,9 @@ impl FileState {
 
 /// A file as the storage backend of redb.
 ///
-/// After any error redb refuses all calls, reads included. A full disk must not have this effect.
-/// So the file reports that it has grown, the writer rolls back, and redb truncates the file again
-/// before it writes to the missing part.
+/// After any error redb fails all calls, reads included. A full disk must not have this effect. So
+/// `set_len` pretends to succeed on a full disk and sets [`FileState::full`]. The writer then rolls
+/// back, and redb truncates the file again before it writes to the missing part.
 pub(crate) struct Backing<F> {
     file: F,
     pub(crate) file_state: Arc<FileState>,
@@ -111,8 +112,8 @@ struct Header {
     format: u32,
     /// The number of times that the header was written.
     count: u64,
-    /// The copy that was durable at the last sync: 0 or 1.
-    safe: u64,
+    /// Which copy is known to be synced: 0 or 1.
+    synced_copy: u64,
     /// Whether the other copy was written since the last sync.
     written: bool,
 }
@@ -122,9 +123,9 @@ impl<F: File> Backing<F> {
     pub(crate) fn new(file: F) -> Result<Self, FileError> {
         let length = file.len()?;
         let page = vec![0; PAGE];
-        let mut header = Header { page, format: FORMAT, count: 0, safe: 1, written: false };
+        let mut header = Header { page, format: FORMAT, count: 0, synced_copy: 1, written: false };
         if length > 0 {
-            // The header may have come from a cache, and the next write replaces one of its copies.
+            // The newest header may be only in the OS cache. Sync it before the other is replaced.
             file.sync()?;
             header = read_header(&file)?;
         }
@@ -146,14 +147,14 @@ impl<F: File> Backing<F> {
         header.count += 1;
         header.written = true;
         let copy = header.encode();
-        self.file.write_at((1 - header.safe) * STRIDE, &copy)
+        self.file.write_at((1 - header.synced_copy) * STRIDE, &copy)
     }
 
     fn sync(&self) -> Result<(), FileError> {
         let mut header = self.header();
         self.file.sync()?;
         if std::mem::take(&mut header.written) {
-            header.safe = 1 - header.safe;
+            header.synced_copy = 1 - header.synced_copy;
         }
         Ok(())
     }
@@ -174,7 +175,7 @@ fn read_header(file: &impl File) -> Result<Header, FileError> {
             header.format
         ))),
         None => Err(FileError::other(
-            "the store's file has no valid header: it is damaged, or something else's. \
+            "the store's file has no valid header: it is damaged, or not a store. \
              Nothing was changed; keep a copy of this directory and replace this member",
         )),
     }
@@ -198,7 +199,7 @@ impl Header {
         let format = u32::from_le_bytes(rest[FORMAT_AT..COUNT_AT].try_into().ok()?);
         let count = u64::from_le_bytes(rest[COUNT_AT..].try_into().ok()?);
         copy.truncate(PAGE);
-        Some(Self { page: copy, format, count, safe: number, written: false })
+        Some(Self { page: copy, format, count, synced_copy: number, written: false })
     }
 }
 
@@ -208,7 +209,7 @@ impl<F> fmt::Debug for Backing<F> {
     }
 }
 
-/// The number of bytes in the header, of `count` bytes at `offset`.
+/// How many of the `count` bytes at `offset` lie in the header page.
 fn in_header(offset: u64, count: usize) -> usize {
     (PAGE as u64).saturating_sub(offset).min(count as u64) as usize
 }

@@ -11,7 +11,7 @@ use crate::store_worker::KIND;
 /// bytes. Rows and index stay unchanged.
 ///
 /// # Errors
-/// If the file fails or is not a complete store, or `convert` fails.
+/// Fails on an I/O error, if the file is not a complete store, or if `convert` fails.
 pub fn convert_summary<D>(
     directory: &D,
     generation: u64,
@@ -23,7 +23,8 @@ where
     D::File: Send + Sync + 'static,
 {
     let name = name_of(KIND, generation);
-    let missing = |what: &str| FileError::other(format!("{name} {what}; replace this member"));
+    let missing =
+        |problem: &str| FileError::other(format!("{name} {problem}; replace this member"));
     if !directory.names()?.contains(&name) {
         return Err(missing("is the store's file, and it is missing"));
     }

@@ -7,10 +7,10 @@ pub trait Directory {
     /// The type of the files in the directory.
     type File: File + std::fmt::Debug;
 
-    /// The names of the files that are there, in any order.
+    /// Lists the names of the files, in any order.
     ///
     /// # Errors
-    /// If the system refuses.
+    /// Fails if the directory cannot be read.
     fn names(&self) -> Result<Vec<String>, FileError>;
 
     /// Opens the file with this name, and creates it if it is missing. Once this returns a file,
@@ -20,13 +20,13 @@ pub trait Directory {
     /// Try again later. A file that existed when the host was started is returned at once.
     ///
     /// # Errors
-    /// If the system refuses.
+    /// Fails if the file cannot be opened or created.
     fn open(&self, name: &str) -> Result<Option<Self::File>, FileError>;
 
     /// Removes a file. A crash may restore it with its old contents.
     ///
     /// # Errors
-    /// If the system refuses.
+    /// Fails if the file cannot be removed.
     fn remove(&self, name: &str) -> Result<(), FileError>;
 }
 
@@ -46,15 +46,12 @@ impl<D: Directory + ?Sized> Directory for std::sync::Arc<D> {
     }
 }
 
-/// The numbers of the files of one kind, `KIND-00000001` and so on, in order.
-///
-/// # Errors
-/// If the system refuses.
+/// The sorted numbers of the files named `KIND-00000001` and so on.
 pub(crate) fn numbered(directory: &impl Directory, kind: &str) -> Result<Vec<u64>, FileError> {
     let number = |name: &String| {
         let digits = name.strip_prefix(kind)?.strip_prefix('-')?;
         let number = digits.parse().ok()?;
-        // Other spellings of the number are not names of this program.
+        // Ignore non-canonical names, such as numbers without padding.
         (name_of(kind, number) == *name).then_some(number)
     };
     let mut numbers: Vec<u64> = directory.names()?.iter().filter_map(number).collect();
@@ -62,7 +59,6 @@ pub(crate) fn numbered(directory: &impl Directory, kind: &str) -> Result<Vec<u64
     Ok(numbers)
 }
 
-/// The name of a file of one kind.
 pub(crate) fn name_of(kind: &str, number: u64) -> String {
     format!("{kind}-{number:08}")
 }

@@ -1,4 +1,4 @@
-//! Files on a simulated disk with faults.
+//! Fault injection: wraps a directory, and makes chosen writes, resizes and syncs fail.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,7 +12,7 @@ use crate::memory::Random;
 pub enum Fault {
     /// The call fails and does nothing.
     Fail,
-    /// A write stores its first bytes, this many, then fails. Any other call fails.
+    /// A write stores only this many bytes, then fails. Any other call just fails.
     Torn(usize),
     /// The call returns success and does nothing. So a sync may lose data.
     Ignore,
@@ -34,12 +34,12 @@ pub struct Faults {
 }
 
 impl Faults {
-    /// Random faults from a seed: about one in `one_in` of the next `calls` calls fails. Such a
-    /// call returns success only if `lies` is set.
+    /// Random faults from a seed, for about one in `one_in` of the first `calls` calls. With
+    /// `lies`, they include silent faults: [`Fault::Ignore`] and [`Fault::Flip`].
     #[must_use]
-    pub fn drawn(seed: u64, calls: u64, one_in: u64, lies: bool) -> Self {
+    pub fn random(seed: u64, calls: u64, one_in: u64, lies: bool) -> Self {
         let mut random = Random(seed);
-        let mut drawn = Self::default();
+        let mut faults = Self::default();
         for call in 0..calls {
             if !random.next().is_multiple_of(one_in.max(1)) {
                 continue;
@@ -52,9 +52,9 @@ impl Faults {
                 3 => Fault::Ignore,
                 _ => Fault::Flip(size),
             };
-            drawn.calls.insert(call, fault);
+            faults.calls.insert(call, fault);
         }
-        drawn
+        faults
     }
 }
 
@@ -120,8 +120,7 @@ impl<D: Directory> FaultyDirectory<D> {
         self.disk.state().faults.capacity = capacity;
     }
 
-    /// Ends the process that has these files open: its later calls have no effect, and it does not
-    /// see later contents.
+    /// Simulates the exit of the process: its later reads, writes and syncs fail without effect.
     pub fn end(&self) {
         self.disk.state().ended = true;
     }
@@ -198,7 +197,7 @@ impl State {
 }
 
 impl<F: File> Faulty<F> {
-    /// Counts a call, which may grow the file to `length`.
+    /// Counts a call that may grow the file to `length`, and returns the fault to inject.
     fn count(&self, length: u64) -> Result<Option<Fault>, FileError> {
         let mut state = self.disk.state();
         state.check_running()?;
@@ -216,8 +215,8 @@ impl<F: File> Faulty<F> {
         }
     }
 
-    /// Updates the known length of the file.
-    fn measure(&self) {
+    /// Records the file's length for the disk's capacity check.
+    fn record_length(&self) {
         if let (Ok(length), Some(known)) =
             (self.file.len(), self.disk.state().lengths.get_mut(&self.name))
         {
@@ -247,14 +246,14 @@ impl<F: File> File for Faulty<F> {
                 self.file.write_at(at, &bytes[..kept.min(bytes.len())])?;
                 Err(failed())
             }
-            Some(Fault::Flip(draw)) if !bytes.is_empty() => {
+            Some(Fault::Flip(bit)) if !bytes.is_empty() => {
                 let mut flipped = bytes.to_vec();
-                flipped[draw as usize / 8 % bytes.len()] ^= 1 << (draw % 8);
+                flipped[bit as usize / 8 % bytes.len()] ^= 1 << (bit % 8);
                 self.file.write_at(at, &flipped)
             }
             _ => self.file.write_at(at, bytes),
         };
-        self.measure();
+        self.record_length();
         written
     }
 
@@ -264,7 +263,7 @@ impl<F: File> File for Faulty<F> {
             Some(Fault::Torn(_)) => Err(failed()),
             _ => self.file.set_len(length),
         };
-        self.measure();
+        self.record_length();
         set
     }
 

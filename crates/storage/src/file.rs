@@ -8,36 +8,36 @@ use thiserror::Error;
 ///
 /// Every method takes `&self`: a file is a handle, as in operating systems.
 pub trait File {
-    /// Reads from position `at` into `into`, and returns the number of bytes read. That may be less
-    /// than `into` holds; 0 means that the file ends there.
+    /// Reads from position `at` into `into`, and returns the number of bytes read. The read may be
+    /// short; 0 means the end of the file.
     ///
     /// # Errors
-    /// If the system refuses.
+    /// Fails on an I/O error.
     fn read_at(&self, at: u64, into: &mut [u8]) -> Result<usize, FileError>;
 
     /// Writes all of `bytes` at position `at`, beyond the end of the file if necessary. After a
     /// crash before the next [`sync`](Self::sync), all, some or none of them may be there.
     ///
     /// # Errors
-    /// If the system refuses. Any part of the bytes may have been written.
+    /// Fails on an I/O error or a full disk. Any part of the bytes may have been written.
     fn write_at(&self, at: u64, bytes: &[u8]) -> Result<(), FileError>;
 
     /// Truncates the file, or grows it with zeros.
     ///
     /// # Errors
-    /// If the system refuses.
+    /// Fails on an I/O error or a full disk.
     fn set_len(&self, length: u64) -> Result<(), FileError>;
 
     /// The length of the file in bytes.
     ///
     /// # Errors
-    /// If the system refuses.
+    /// Fails on an I/O error.
     fn len(&self) -> Result<u64, FileError>;
 
     /// Whether the file has no bytes.
     ///
     /// # Errors
-    /// If the system refuses.
+    /// Fails on an I/O error.
     fn is_empty(&self) -> Result<bool, FileError> {
         Ok(self.len()? == 0)
     }
@@ -45,7 +45,7 @@ pub trait File {
     /// Returns when all written bytes and the length are durable.
     ///
     /// # Errors
-    /// If the system refuses. All writes since the last sync then count as lost, because a later
+    /// Fails on an I/O error. All writes since the last sync then count as lost, because a later
     /// successful sync does not prove that they are durable.
     fn sync(&self) -> Result<(), FileError>;
 }

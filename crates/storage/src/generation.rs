@@ -1,5 +1,6 @@
-//! A generation: one redb file with the part of a store that is not in memory. It is read as a
-//! [`Base`], and changed as a [`BaseWriter`].
+//! A generation: one redb file with the on-disk part of the store. It is read as a [`Base`], and
+//! changed as a [`BaseWriter`]. The file can also hold a *reserve*: a table of zeros that is
+//! deleted to make room when the disk is full.
 
 use std::fmt;
 use std::ops::Bound;
@@ -18,9 +19,9 @@ use redb::{
 use crate::backing::{Backing, FileState};
 use crate::file::{File, FileError};
 use crate::tables::{
-    ABOUT_BALLAST, ABOUT_SUMMARY, ATTACHED, Key, METADATA, RESERVE, RESERVE_PAGE_BYTES,
-    RESERVE_PAGE_HEAD_BYTES, ROWS, VERSIONS, attached_key, damaged, open, open_row, open_version,
-    revision_of, row_key, seal, seal_version, version_key,
+    ATTACHED, BALLAST_KEY, Key, METADATA, RESERVE, RESERVE_PAGE_BYTES, RESERVE_PAGE_HEAD_BYTES,
+    ROWS, SUMMARY_KEY, VERSIONS, attached_key, damaged, open, open_row, open_version, revision_of,
+    row_key, seal, seal_version, version_key,
 };
 
 /// The open file of a generation.
@@ -51,13 +52,13 @@ impl Generation {
         if file_state.take_full() {
             return Err(FileError::no_space("there is no room for the store's file"));
         }
-        let database = opened.map_err(|error| explain(&file_state, &error.to_string()))?;
+        let database = opened.map_err(|error| to_file_error(&file_state, &error.to_string()))?;
         let database = Arc::new(database);
         let generation =
             Self { database, file_state, non_durable_commits: Arc::default(), reserve_bytes };
         generation
             .find_reserve()
-            .map_err(|error| explain(&generation.file_state, &error.to_string()))?;
+            .map_err(|error| to_file_error(&generation.file_state, &error.to_string()))?;
         Ok(generation)
     }
 
@@ -97,7 +98,7 @@ impl Generation {
             return Ok(());
         }
         let bytes = self.reserve_bytes;
-        let other = |error: redb::Error| explain(&self.file_state, &error.to_string());
+        let other = |error: redb::Error| to_file_error(&self.file_state, &error.to_string());
         let count = bytes.div_ceil(RESERVE_PAGE_BYTES).clamp(1, u64::from(u8::MAX));
         let zeros = vec![0; (bytes / count).saturating_sub(RESERVE_PAGE_HEAD_BYTES) as usize];
         let change = self.change()?;
@@ -115,50 +116,53 @@ impl Generation {
         Ok(())
     }
 
-    /// Releases the reserve, if there is one. Its pages become free once no reader uses the older
-    /// state and [`Self::settle`] has run.
-    pub(crate) fn give_up_reserve(&self) -> Result<bool, FileError> {
+    /// Releases the reserve, and returns whether there was one. Its pages become free once no
+    /// reader uses the older state and [`Self::free_unused_pages`] has run.
+    pub(crate) fn release_reserve(&self) -> Result<bool, FileError> {
         if !self.has_reserve() {
             return Ok(false);
         }
         let change = self.change()?;
         let deleted = change.transaction.delete_table(RESERVE);
-        deleted.map_err(|error| explain(&self.file_state, &error.to_string()))?;
+        deleted.map_err(|error| to_file_error(&self.file_state, &error.to_string()))?;
         change.commit(None, true)?;
         self.file_state.set_reserved(0);
         Ok(true)
     }
 
-    /// Lets redb free the pages that no reader uses any more. redb does this at the end of a
-    /// change, so the next change has the space.
-    pub(crate) fn settle(&self) -> Result<(), FileError> {
+    /// Commits an empty transaction, because only a commit makes redb free the pages that no reader
+    /// uses any more.
+    pub(crate) fn free_unused_pages(&self) -> Result<(), FileError> {
         self.change()?.commit(None, true)
     }
 
     /// A reader of the base; `None` while the generation is incomplete.
     pub(crate) fn base(&self) -> Result<Option<SharedBase>, FileError> {
-        let explain = |error: redb::Error| explain(&self.file_state, &error.to_string());
-        let transaction = self.database.begin_read().map_err(|error| explain(error.into()))?;
-        let about = match transaction.open_table(METADATA) {
+        let to_file_error =
+            |error: redb::Error| to_file_error(&self.file_state, &error.to_string());
+        let transaction =
+            self.database.begin_read().map_err(|error| to_file_error(error.into()))?;
+        let metadata = match transaction.open_table(METADATA) {
             Err(TableError::TableDoesNotExist(_)) => return Ok(None),
-            about => about.map_err(|error| explain(error.into()))?,
+            metadata => metadata.map_err(|error| to_file_error(error.into()))?,
         };
         let read = |key: &[u8]| {
-            let value = about.get(key).map_err(|error| explain(error.into()))?;
+            let value = metadata.get(key).map_err(|error| to_file_error(error.into()))?;
             Ok::<_, FileError>(value.map(|value| value.value().to_vec()))
         };
-        let Some(sealed) = read(ABOUT_SUMMARY)? else { return Ok(None) };
+        let Some(sealed) = read(SUMMARY_KEY)? else { return Ok(None) };
         let attached = match transaction.open_table(ATTACHED) {
-            // The file was written by a version of Kvorum without leases, and has not changed
-            // since.
+            // The file was last written by a version of Kvorum without leases.
             Err(TableError::TableDoesNotExist(_)) => None,
-            attached => Some(attached.map_err(|error| explain(error.into()))?),
+            attached => Some(attached.map_err(|error| to_file_error(error.into()))?),
         };
-        let summary = open(ABOUT_SUMMARY, &sealed).and_then(Summary::read);
+        let summary = open(SUMMARY_KEY, &sealed).and_then(Summary::read);
         let view = View {
             summary: summary.map_err(|damage| FileError::other(damage.0))?,
-            rows: transaction.open_table(ROWS).map_err(|error| explain(error.into()))?,
-            versions: transaction.open_table(VERSIONS).map_err(|error| explain(error.into()))?,
+            rows: transaction.open_table(ROWS).map_err(|error| to_file_error(error.into()))?,
+            versions: transaction
+                .open_table(VERSIONS)
+                .map_err(|error| to_file_error(error.into()))?,
             attached,
             file_state: self.file_state.clone(),
             _database: self.database.clone(),
@@ -168,24 +172,25 @@ impl Generation {
 
     /// The summary's bytes, whatever their format; `None` while the generation is incomplete.
     pub(crate) fn summary_bytes(&self) -> Result<Option<Vec<u8>>, FileError> {
-        let explain = |error: redb::Error| explain(&self.file_state, &error.to_string());
-        let transaction = self.database.begin_read().map_err(|error| explain(error.into()))?;
-        let about = match transaction.open_table(METADATA) {
+        let to_file_error =
+            |error: redb::Error| to_file_error(&self.file_state, &error.to_string());
+        let transaction =
+            self.database.begin_read().map_err(|error| to_file_error(error.into()))?;
+        let metadata = match transaction.open_table(METADATA) {
             Err(TableError::TableDoesNotExist(_)) => return Ok(None),
-            about => about.map_err(|error| explain(error.into()))?,
+            metadata => metadata.map_err(|error| to_file_error(error.into()))?,
         };
-        let sealed = about.get(ABOUT_SUMMARY).map_err(|error| explain(error.into()))?;
-        let summary = sealed.map(|sealed| open(ABOUT_SUMMARY, sealed.value()).map(<[u8]>::to_vec));
+        let sealed = metadata.get(SUMMARY_KEY).map_err(|error| to_file_error(error.into()))?;
+        let summary = sealed.map(|sealed| open(SUMMARY_KEY, sealed.value()).map(<[u8]>::to_vec));
         summary.transpose().map_err(|damage| FileError::other(damage.0))
     }
 
     /// Begins a change of the generation.
     pub(crate) fn change(&self) -> Result<Change, FileError> {
-        // There is no other writer. If there were, `begin_write` would wait for ever on this
-        // thread.
+        // There should be no other writer. If there were, `begin_write` would deadlock.
         let transaction = self.database.try_begin_write();
         let transaction =
-            transaction.map_err(|error| explain(&self.file_state, &error.to_string()))?;
+            transaction.map_err(|error| to_file_error(&self.file_state, &error.to_string()))?;
         let non_durable_commits = self.non_durable_commits.clone();
         Ok(Change {
             transaction,
@@ -197,7 +202,7 @@ impl Generation {
 }
 
 /// Converts an error of redb, and prefers the underlying I/O error if there is one.
-fn explain(file_state: &FileState, text: &str) -> FileError {
+fn to_file_error(file_state: &FileState, text: &str) -> FileError {
     match file_state.error() {
         Some(error) => error,
         None => FileError::other(format!("the store's file cannot be used: {text}")),
@@ -221,7 +226,7 @@ impl Change {
         &mut self,
         work: impl FnOnce(&mut ChangeWriter<'_>) -> Result<T, Damage>,
     ) -> Result<T, FileError> {
-        let other = |error: TableError| explain(&self.file_state, &error.to_string());
+        let other = |error: TableError| to_file_error(&self.file_state, &error.to_string());
         let rows = self.transaction.open_table(ROWS).map_err(other)?;
         let versions = self.transaction.open_table(VERSIONS).map_err(other)?;
         let attached = self.transaction.open_table(ATTACHED).map_err(other)?;
@@ -249,25 +254,25 @@ impl Change {
         durable: bool,
     ) -> Result<(), FileError> {
         let file_state = self.file_state.clone();
-        let other = |error: redb::Error| explain(&file_state, &error.to_string());
+        let other = |error: redb::Error| to_file_error(&file_state, &error.to_string());
         // This opens all tables, and so creates the missing ones: readers need all of them.
         self.writer(|_| Ok(()))?;
         {
-            let about = self.transaction.open_table(METADATA);
-            let mut about = about.map_err(|error| other(error.into()))?;
+            let metadata = self.transaction.open_table(METADATA);
+            let mut metadata = metadata.map_err(|error| other(error.into()))?;
             if let Some(summary) = summary {
-                let sealed = seal(ABOUT_SUMMARY, summary.write());
-                let insert = about.insert(ABOUT_SUMMARY, sealed.as_slice());
+                let sealed = seal(SUMMARY_KEY, summary.write());
+                let insert = metadata.insert(SUMMARY_KEY, sealed.as_slice());
                 insert.map_err(|error| other(error.into()))?;
             }
             // redb records used and free pages during its commit, which is too late to handle a
-            // full disk. A value that is inserted and removed again leaves space for these records.
+            // full disk. Insert and remove a ballast value, to preallocate space for these records.
             let pages = file_state.length() as usize / PAGE_BYTES;
             let ballast = BALLAST_BYTES + pages / 2 + 64 * self.changes;
             let ballast = vec![0; ballast + self.unrecorded_bytes(pages, durable)];
-            let insert = about.insert(ABOUT_BALLAST, ballast.as_slice());
+            let insert = metadata.insert(BALLAST_KEY, ballast.as_slice());
             insert.map_err(|error| other(error.into()))?;
-            about.remove(ABOUT_BALLAST).map_err(|error| other(error.into()))?;
+            metadata.remove(BALLAST_KEY).map_err(|error| other(error.into()))?;
         }
         self.check_space()?;
         match durable {
@@ -285,8 +290,8 @@ impl Change {
         Ok(())
     }
 
-    /// The space for redb's deferred bookkeeping of non-durable commits. They allocate it in
-    /// advance, because the next durable commit may happen on a full disk.
+    /// The space for redb's deferred bookkeeping of non-durable commits. Each commit preallocates
+    /// it, because the next durable commit may happen on a full disk.
     fn unrecorded_bytes(&self, pages: usize, durable: bool) -> usize {
         match self.non_durable_commits.load(Ordering::Relaxed) + usize::from(!durable) {
             0 => 0,
@@ -319,29 +324,29 @@ pub(crate) struct ChangeWriter<'a> {
 }
 
 /// Converts an error of redb to `Damage`.
-fn broken(error: impl fmt::Display) -> Damage {
+fn to_damage(error: impl fmt::Display) -> Damage {
     damaged(&error.to_string())
 }
 
 impl BaseWriter for ChangeWriter<'_> {
     fn row_from(&self, from: Revision) -> Result<Option<(Revision, Bytes)>, Damage> {
-        let mut rows = self.rows.range::<&[u8]>(row_key(from).as_slice()..).map_err(broken)?;
+        let mut rows = self.rows.range::<&[u8]>(row_key(from).as_slice()..).map_err(to_damage)?;
         let Some(item) = rows.next() else { return Ok(None) };
-        let (key, row) = item.map_err(broken)?;
+        let (key, row) = item.map_err(to_damage)?;
         open_row(key.value(), row.value()).map(Some)
     }
 
     fn version_before(&self, key: &[u8], before: Revision) -> Result<Option<KeyVersion>, Damage> {
         let (first, end) = (version_key(key, FIRST), version_key(key, before));
         let versions = self.versions.range::<&[u8]>(first.as_slice()..end.as_slice());
-        last_version(versions.map_err(broken)?)
+        last_version(versions.map_err(to_damage)?)
     }
 
     fn insert_row(&mut self, at: Revision, row: &[u8]) -> Result<(), Damage> {
         *self.changes += 1;
         let key = row_key(at);
         let sealed = seal(&key, row.to_vec());
-        self.rows.insert(key.as_slice(), sealed.as_slice()).map_err(broken)?;
+        self.rows.insert(key.as_slice(), sealed.as_slice()).map_err(to_damage)?;
         self.file_state.check()
     }
 
@@ -349,7 +354,7 @@ impl BaseWriter for ChangeWriter<'_> {
         *self.changes += 1;
         let key = version_key(key, version.at);
         let sealed = seal_version(&key, version);
-        self.versions.insert(key.as_slice(), sealed.as_slice()).map_err(broken)?;
+        self.versions.insert(key.as_slice(), sealed.as_slice()).map_err(to_damage)?;
         self.file_state.check()
     }
 
@@ -357,14 +362,14 @@ impl BaseWriter for ChangeWriter<'_> {
         *self.changes += 1;
         let key = attached_key(lease, key, at);
         let sealed = seal(&key, Vec::new());
-        self.attached.insert(key.as_slice(), sealed.as_slice()).map_err(broken)?;
+        self.attached.insert(key.as_slice(), sealed.as_slice()).map_err(to_damage)?;
         self.file_state.check()
     }
 
     fn remove_row(&mut self, at: Revision) -> Result<Option<Bytes>, Damage> {
         *self.changes += 1;
         let key = row_key(at);
-        let Some(sealed) = self.rows.remove(key.as_slice()).map_err(broken)? else {
+        let Some(sealed) = self.rows.remove(key.as_slice()).map_err(to_damage)? else {
             return Ok(None);
         };
         Ok(Some(open_row(&key, sealed.value())?.1))
@@ -372,13 +377,13 @@ impl BaseWriter for ChangeWriter<'_> {
 
     fn remove_version(&mut self, key: &[u8], at: Revision) -> Result<(), Damage> {
         *self.changes += 1;
-        self.versions.remove(version_key(key, at).as_slice()).map_err(broken)?;
+        self.versions.remove(version_key(key, at).as_slice()).map_err(to_damage)?;
         Ok(())
     }
 
     fn detach(&mut self, lease: i64, key: &[u8], at: Revision) -> Result<(), Damage> {
         *self.changes += 1;
-        self.attached.remove(attached_key(lease, key, at).as_slice()).map_err(broken)?;
+        self.attached.remove(attached_key(lease, key, at).as_slice()).map_err(to_damage)?;
         Ok(())
     }
 }
@@ -393,7 +398,7 @@ const SCANNED_VERSIONS_MAX: usize = 8;
 /// Rows below this size are copied, which costs less than keeping their page in memory.
 const COPY_THRESHOLD_BYTES: usize = 256;
 
-/// A row that stays in the page in which redb has read it.
+/// A row that borrows its bytes from redb's page, and so keeps that page in memory.
 struct RowInPage {
     sealed: OwnedAccessGuard<&'static [u8]>,
     /// The length of the row, without the checksum after it.
@@ -406,7 +411,7 @@ impl AsRef<[u8]> for RowInPage {
     }
 }
 
-/// A generation at one moment. Later changes are not visible in it.
+/// A read-only snapshot of a generation. Later changes are not visible in it.
 struct View {
     summary: Summary,
     rows: ReadOnlyTable<Key, &'static [u8]>,
@@ -428,7 +433,7 @@ type Versions<'a> = redb::Range<'a, Key, &'static [u8]>;
 
 fn last_version(mut versions: Versions<'_>) -> Result<Option<KeyVersion>, Damage> {
     let Some(item) = versions.next_back() else { return Ok(None) };
-    let (key, sealed) = item.map_err(broken)?;
+    let (key, sealed) = item.map_err(to_damage)?;
     Ok(Some(open_version(key.value(), sealed.value())?.1))
 }
 
@@ -444,7 +449,7 @@ impl View {
         from: Bound<&[u8]>,
         to: Bound<&[u8]>,
     ) -> Result<Versions<'_>, Damage> {
-        self.versions.range::<&[u8]>((from, to)).map_err(broken)
+        self.versions.range::<&[u8]>((from, to)).map_err(to_damage)
     }
 }
 
@@ -496,8 +501,8 @@ impl Base for View {
         }
         let (first, last) = (version_key(key, from), version_key(key, self.last()));
         let versions = self.versions_between(Bound::Included(&first), Bound::Included(&last));
-        each(versions, |item| {
-            let (key, sealed) = item.map_err(broken)?;
+        map_items(versions, |item| {
+            let (key, sealed) = item.map_err(to_damage)?;
             Ok(open_version(key.value(), sealed.value())?.1)
         })
     }
@@ -506,9 +511,9 @@ impl Base for View {
         let Some(attached) = &self.attached else { return Ok(None) };
         let last = attached_key(lease, after, LAST);
         let after = (Bound::Excluded(last.as_slice()), Bound::Unbounded);
-        let mut keys = attached.range::<&[u8]>(after).map_err(broken)?;
+        let mut keys = attached.range::<&[u8]>(after).map_err(to_damage)?;
         let Some(item) = keys.next() else { return Ok(None) };
-        let (found, sealed) = item.map_err(broken)?;
+        let (found, sealed) = item.map_err(to_damage)?;
         open(found.value(), sealed.value())?;
         let (key, _) = revision_of(found.value())?;
         Ok(key.strip_prefix(&lease.to_be_bytes()).map(Bytes::copy_from_slice))
@@ -519,7 +524,9 @@ impl Base for View {
             return Ok(None);
         }
         let key = row_key(at);
-        let Some(sealed) = self.rows.get(key.as_slice()).map_err(broken)? else { return Ok(None) };
+        let Some(sealed) = self.rows.get(key.as_slice()).map_err(to_damage)? else {
+            return Ok(None);
+        };
         Ok(Some(open_row(&key, sealed.value())?.1))
     }
 
@@ -528,7 +535,7 @@ impl Base for View {
             return Ok(None);
         }
         let key = row_key(at);
-        let sealed = self.rows.get_owned(key.as_slice()).map_err(broken)?;
+        let sealed = self.rows.get_owned(key.as_slice()).map_err(to_damage)?;
         let Some(sealed) = sealed else { return Ok(None) };
         let row = open(&key, sealed.value())?;
         Ok(Some(match row.len() {
@@ -542,9 +549,9 @@ impl Base for View {
             return Box::new(std::iter::empty());
         }
         let (first, last) = (row_key(from), row_key(self.last()));
-        let rows = self.rows.range::<&[u8]>(first.as_slice()..=last.as_slice()).map_err(broken);
-        each(rows, |item| {
-            let (key, row) = item.map_err(broken)?;
+        let rows = self.rows.range::<&[u8]>(first.as_slice()..=last.as_slice()).map_err(to_damage);
+        map_items(rows, |item| {
+            let (key, row) = item.map_err(to_damage)?;
             open_row(key.value(), row.value())
         })
     }
@@ -553,8 +560,8 @@ impl Base for View {
 /// A revision above those of all changes.
 const LAST: Revision = Revision { main: i64::MAX, sub: u32::MAX };
 
-/// The items of an iterator. If the iterator could not be created, its error is the only item.
-fn each<'a, I, T: 'a>(
+/// Maps the items of an iterator. If the iterator could not be created, yields only that error.
+fn map_items<'a, I, T: 'a>(
     items: Result<I, Damage>,
     read: impl FnMut(I::Item) -> Result<T, Damage> + 'a,
 ) -> Items<'a, T>
@@ -567,7 +574,7 @@ where
     }
 }
 
-/// Goes through the keys, and finds the newest version of each at or before a revision.
+/// Iterates over the keys, and yields the newest version of each at or before a revision.
 ///
 /// ```text
 ///  a 2  a 5  a 9   b 3  b 4   c 7        at revision 5: a 5, b 4, and no c
@@ -585,7 +592,7 @@ struct NewestVersions<'a> {
 impl NewestVersions<'_> {
     fn next_version(&mut self) -> Result<Option<(Bytes, KeyVersion)>, Damage> {
         let Some(item) = self.versions.next() else { return Ok(None) };
-        let (key, sealed) = item.map_err(broken)?;
+        let (key, sealed) = item.map_err(to_damage)?;
         let (key, version) = open_version(key.value(), sealed.value())?;
         Ok(Some((Bytes::copy_from_slice(key), version)))
     }

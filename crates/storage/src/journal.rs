@@ -7,19 +7,20 @@ use wal::Batch;
 use crate::directory::Directory;
 use crate::log::{Log, LogError};
 
-/// A log and the batches that are not written yet. The host reports a batch as durable only after
-/// its sync, so nothing that depends on a waiting batch is sent.
+/// A log and a queue of unwritten batches. The host reports a batch as durable only after its sync,
+/// so no message that depends on a queued batch is sent.
 #[derive(Debug)]
 pub struct Journal<D: Directory> {
     log: Log<D>,
-    waiting: VecDeque<Batch>,
+    pending: VecDeque<Batch>,
+    /// The last value that [`Self::free_space`] returned.
     reported: FreeSpace,
 }
 
 /// The free space of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FreeSpace {
-    /// The number of bytes that certainly fit.
+    /// The number of bytes that are guaranteed to fit.
     pub bytes: u64,
     /// Whether only the reserve is left: the space that the log keeps for when the disk is full.
     pub low: bool,
@@ -32,13 +33,13 @@ impl<D: Directory> Journal<D> {
     /// A journal for an open log.
     #[must_use]
     pub fn new(log: Log<D>) -> Self {
-        Self { log, waiting: VecDeque::new(), reported: UNLIMITED }
+        Self { log, pending: VecDeque::new(), reported: UNLIMITED }
     }
 
     /// Adds a batch. It is written now, or once the disk has space.
     ///
     /// # Errors
-    /// If the log fails. It is then stopped.
+    /// Fails on an I/O error, which stops the log, or if the batch is invalid.
     pub fn append(&mut self, batch: Batch) -> Result<(), LogError> {
         self.push(batch);
         self.write()
@@ -47,13 +48,13 @@ impl<D: Directory> Journal<D> {
     /// Adds a batch that the next [`Self::sync`] writes. Hosts with a single thread use this, so
     /// that they can send the same entries to peers before they write the file.
     pub fn push(&mut self, batch: Batch) {
-        self.waiting.push_back(batch);
+        self.pending.push_back(batch);
     }
 
     fn write(&mut self) -> Result<(), LogError> {
-        while let Some(batch) = self.waiting.front() {
+        while let Some(batch) = self.pending.front() {
             match self.log.append(batch) {
-                Ok(()) => drop(self.waiting.pop_front()),
+                Ok(()) => drop(self.pending.pop_front()),
                 Err(LogError::NoSpace(_)) => return Ok(()),
                 Err(error) => return Err(error),
             }
@@ -65,24 +66,24 @@ impl<D: Directory> Journal<D> {
     /// last durable batch.
     ///
     /// # Errors
-    /// If the log fails. It is then stopped.
+    /// Fails on an I/O error, which stops the log, or if a batch is invalid.
     pub fn sync(&mut self) -> Result<u64, LogError> {
         self.write()?;
         self.log.check_free_space()?;
         self.log.sync()
     }
 
-    /// Whether [`Self::sync`] has to be called again after a while, even without new batches,
-    /// because the disk has too little space. A node that was told so may append nothing, and would
-    /// never learn that there is space again.
+    /// Whether the disk is low on space, so that the host must retry [`Self::sync`] periodically
+    /// even without new batches. Otherwise a node that stopped appending for lack of space would
+    /// never learn that space is available again.
     #[must_use]
     pub fn waits(&self) -> bool {
-        !self.waiting.is_empty() || self.log.is_low()
+        !self.pending.is_empty() || self.log.is_low()
     }
 
     /// The free space of the log, if it has changed since the last call.
     pub fn free_space(&mut self) -> Option<FreeSpace> {
-        let free_space = match (self.waiting.is_empty(), self.log.is_low()) {
+        let free_space = match (self.pending.is_empty(), self.log.is_low()) {
             (false, _) => FreeSpace { bytes: 0, low: true },
             (true, true) => FreeSpace { bytes: self.log.free_space(), low: true },
             (true, false) => UNLIMITED,

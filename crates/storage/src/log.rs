@@ -1,4 +1,5 @@
-//! The log, in the files of a directory.
+//! The write-ahead log on a directory: appends batches to segment files, syncs them, recovers them
+//! at startup, and removes obsolete segments. The crate `wal` defines the bytes.
 
 use std::collections::VecDeque;
 
@@ -20,27 +21,26 @@ pub const FIRST_FILE: &str = "log-00000001";
 /// The name of the log in early versions, before the first release.
 const OLD_LOG: &str = "log";
 
-/// A buffer that is larger than this is freed after its batch.
-const BUFFER_KEPT_BYTES: usize = 1024 * 1024;
+/// The write buffer is freed after a batch if it has grown beyond this size.
+const MAX_BUFFER_BYTES: usize = 1024 * 1024;
 
 /// The options of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogOptions {
-    /// The id of a new log, which the host draws at random. It distinguishes the log's bytes from
-    /// those of other logs.
+    /// A random id for a new log. It distinguishes the log's bytes from those of other logs.
     pub log_id: u64,
     /// A segment's file grows by this many bytes at once. Appends then overwrite existing bytes,
     /// and a sync need not write the file's new length. At least 1.
     pub preallocate: u64,
-    /// The number of bytes that the log allocates ahead while the disk has space. On a full disk
-    /// they hold the batches in flight, and raft's own records.
+    /// The number of bytes that are kept preallocated after the last batch. On a full disk they
+    /// hold the batches in flight, and raft's own records.
     pub reserve: u64,
     /// The approximate size at which a segment ends and the log continues in another file.
     pub segment_bytes: u64,
 }
 
 impl LogOptions {
-    /// The default options, with an id that the host has drawn at random.
+    /// The default options, with a random id from the host.
     #[must_use]
     pub fn new(log_id: u64, reserve: u64) -> Self {
         Self { log_id, preallocate: 1024 * 1024, reserve, segment_bytes: 16 * 1024 * 1024 }
@@ -117,7 +117,7 @@ pub struct Log<D: Directory> {
     tail: Tail,
     /// The last batch known to be synced; 0 if none is.
     durable: u64,
-    /// The position up to which the last file is filled with zeros after its batches.
+    /// The end of the preallocated zeros in the last file.
     reserved: u64,
     /// Whether the disk had no space for the whole reserve.
     low: bool,
@@ -126,8 +126,8 @@ pub struct Log<D: Directory> {
     /// The newest value of each slot.
     slots: LiteMap<u8, Bytes>,
     /// The number of the batch with the newest cut or reset. Its index is `tail.first_index()`.
-    cut_in: u64,
-    /// A buffer for the bytes of a batch, which is reused.
+    last_cut_batch: u64,
+    /// The reused buffer for encoding a batch.
     buffer: Vec<u8>,
     failure: Option<FileError>,
 }
@@ -141,14 +141,14 @@ impl<D: Directory> Log<D> {
     /// next crash of the machine would empty.
     ///
     /// # Errors
-    /// If a file fails, or the files are not a log that this program can continue. In the second
-    /// case nothing is changed.
+    /// Fails on an I/O error, or if the files are not a log that this program can continue. In the
+    /// second case nothing is changed.
     pub fn open(directory: D, options: LogOptions) -> Result<(Self, Recovered), LogError> {
         let options = LogOptions { preallocate: options.preallocate.max(1), ..options };
         let LogFiles { stale, numbers, mut files, recovered, tail } = find(&directory)?;
         let used = recovered.segments.len();
-        // These files were removed before a crash, or opened ahead. If no segment is in use, the
-        // first file stays, and the new log begins in it.
+        // Remove files that a crash brought back, or that were opened ahead but never used. If no
+        // segment is in use, the first file stays, and the new log begins in it.
         for number in stale.iter().chain(numbers.iter().skip(used.max(1))) {
             directory.remove(&name_of(KIND, *number)).map_err(LogError::File)?;
         }
@@ -178,7 +178,7 @@ impl<D: Directory> Log<D> {
             low: false,
             spare: None,
             slots: recovered.slots.clone(),
-            cut_in: 0,
+            last_cut_batch: 0,
             buffer: Vec::new(),
             failure: None,
             directory,
@@ -214,7 +214,7 @@ impl<D: Directory> Log<D> {
             low: false,
             spare: None,
             slots: LiteMap::new(),
-            cut_in: 0,
+            last_cut_batch: 0,
             buffer: Vec::new(),
             failure: None,
             directory,
@@ -243,7 +243,7 @@ impl<D: Directory> Log<D> {
         };
         self.reserve(tail.position())?;
         let written = self.file.write_at(self.tail.position(), &self.buffer);
-        if self.buffer.capacity() > BUFFER_KEPT_BYTES {
+        if self.buffer.capacity() > MAX_BUFFER_BYTES {
             self.buffer = Vec::new();
         }
         written.map_err(|error| self.fail(error))?;
@@ -257,7 +257,7 @@ impl<D: Directory> Log<D> {
     /// batches this costs nothing.
     ///
     /// # Errors
-    /// If the file fails, now or in an earlier call. The log is then stopped.
+    /// Fails on an I/O error, now or in an earlier call. The log is then stopped.
     pub fn sync(&mut self) -> Result<u64, LogError> {
         self.check()?;
         if self.durable + 1 < self.tail.next() {
@@ -292,9 +292,6 @@ impl<D: Directory> Log<D> {
     }
 
     /// Allocates the whole reserve again, if the disk now has space.
-    ///
-    /// # Errors
-    /// If the log fails.
     pub(crate) fn check_free_space(&mut self) -> Result<(), LogError> {
         match self.low {
             true => self.reserve(self.tail.position()),
@@ -353,9 +350,9 @@ impl<D: Directory> Log<D> {
         for record in &batch.records {
             match record {
                 Record::Set { slot, value } => drop(self.slots.insert(*slot, value.clone())),
-                Record::Cut { .. } => self.cut_in = batch.number,
+                Record::Cut { .. } => self.last_cut_batch = batch.number,
                 Record::Reset { .. } => {
-                    self.cut_in = batch.number;
+                    self.last_cut_batch = batch.number;
                     self.segments.iter_mut().for_each(|segment| segment.highest = 0);
                 }
                 Record::Append { index, .. } => {
@@ -394,8 +391,7 @@ impl<D: Directory> Log<D> {
     fn open_ahead(&mut self) {
         let due = self.tail.position() >= self.options.segment_bytes / 2;
         if due && self.spare.is_none() && !self.low {
-            // If the file cannot be opened, the log continues in the current one, and tries again
-            // later.
+            // On failure, stay in the current file and retry after the next append.
             self.spare = self.directory.open(&name_of(KIND, self.number() + 1)).ok().flatten();
         }
     }
@@ -443,7 +439,7 @@ impl<D: Directory> Log<D> {
     /// Removes the segments that are no longer needed, oldest first, once the batches that made
     /// them obsolete are durable.
     fn drop_segments(&mut self) {
-        if self.cut_in > self.durable {
+        if self.last_cut_batch > self.durable {
             return;
         }
         let cut = self.tail.first_index();
@@ -491,7 +487,7 @@ fn find<D: Directory>(directory: &D) -> Result<LogFiles<D::File>, LogError> {
              nothing was changed"
         )));
     }
-    let (stale, numbers) = without_stale(numbered(directory, KIND).map_err(LogError::File)?);
+    let (stale, numbers) = split_stale(numbered(directory, KIND).map_err(LogError::File)?);
     let files = numbers.iter().map(|number| open_now(directory, *number));
     let files = files.collect::<Result<Vec<_>, _>>().map_err(LogError::File)?;
     let lengths = files.iter().map(File::len).collect::<Result<Vec<_>, _>>();
@@ -511,7 +507,7 @@ fn find<D: Directory>(directory: &D) -> Result<LogFiles<D::File>, LogError> {
 /// Separates the numbers of removed files from those in use. A crash may restore some removed
 /// files, so there may be gaps, and only the files after the last gap are in use. If a needed file
 /// were missing, its entries would be missing too, and recovery would refuse the log.
-fn without_stale(mut numbers: Vec<u64>) -> (Vec<u64>, Vec<u64>) {
+fn split_stale(mut numbers: Vec<u64>) -> (Vec<u64>, Vec<u64>) {
     let gap = numbers.windows(2).rposition(|pair| pair[0] + 1 != pair[1]);
     let kept = numbers.split_off(gap.map_or(0, |gap| gap + 1));
     (numbers, kept)

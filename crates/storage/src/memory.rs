@@ -17,7 +17,7 @@ pub struct MemDirectory {
 #[derive(Debug, Default)]
 struct Entries {
     files: LiteMap<String, MemFile>,
-    /// The files that were removed since the last one was created. A crash may restore them.
+    /// The files whose removal is not durable yet. A crash may restore them.
     removed: Vec<(String, MemFile)>,
 }
 
@@ -37,14 +37,14 @@ impl MemDirectory {
         directory
     }
 
-    /// The contents that a reader sees.
+    /// The current contents of all files, including unsynced writes.
     #[must_use]
     pub fn image(&self) -> BTreeMap<String, Vec<u8>> {
         let entries = self.entries();
         entries.files.iter().map(|(name, file)| (name.clone(), file.bytes())).collect()
     }
 
-    /// The file of this name, if there is one.
+    /// The file with this name, if it exists.
     #[must_use]
     pub fn file(&self, name: &str) -> Option<MemFile> {
         self.entries().files.get(name).cloned()
@@ -55,12 +55,12 @@ impl MemDirectory {
         let mut entries = self.entries();
         let mut random = Random(if let Crash::Scatter(seed) = crash { seed } else { 0 });
         for (name, file) in std::mem::take(&mut entries.removed) {
-            let back = match crash {
+            let is_restored = match crash {
                 Crash::Keep => false,
                 Crash::Lose | Crash::KeepBytes(_) => true,
                 Crash::Scatter(_) => random.next().is_multiple_of(2),
             };
-            if back {
+            if is_restored {
                 entries.files.entry(name).or_insert(file);
             }
         }
@@ -107,8 +107,8 @@ impl Directory for MemDirectory {
 /// A file in memory. A clone is another handle to the same file, so a test can keep one while a log
 /// uses the other.
 ///
-/// The file remembers its synced state. [`crash`](Self::crash) restores that, and keeps those later
-/// writes that the caller chooses.
+/// The file keeps an undo log of its unsynced changes. [`crash`](Self::crash) rolls them back, and
+/// then replays the part that survives.
 #[derive(Clone, Debug, Default)]
 pub struct MemFile {
     disk: Arc<Mutex<Disk>>,
@@ -140,13 +140,12 @@ struct Change {
 /// The unsynced writes that survive a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Crash {
-    /// None.
+    /// All are lost.
     Lose,
-    /// All, because the process ended but the machine did not. They are still unsynced, and the
-    /// next crash may lose them.
+    /// All survive, as when only the process crashes. They are still unsynced, and the next crash
+    /// may lose them.
     Keep,
-    /// The first bytes, this many in the order of the writes. The last of these writes may be
-    /// incomplete.
+    /// This many bytes survive, in the order of the writes. The last such write may be torn.
     KeepBytes(u64),
     /// A random choice for each sector of each write, drawn from this seed: written, not written,
     /// zeros, or garbage. Disks write in any order.
@@ -189,7 +188,7 @@ impl MemFile {
         self.disk().changes.iter().map(|change| change.new.len() as u64).sum()
     }
 
-    /// Flips one bit in both the current and the synced state, as a decaying disk does.
+    /// Flips one bit in both the current and the synced state, to simulate bit rot.
     pub fn flip(&self, at: u64, bit: u8) {
         if let Some(byte) = self.disk().bytes.get_mut(at as usize) {
             *byte ^= 1 << (bit % 8);
@@ -239,15 +238,15 @@ fn write(bytes: &mut Vec<u8>, at: usize, new: &[u8]) {
     bytes[at..at + new.len()].copy_from_slice(new);
 }
 
-fn keep_bytes(bytes: &mut Vec<u8>, changes: &[Change], mut left: u64) {
+fn keep_bytes(bytes: &mut Vec<u8>, changes: &[Change], mut remaining: u64) {
     for change in changes {
         if let Some(length) = change.new_length {
             bytes.resize(length, 0);
             continue;
         }
-        let kept = change.new.len().min(left as usize);
+        let kept = change.new.len().min(remaining as usize);
         write(bytes, change.at, &change.new[..kept]);
-        left -= kept as u64;
+        remaining -= kept as u64;
         if kept < change.new.len() {
             return;
         }
@@ -279,7 +278,7 @@ fn scatter(bytes: &mut Vec<u8>, changes: &[Change], seed: u64) {
     }
 }
 
-/// A small generator (splitmix64): the same numbers from the same seed everywhere.
+/// A small deterministic random number generator (splitmix64).
 #[derive(Clone, Debug)]
 pub(crate) struct Random(pub(crate) u64);
 
@@ -354,5 +353,5 @@ fn offset(at: u64, count: usize) -> Result<usize, FileError> {
     usize::try_from(at)
         .ok()
         .filter(|at| at.checked_add(count).is_some_and(|end| isize::try_from(end).is_ok()))
-        .ok_or_else(|| FileError::no_space(format!("byte {at} is out of memory's reach")))
+        .ok_or_else(|| FileError::no_space(format!("byte {at} exceeds the address space")))
 }

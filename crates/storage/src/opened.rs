@@ -1,4 +1,4 @@
-//! The open directory of a member: its log, and the store that the log names.
+//! Opens a member's directory: first the log, then the store generation that the log refers to.
 
 use mvcc::base::SharedBase;
 use thiserror::Error;
@@ -33,7 +33,7 @@ pub enum OpenError {
     Store(#[from] FileError),
     /// The log's record of the store is invalid.
     #[error("{0}")]
-    Named(String),
+    InvalidGeneration(String),
 }
 
 impl<D> Opened<D>
@@ -41,19 +41,20 @@ where
     D: Directory + Clone,
     D::File: Send + Sync + 'static,
 {
-    /// Opens a directory, which may be empty. `names` returns the current generation of the store
-    /// from the contents of the log.
+    /// Opens a directory, which may be empty. `generation_of` extracts the store's current generation
+    /// from the recovered log.
     ///
     /// # Errors
-    /// If a file fails or is damaged.
+    /// Fails on an I/O error, or if a file is damaged.
     pub fn open<E: ToString>(
         directory: D,
         log: LogOptions,
         store_worker: StoreWorkerOptions,
-        names: impl FnOnce(&Recovered) -> Result<Option<u64>, E>,
+        generation_of: impl FnOnce(&Recovered) -> Result<Option<u64>, E>,
     ) -> Result<Self, OpenError> {
         let (log, recovered) = Log::open(directory.clone(), log)?;
-        let generation = names(&recovered).map_err(|error| OpenError::Named(error.to_string()))?;
+        let generation = generation_of(&recovered)
+            .map_err(|error| OpenError::InvalidGeneration(error.to_string()))?;
         let (store_worker, base) = StoreWorker::open(directory, store_worker, generation)?;
         Ok(Self { journal: Journal::new(log), store_worker, recovered, base })
     }

@@ -15,8 +15,7 @@ use crate::store_worker::Progress;
 /// Bytes of rows that one job writes.
 const PIECE_BYTES: usize = 1024 * 1024;
 
-/// The size above which the next entry begins a new batch. Even with one more record, a batch is
-/// far below its limit.
+/// The size at which a new batch begins. One more record cannot push a batch near the log's limit.
 const BATCH_BYTES: usize = 1024 * 1024;
 
 /// The contents of a backup.
@@ -25,7 +24,7 @@ pub struct History<R> {
     pub rows: R,
     /// The compact revision; 0 if the store was never compacted.
     pub compact_revision: i64,
-    /// The leases, each with the seconds for which it was granted.
+    /// The id of each lease, and its granted TTL in seconds.
     pub leases: Vec<(i64, i64)>,
 }
 
@@ -49,13 +48,14 @@ pub enum RestoreError {
     NoSpace,
 }
 
-/// Writes a backup to the first generation of a new directory. `records` returns the records for
-/// the log, and gets a digest of the backup. The records after the last entry must name this
-/// generation, because the next start removes all others. `applied_state` is the state of the
-/// store's owner.
+/// Writes a backup to the first generation of a new directory, and then the initial log.
+///
+/// `records` receives a digest of the backup and returns the log's records. Those after the last
+/// entry must refer to the generation, because the next start removes unreferenced generations.
+/// `applied_state` is the node's state, which is saved in the store's summary.
 ///
 /// # Errors
-/// If a file fails, the disk is full, or the backup is not valid.
+/// Fails on an I/O error, a full disk, or an invalid backup.
 pub fn restore<D, R, E>(
     opened: Opened<D>,
     backup: History<R>,
@@ -73,7 +73,7 @@ where
         store_worker.begin(job);
         loop {
             match store_worker.step()? {
-                Progress::Done(Done::Refused(why)) => return Err(RestoreError::Invalid(why)),
+                Progress::Done(Done::Refused(reason)) => return Err(RestoreError::Invalid(reason)),
                 Progress::Done(Done::NoSpace { .. }) => return Err(RestoreError::NoSpace),
                 Progress::Done(_) => return Ok(()),
                 Progress::More => {}
@@ -82,7 +82,7 @@ where
             }
         }
     };
-    let invalid = |why: &dyn ToString| RestoreError::Invalid(why.to_string());
+    let invalid = |reason: &dyn ToString| RestoreError::Invalid(reason.to_string());
     run(Job::Begin { generation: FIRST_GENERATION, from: Source::Peer })?;
     let (mut rows, mut piece_bytes, mut bytes, mut revision) = (Vec::new(), 0, 0, 0);
     let mut checksum = 0;
@@ -126,7 +126,7 @@ fn batches(records: Vec<Record>) -> Vec<Vec<Record>> {
             bytes = 0;
         }
         bytes += record.encoded_bytes();
-        batches.last_mut().expect("there is one").push(record);
+        batches.last_mut().expect("`batches` is never empty").push(record);
     }
     batches
 }

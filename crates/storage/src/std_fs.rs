@@ -22,17 +22,17 @@ impl StdDirectory {
     /// Opens the directory at `path`, which has to exist.
     ///
     /// # Errors
-    /// If the system refuses, or another process has it open.
+    /// Fails if the lock file cannot be opened, or another process holds the lock.
     pub fn open(path: impl AsRef<Path>) -> Result<Self, FileError> {
         let path = path.as_ref().to_path_buf();
         let lock = path.join(LOCK);
-        let refused = |error: io::Error| explain(&lock, "cannot be opened", &error);
-        let file = open_file(&lock).map_err(refused)?;
+        let failed = |error: io::Error| to_file_error(&lock, "cannot be opened", &error);
+        let file = open_file(&lock).map_err(failed)?;
         file.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => {
                 FileError::other(format!("{} is in use by another process", path.display()))
             }
-            TryLockError::Error(error) => refused(error),
+            TryLockError::Error(error) => failed(error),
         })?;
         Ok(Self { path, _lock: file })
     }
@@ -42,11 +42,11 @@ impl Directory for StdDirectory {
     type File = StdFile;
 
     fn names(&self) -> Result<Vec<String>, FileError> {
-        let refused = |error: io::Error| explain(&self.path, "cannot be listed", &error);
+        let failed = |error: io::Error| to_file_error(&self.path, "cannot be listed", &error);
         let mut names = Vec::new();
-        for entry in fs::read_dir(&self.path).map_err(refused)? {
+        for entry in fs::read_dir(&self.path).map_err(failed)? {
             // Names that are not valid Unicode do not belong to this program.
-            names.extend(entry.map_err(refused)?.file_name().into_string().ok());
+            names.extend(entry.map_err(failed)?.file_name().into_string().ok());
         }
         names.retain(|name| name != LOCK);
         Ok(names)
@@ -60,7 +60,7 @@ impl Directory for StdDirectory {
         let path = self.path.join(name);
         match fs::remove_file(&path) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
-                Err(explain(&path, "cannot be removed", &error))
+                Err(to_file_error(&path, "cannot be removed", &error))
             }
             _ => Ok(()),
         }
@@ -82,20 +82,20 @@ impl StdFile {
     /// Opens the file at `path`, which is created if it is missing. Its directory has to exist.
     ///
     /// # Errors
-    /// If the system refuses.
+    /// Fails if the file cannot be opened or created.
     pub fn open(path: impl AsRef<Path>) -> Result<Self, FileError> {
         let path = path.as_ref().to_path_buf();
-        let refused = |error: io::Error| explain(&path, "cannot be opened", &error);
-        let fresh = !path.try_exists().map_err(refused)?;
-        let file = open_file(&path).map_err(refused)?;
+        let failed = |error: io::Error| to_file_error(&path, "cannot be opened", &error);
+        let fresh = !path.try_exists().map_err(failed)?;
+        let file = open_file(&path).map_err(failed)?;
         if fresh {
-            sync_directory(&path).map_err(refused)?;
+            sync_directory(&path).map_err(failed)?;
         }
         Ok(Self { file, path })
     }
 
-    fn explain(&self, what: &str, error: &io::Error) -> FileError {
-        explain(&self.path, what, error)
+    fn to_file_error(&self, problem: &str, error: &io::Error) -> FileError {
+        to_file_error(&self.path, problem, error)
     }
 }
 
@@ -114,7 +114,7 @@ fn grow(file: &fs::File, length: u64) -> io::Result<()> {
     }
 }
 
-fn explain(path: &Path, what: &str, error: &io::Error) -> FileError {
+fn to_file_error(path: &Path, problem: &str, error: &io::Error) -> FileError {
     let kind = match error.kind() {
         ErrorKind::StorageFull | ErrorKind::QuotaExceeded => FileErrorKind::NoSpace,
         _ => FileErrorKind::Other,
@@ -125,7 +125,7 @@ fn explain(path: &Path, what: &str, error: &io::Error) -> FileError {
         }
         _ => "",
     };
-    FileError { kind, text: format!("{} {what}: {error}{advice}", path.display()) }
+    FileError { kind, text: format!("{} {problem}: {error}{advice}", path.display()) }
 }
 
 impl File for StdFile {
@@ -133,14 +133,14 @@ impl File for StdFile {
         loop {
             match self.file.read_at(into, at) {
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                read => return read.map_err(|error| self.explain("cannot be read", &error)),
+                read => return read.map_err(|error| self.to_file_error("cannot be read", &error)),
             }
         }
     }
 
     fn write_at(&self, at: u64, bytes: &[u8]) -> Result<(), FileError> {
         let written = self.file.write_all_at(bytes, at);
-        written.map_err(|error| self.explain("cannot be written", &error))
+        written.map_err(|error| self.to_file_error("cannot be written", &error))
     }
 
     fn set_len(&self, length: u64) -> Result<(), FileError> {
@@ -148,15 +148,15 @@ impl File for StdFile {
             true => grow(&self.file, length),
             false => self.file.set_len(length),
         };
-        resized.map_err(|error| self.explain("cannot be resized", &error))
+        resized.map_err(|error| self.to_file_error("cannot be resized", &error))
     }
 
     fn len(&self) -> Result<u64, FileError> {
         let metadata = self.file.metadata();
-        Ok(metadata.map_err(|error| self.explain("cannot be measured", &error))?.len())
+        Ok(metadata.map_err(|error| self.to_file_error("cannot be measured", &error))?.len())
     }
 
     fn sync(&self) -> Result<(), FileError> {
-        self.file.sync_data().map_err(|error| self.explain("cannot be synced", &error))
+        self.file.sync_data().map_err(|error| self.to_file_error("cannot be synced", &error))
     }
 }

@@ -3,8 +3,8 @@
 //! ```text
 //!  DIR/store-00000003     the current generation
 //!  DIR/store-00000004     the next generation, while it is being filled
-//!  DIR/reserve            zeros: space for the changes in memory when the disk is full. When the
-//!                         current generation is large, this reserve is inside of its file
+//!  DIR/reserve            zeros, released on a full disk so that a flush can still succeed. Once
+//!                         the current generation is large, the reserve moves into its file
 //! ```
 //!
 //! A host with threads runs the worker in a thread of its own, with large steps. A host with a
@@ -23,7 +23,7 @@ use crate::generation::{Change, Generation};
 /// The files of generations are `store-00000001` and so on.
 pub(crate) const KIND: &str = "store";
 
-/// A transaction of a flush has this many times the rows and versions of others. Most layers then
+/// A flush's transaction may be this many times larger than that of other jobs. Most layers then
 /// fit in one transaction, which is fastest. Very large layers take several, because redb writes a
 /// whole transaction at its end.
 const FLUSH_FACTOR: usize = 4;
@@ -32,9 +32,9 @@ const FLUSH_FACTOR: usize = 4;
 /// would have to be synced at the end.
 const UNSYNCED_PIECES_MAX: usize = 64;
 
-/// The estimated growth of the file for each byte of rows: redb's pages have powers of two as
-/// sizes, and overwritten pages are free only after the next change.
-const FILE_PER_ROWS: u64 = 3;
+/// The estimated growth of the file for each byte of rows: redb rounds page sizes up to powers of
+/// two, and frees overwritten pages only after the next change.
+const FILE_BYTES_PER_ROW_BYTE: u64 = 3;
 
 /// The name of the file that reserves disk space.
 const RESERVE: &str = "reserve";
@@ -42,7 +42,7 @@ const RESERVE: &str = "reserve";
 /// The options of a [`StoreWorker`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoreWorkerOptions {
-    /// Memory for the pages of a generation.
+    /// The size of redb's page cache for each generation.
     pub cache_bytes: usize,
     /// The number of rows or versions that one step reads or writes.
     pub step_rows: usize,
@@ -79,8 +79,8 @@ pub struct StoreWorker<D: Directory> {
     reserve: Option<D::File>,
     /// Whether the reserve was released because a job has found the disk full.
     reserve_released: bool,
-    /// Whether a job has found the disk full, and redb may not know yet that some pages of the
-    /// current generation are free: those of its reserve, or of a reader that was dropped.
+    /// Whether redb needs an empty commit to free pages after the disk was full: the pages of the
+    /// released reserve, or of a reader that was dropped.
     pages_pending: bool,
 }
 
@@ -94,7 +94,7 @@ struct Store {
 /// The next generation, while it is being filled.
 struct Next {
     store: Store,
-    /// For a copy: its source, and the revision at which it continues.
+    /// If it is a copy of the current generation: the source, and the next revision to copy.
     copy: Option<(SharedBase, Option<Revision>)>,
 }
 
@@ -145,7 +145,7 @@ where
     /// Opens the current generation, if the log names one, and removes all others.
     ///
     /// # Errors
-    /// If a file fails or is damaged.
+    /// Fails on an I/O error, or if the generation's file is missing or damaged.
     pub fn open(
         directory: D,
         options: StoreWorkerOptions,
@@ -185,13 +185,13 @@ where
             base = Some(found);
         }
         for number in numbers.into_iter().filter(|number| Some(*number) != current) {
-            // A crash came before this generation was complete, or before it was removed.
+            // A crash left this generation behind, either incomplete or obsolete.
             store_worker.directory.remove(&name_of(KIND, number))?;
         }
         Ok((store_worker, base))
     }
 
-    /// Begins a job. The previous one has to be done.
+    /// Begins a job. The previous job must be done.
     pub fn begin(&mut self, job: Job) {
         debug_assert!(self.work.is_none(), "one job at a time");
         self.work = Some(Work::Job(job));
@@ -205,7 +205,7 @@ where
     /// Runs one step of the job.
     ///
     /// # Errors
-    /// If a file fails. The contents of the disk are then unknown, and the member must stop.
+    /// Fails on an I/O error. The contents of the disk are then unknown, and the member must stop.
     pub fn step(&mut self) -> Outcome<Progress> {
         let Some(work) = self.work.take() else { return Ok(Progress::Waiting) };
         let fills = work.fills_next();
@@ -219,9 +219,8 @@ where
         match stepped {
             Err(error) if error.kind == FileErrorKind::NoSpace => {
                 self.work = None;
-                // The removal of the next generation frees all of its space, so the reserve can
-                // stay.
-                let base = if fills { None } else { self.give_up_reserve()? };
+                // Removing the next generation frees all of its space, so the reserve can stay.
+                let base = if fills { None } else { self.release_reserve()? };
                 if let Some(next) = self.next.take_if(|_| fills) {
                     // The rows of the next generation no longer match its summary.
                     self.remove(Some(next.store))?;
@@ -236,17 +235,19 @@ where
         match job {
             Job::Flush { generation, layer } => {
                 if self.current.is_none() {
-                    let again = Job::Flush { generation, layer: layer.clone() };
-                    let Some(store) = self.make(generation)? else { return Ok(self.wait(again)) };
+                    let retry = Job::Flush { generation, layer: layer.clone() };
+                    let Some(store) = self.create_generation(generation)? else {
+                        return Ok(self.wait(retry));
+                    };
                     self.current = Some(store);
                 }
-                self.settle()?;
+                self.free_unused_pages()?;
                 self.reserve_ahead(&layer)?;
                 let flush = self.partial_flush.clone().filter(|flush| flush.layer().is(&layer));
                 self.flush_layer(flush.unwrap_or_else(|| Flush::new(layer)), false)
             }
             Job::Purge => {
-                self.settle()?;
+                self.free_unused_pages()?;
                 let store = self.current()?;
                 if !store.summary.wants_purge() {
                     return self.base();
@@ -272,10 +273,10 @@ where
             Job::Switch => {
                 let next = self.next.take().ok_or_else(no_next)?;
                 let old = self.current.replace(next.store);
-                // The old generation, with the first part of the flush, is removed.
+                // A partial flush is lost with the old generation.
                 self.partial_flush = None;
                 let removed = self.remove(old)?;
-                self.keep_reserve()?;
+                self.refill_reserve()?;
                 Ok(removed)
             }
             Job::Abandon => {
@@ -285,17 +286,17 @@ where
         }
     }
 
-    /// After a full disk, lets redb find the free pages of the current generation.
-    fn settle(&mut self) -> Outcome<()> {
+    /// After a full disk, makes redb free the unused pages of the current generation.
+    fn free_unused_pages(&mut self) -> Outcome<()> {
         if self.pages_pending {
-            self.current()?.generation.settle()?;
+            self.current()?.generation.free_unused_pages()?;
             self.pages_pending = false;
         }
         Ok(())
     }
 
     fn start_next(&mut self, generation: u64, from: Source) -> Outcome<Progress> {
-        let Some(store) = self.make(generation)? else {
+        let Some(store) = self.create_generation(generation)? else {
             return Ok(self.wait(Job::Begin { generation, from }));
         };
         let copy = match from {
@@ -310,7 +311,7 @@ where
     }
 
     /// Creates a generation, if the host has opened its file.
-    fn make(&self, number: u64) -> Outcome<Option<Store>> {
+    fn create_generation(&self, number: u64) -> Outcome<Option<Store>> {
         let name = name_of(KIND, number);
         let Some(file) = self.directory.open(&name)? else { return Ok(None) };
         file.set_len(0)?;
@@ -407,9 +408,9 @@ where
             return Ok(self.continue_with(Work::Fill { rows, change }));
         }
         // Most pieces need not be durable at once, because the leader keeps its log until it has
-        // sent the last one.
-        let safe = self.next()?.store.generation.non_durable_commits() >= UNSYNCED_PIECES_MAX;
-        change.commit(None, safe)?;
+        // sent the whole snapshot.
+        let durable = self.next()?.store.generation.non_durable_commits() >= UNSYNCED_PIECES_MAX;
+        change.commit(None, durable)?;
         Ok(Progress::Done(Done::Ready))
     }
 
@@ -438,8 +439,7 @@ where
         let next = self.next()?;
         let (found, expected) = (next.store.summary.bytes, summary.bytes);
         if found != expected {
-            return self
-                .refuse(format!("it has {found} bytes of rows, and should have {expected}"));
+            return self.refuse(format!("it has {found} bytes of rows instead of {expected}"));
         }
         next.store.generation.change()?.commit(Some(&summary), true)?;
         next.store.summary = summary;
@@ -484,7 +484,7 @@ where
         }
         let store = self.current()?;
         let rows = layer.summary(&store.summary).bytes - store.summary.bytes;
-        let length = store.generation.length() + FILE_PER_ROWS * rows;
+        let length = store.generation.length() + FILE_BYTES_PER_ROW_BYTE * rows;
         self.reserve_inside(length)
     }
 
@@ -502,7 +502,7 @@ where
     }
 
     /// Allocates the reserve again after a job, if there is space left.
-    fn keep_reserve(&mut self) -> Outcome<()> {
+    fn refill_reserve(&mut self) -> Outcome<()> {
         let (wanted, length) = (self.options.reserve_bytes, self.current()?.generation.length());
         match self.reserve_inside(length) {
             Err(error) if error.kind != FileErrorKind::NoSpace => return Err(error),
@@ -526,13 +526,13 @@ where
         self.reserve()?.map_or(Ok(()), |reserve| reserve.set_len(0))
     }
 
-    /// Releases the reserve, because the disk is full. Returns the current generation if its file
-    /// held a part of it.
-    fn give_up_reserve(&mut self) -> Outcome<Option<SharedBase>> {
+    /// Releases the reserve, because the disk is full. If it was in the current generation, returns
+    /// a new reader to replace the old reader, which still pins the reserve's pages.
+    fn release_reserve(&mut self) -> Outcome<Option<SharedBase>> {
         self.empty_reserve()?;
         (self.reserve_released, self.pages_pending) = (true, true);
         let Some(store) = &self.current else { return Ok(None) };
-        match store.generation.give_up_reserve() {
+        match store.generation.release_reserve() {
             Ok(true) => store.generation.base(),
             Ok(false) => Ok(None),
             Err(error) if error.kind == FileErrorKind::NoSpace => Ok(None),
@@ -554,7 +554,7 @@ where
     }
 
     fn base(&mut self) -> Outcome<Progress> {
-        self.keep_reserve()?;
+        self.refill_reserve()?;
         let base = self.current()?.generation.base()?;
         let base = base.ok_or_else(|| FileError::other("the store's file lost its summary"))?;
         Ok(Progress::Done(Done::Base(base)))
@@ -579,5 +579,5 @@ where
 /// The error for a missing next generation. The only possible reason is that it was removed because
 /// the disk was full.
 fn no_next() -> FileError {
-    FileError::no_space("the next generation was given up for want of room")
+    FileError::no_space("the next generation was removed because the disk was full")
 }

@@ -12,6 +12,8 @@
 //!           1 byte
 //! ```
 //!
+//! `rows` is the history, `marks` indexes it by key, and `attached` indexes it by lease.
+//!
 //! redb verifies its own checksums only if a file was not closed properly. So each value has a
 //! checksum of its own, which is verified when the value is read.
 
@@ -22,19 +24,19 @@ use mvcc::base::Damage;
 use mvcc::{KeyVersion, Revision};
 use redb::{TableDefinition, TypeName};
 
-/// The type of all tables. With several types the program would contain redb's code several times.
+/// All tables share one type, so that redb's generic code is compiled only once.
 type Definition = TableDefinition<'static, Key, &'static [u8]>;
 
 pub(crate) const ROWS: Definition = TableDefinition::new("rows");
 pub(crate) const VERSIONS: Definition = TableDefinition::new("marks");
-/// The versions of each lease.
+/// The key versions that are attached to each lease.
 pub(crate) const ATTACHED: Definition = TableDefinition::new("attached");
 pub(crate) const METADATA: Definition = TableDefinition::new("about");
 pub(crate) const RESERVE: Definition = TableDefinition::new("reserve");
 
-pub(crate) const ABOUT_SUMMARY: &[u8] = b"summary";
+pub(crate) const SUMMARY_KEY: &[u8] = b"summary";
 /// The key of a value that every change inserts and removes again, so that its commit has space.
-pub(crate) const ABOUT_BALLAST: &[u8] = b"ballast";
+pub(crate) const BALLAST_KEY: &[u8] = b"ballast";
 
 /// The most bytes that a row of the reserve takes in the file.
 pub(crate) const RESERVE_PAGE_BYTES: u64 = 1024 * 1024;
@@ -159,8 +161,8 @@ pub(crate) fn open_row(key: &[u8], sealed: &[u8]) -> Result<(Revision, Bytes), D
     Ok((revision_of(key)?.1, row))
 }
 
-pub(crate) fn damaged(what: &str) -> Damage {
+pub(crate) fn damaged(problem: &str) -> Damage {
     Damage(format!(
-        "the store's file is damaged: {what}. Keep a copy of this directory and replace this member"
+        "the store's file is damaged: {problem}. Keep a copy of this directory and replace this member"
     ))
 }

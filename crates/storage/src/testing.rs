@@ -4,11 +4,11 @@
 //!   `append RECORD…` and its records are as in [`wal::testing`]; `sync`; `status`; `files`.
 //! * `crash lose`, `crash keep`, `crash keep=N` (bytes) and `crash scatter=SEED` simulate a crash
 //!   of the machine, which also closes the log.
-//! * `fault fail|no-space|ignore|torn=N|flip=N` sets a fault of the next call to a file,
-//!   `capacity N|none` the size of the disk. `flip at=N [bit=N] [file=NAME]` damages the last file,
-//!   or the named one, `set_len N` truncates or grows it. `make NAME` creates a file, `lose NAME`
-//!   removes one. `look` allocates the reserve again if there is space, as a host does from time to
-//!   time.
+//! * `fault fail|no-space|ignore|torn=N|flip=N` injects a fault into the next call to a file.
+//!   `capacity N|none` sets the size of the disk.
+//! * `flip at=N [bit=N] [file=NAME]` flips a bit in the last file, or in the named file.
+//!   `set_len N` resizes the last file. `make NAME` creates a file, and `lose NAME` removes it.
+//! * `look` allocates the reserve again if there is space, as a host does periodically.
 
 use std::error::Error;
 use std::fmt::Write as _;
@@ -16,7 +16,7 @@ use std::fmt::Write as _;
 use goldenscript::{ArgumentConsumer, Command, Context, Runner};
 use mvcc::{KeyVersion, Revision};
 
-use crate::tables::{ABOUT_SUMMARY, attached_key, row_key, seal, seal_version, version_key};
+use crate::tables::{SUMMARY_KEY, attached_key, row_key, seal, seal_version, version_key};
 use crate::{
     Crash, Directory as _, Fault, Faults, FaultyDirectory, File as _, Log, LogOptions,
     MemDirectory, MemFile,
@@ -37,7 +37,7 @@ pub const SCRIPTS: &[(&str, &str)] = &[
     ("segments", include_str!("../tests/scripts/segments")),
 ];
 
-/// One entry of each table of a generation, key and then value, by the table's name.
+/// A sample entry of each table in a generation: the table's name, and the encoded key and value.
 #[must_use]
 pub fn entries() -> [(&'static str, Vec<u8>); 4] {
     let at = Revision { main: 1, sub: 2 };
@@ -48,7 +48,7 @@ pub fn entries() -> [(&'static str, Vec<u8>); 4] {
         ("rows", [&row[..], &seal(&row, b"row".into())].concat()),
         ("marks", [&version[..], &seal_version(&version, create_and_version)].concat()),
         ("attached", [&attached[..], &seal(&attached, Vec::new())].concat()),
-        ("about", [ABOUT_SUMMARY, &seal(ABOUT_SUMMARY, b"summary".into())].concat()),
+        ("about", [SUMMARY_KEY, &seal(SUMMARY_KEY, b"summary".into())].concat()),
     ]
 }
 
@@ -156,7 +156,7 @@ impl Script {
             (Some("no-space"), None) => Fault::NoSpace,
             (Some("ignore"), None) => Fault::Ignore,
             (None, Some(("torn", bytes))) => Fault::Torn(bytes.parse()?),
-            (None, Some(("flip", draw))) => Fault::Flip(draw.parse()?),
+            (None, Some(("flip", bit))) => Fault::Flip(bit.parse()?),
             _ => return Err("fault fail, no-space, ignore, torn=N or flip=N".into()),
         });
         Ok(())
@@ -183,7 +183,7 @@ impl Runner for Script {
             }
             "files" => return self.files(),
             "make" => drop(self.directory.open(args.next_pos().ok_or("make what?")?)?),
-            "lose" => self.directory.remove(args.next_pos().ok_or("lose what?")?)?,
+            "lose" => self.directory.remove(args.next_pos().ok_or("lose needs a file name")?)?,
             "flip" => {
                 let at = args.take_key("at").unwrap_or("0").parse()?;
                 let bit = args.take_key("bit").unwrap_or("0").parse()?;

@@ -11,8 +11,8 @@ use storage::{
     MemFile,
 };
 
-/// The number of cases is `PROPTEST_CASES`, or suits a usual test run. The seed of a failed case is
-/// saved beside this file, and is tried first from then on.
+/// `PROPTEST_CASES` overrides the number of cases. The seed of a failed case is saved beside this
+/// file, and is tried first from then on.
 fn config() -> ProptestConfig {
     let cases = std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok());
     ProptestConfig {
@@ -75,9 +75,9 @@ struct Run {
     options: LogOptions,
     log: Option<Log<TestDirectory>>,
     model: Model,
-    promised: usize,
+    synced_batches: usize,
     /// Whether the log was open once, so that its header is synced.
-    begun: bool,
+    has_header: bool,
 }
 
 impl Run {
@@ -88,8 +88,8 @@ impl Run {
             options: OPTIONS,
             log: None,
             model: Model::default(),
-            promised: 0,
-            begun: false,
+            synced_batches: 0,
+            has_header: false,
         }
     }
 
@@ -98,11 +98,11 @@ impl Run {
         match Log::open(self.directory.clone(), self.options) {
             Ok((log, recovered)) => {
                 let count = self.model.prefix(&recovered);
-                assert!(count >= self.promised, "lost: {count} of {}", self.promised);
+                assert!(count >= self.synced_batches, "lost: {count} of {}", self.synced_batches);
                 // Opening the log has synced its contents.
                 self.model.batches.truncate(count);
-                self.promised = count;
-                self.begun = true;
+                self.synced_batches = count;
+                self.has_header = true;
                 self.log = Some(log);
             }
             Err(LogError::File(_) | LogError::NoSpace(_)) => self.log = None,
@@ -110,11 +110,11 @@ impl Run {
         }
     }
 
-    /// The log correctly refuses a file with garbage in place of its header. So a file that was
-    /// never open is not filled with garbage.
+    /// Crashes the machine. Until the header is synced, the crash leaves no garbage, because the
+    /// log rightly rejects a file with a garbage header.
     fn crash(&mut self, crash: Crash) {
         let crash = match crash {
-            Crash::Scatter(seed) if !self.begun => Crash::KeepBytes(seed % 700),
+            Crash::Scatter(seed) if !self.has_header => Crash::KeepBytes(seed % 700),
             crash => crash,
         };
         self.log = None;
@@ -139,8 +139,8 @@ impl Run {
             }
             Step::Sync => match log.sync() {
                 Ok(durable) => {
-                    self.promised = self.model.batches.len();
-                    assert_eq!(durable, self.promised as u64);
+                    self.synced_batches = self.model.batches.len();
+                    assert_eq!(durable, self.synced_batches as u64);
                 }
                 Err(_) => self.log = None,
             },
@@ -169,7 +169,7 @@ proptest! {
 
     #[test]
     fn a_failing_disk_keeps_what_was_synced(steps in steps(), seed: u64) {
-        let mut run = Run::new(Faults::drawn(seed, 200, 6, false));
+        let mut run = Run::new(Faults::random(seed, 200, 6, false));
         for step in &steps {
             run.step(step);
         }
@@ -179,13 +179,12 @@ proptest! {
         prop_assert!(run.log.is_some());
     }
 
-    /// A disk that loses synced data may lose batches, but the rest must have been written in this
-    /// order.
+    /// A disk with silent faults may lose synced batches, but a recovered log is still a prefix.
     #[test]
     fn a_disk_that_loses_synced_data_invents_nothing(steps in steps(), seed: u64) {
         let mut run = Run::new(Faults::default());
         run.open();
-        run.directory.set(Faults::drawn(seed, 200, 10, true));
+        run.directory.set(Faults::random(seed, 200, 10, true));
         for step in steps.iter().filter(|step| !matches!(step, Step::Crash(_))) {
             if run.log.is_some() {
                 run.step(step);
@@ -232,7 +231,7 @@ fn a_write_may_be_torn_at_every_byte() {
     let draft = |fill| vec![Draft::Append { back: 0, bytes: 9, fill }];
     for kept in 0..400 {
         let mut run = Run::new(Faults::default());
-        // Only batches are written, without other segments.
+        // Avoid preallocation and new segments, so that all unsynced bytes belong to batches.
         run.options = LogOptions { preallocate: 4096, segment_bytes: u64::MAX, ..OPTIONS };
         run.open();
         run.step(&Step::Append(draft(1)));
@@ -244,12 +243,12 @@ fn a_write_may_be_torn_at_every_byte() {
         let before = file.unsynced_bytes();
         run.step(&Step::Crash(Crash::KeepBytes(kept)));
         // A batch has 64 bytes, of which the last two are padding, and therefore zeros.
-        let whole = ((kept + 2) / 64).min(before / 64) as usize;
-        assert_eq!(run.promised, 1 + whole, "{kept} of {before} bytes kept");
+        let complete = ((kept + 2) / 64).min(before / 64) as usize;
+        assert_eq!(run.synced_batches, 1 + complete, "{kept} of {before} bytes kept");
         // Batches with the same numbers and other contents. The old ones must not reappear.
         run.step(&Step::Append(draft(9)));
         run.step(&Step::Sync);
         run.step(&Step::Crash(Crash::Lose));
-        assert_eq!(run.promised, 2 + whole);
+        assert_eq!(run.synced_batches, 2 + complete);
     }
 }

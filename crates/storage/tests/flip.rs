@@ -25,7 +25,7 @@ fn draft(number: u8) -> Vec<Draft> {
 /// Opens a log with one bit flipped. If the log is refused, its files must be unchanged.
 fn open_flipped(image: &Image, file: &str, at: usize, bit: u8) -> Option<Recovered> {
     let directory = MemDirectory::with_files(image.clone());
-    directory.file(file).expect("it is there").flip(at as u64, bit);
+    directory.file(file).expect("the file exists").flip(at as u64, bit);
     let flipped = directory.image();
     match Log::open(directory.clone(), LogOptions::new(99, RESERVE)) {
         Ok((_, recovered)) => Some(recovered),
@@ -74,7 +74,7 @@ fn every_flipped_bit_is_detected_or_harmless() {
                 assert!(ends[count] <= at as u64 && (at as u64) < ends[count + 1]);
                 cut += 1;
             } else {
-                assert!(at as u64 >= ends[7], "bit {bit} of byte {at} does not matter");
+                assert!(at as u64 >= ends[7], "bit {bit} of byte {at} went undetected");
             }
         }
     }
@@ -83,8 +83,7 @@ fn every_flipped_bit_is_detected_or_harmless() {
     assert_eq!(cut, (ends[7] - ends[5]) * 8);
 }
 
-/// A segment before others was synced: every flipped bit is detected, except in the zeros at its
-/// end.
+/// Every segment but the last was fully synced, so only flips in its trailing zeros go undetected.
 #[test]
 fn every_flipped_bit_of_an_older_segment_is_detected() {
     let options = LogOptions { log_id: 99, preallocate: 64, reserve: 0, segment_bytes: 200 };

@@ -29,7 +29,7 @@ fn run(store_worker: &mut TestWorker, job: Job) -> Done {
     }
 }
 
-/// Puts `count` values of 10 kB and freezes the changes in memory.
+/// Puts `count` values of 10 kB, and returns the job that flushes them.
 fn fill(store: &mut Store, prefix: &str, count: usize) -> Job {
     for n in 0..count {
         let key = format!("{prefix}{n}").into();
@@ -40,39 +40,39 @@ fn fill(store: &mut Store, prefix: &str, count: usize) -> Job {
 }
 
 fn freeze(store: &mut Store) -> Job {
-    let run = store.freeze(Bytes::new()).expect("nothing is on its way");
-    Job::Flush { generation: 1, layer: run }
+    let layer = store.freeze(Bytes::new()).expect("no flush is in progress");
+    Job::Flush { generation: 1, layer }
 }
 
-fn rest(store: &mut Store, done: Done) {
-    let Done::Base(base) = done else { panic!("not moved: {done:?}") };
+fn install_base(store: &mut Store, done: Done) {
+    let Done::Base(base) = done else { panic!("expected a base: {done:?}") };
     store.replace_base(base);
 }
 
-/// Runs a job, which may first find out that the reserve is gone.
-fn rest_in_the_end(store: &mut Store, store_worker: &mut TestWorker, job: &Job) {
+/// Runs a job and installs its base. Retries once if the job finds the disk full.
+fn run_with_retry(store: &mut Store, store_worker: &mut TestWorker, job: &Job) {
     match run(store_worker, job.clone()) {
         Done::NoSpace { base, .. } => {
             base.into_iter().for_each(|base| store.replace_base(base));
-            rest(store, run(store_worker, job.clone()));
+            install_base(store, run(store_worker, job.clone()));
         }
-        done => rest(store, done),
+        done => install_base(store, done),
     }
 }
 
-/// The disk has no space for any file's name, not even that of the reserve.
+/// No file can be created, not even the reserve.
 #[test]
 fn a_disk_that_is_full_from_the_start_is_reported() {
     let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
     let (mut store_worker, _) =
-        StoreWorker::open(directory.clone(), OPTIONS, None).expect("it is empty");
+        StoreWorker::open(directory.clone(), OPTIONS, None).expect("open an empty directory");
     let mut store = Store::new();
     directory.set_capacity(Some(0));
     let job = fill(&mut store, "a", 10);
     let full = run(&mut store_worker, job.clone());
     assert!(matches!(full, Done::NoSpace { base: None, .. }), "{full:?}");
     directory.set_capacity(None);
-    rest(&mut store, run(&mut store_worker, job));
+    install_base(&mut store, run(&mut store_worker, job));
 }
 
 /// A member that was stopped on a full disk starts on a full disk.
@@ -80,36 +80,36 @@ fn a_disk_that_is_full_from_the_start_is_reported() {
 fn the_reserve_of_the_previous_run_is_freed() {
     let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
     let (mut store_worker, _) =
-        StoreWorker::open(directory.clone(), OPTIONS, None).expect("it is empty");
+        StoreWorker::open(directory.clone(), OPTIONS, None).expect("open an empty directory");
     let mut store = Store::new();
     let job = fill(&mut store, "a", 100);
-    rest(&mut store, run(&mut store_worker, job));
+    install_base(&mut store, run(&mut store_worker, job));
     drop(store_worker);
-    let reserve = || directory.open("reserve").expect("opens").expect("is there").len();
+    let reserve = || directory.open("reserve").expect("opens").expect("an open file").len();
     assert_eq!(reserve(), Ok(OPTIONS.reserve_bytes));
 
     directory.set_capacity(Some(directory.used()));
-    let opened = StoreWorker::open(directory.clone(), OPTIONS, Some(1)).expect("it is there");
+    let opened = StoreWorker::open(directory.clone(), OPTIONS, Some(1)).expect("reopen");
     let mut store_worker = opened.0;
     store.replace_base(opened.1.expect("a base"));
     let job = fill(&mut store, "b", 100);
     let full = run(&mut store_worker, job.clone());
     assert!(matches!(full, Done::NoSpace { base: None, .. }), "{full:?}");
     assert_eq!(reserve(), Ok(0));
-    rest(&mut store, run(&mut store_worker, job));
+    install_base(&mut store, run(&mut store_worker, job));
 }
 
-/// The store's file grows by doubling. A disk has no space for that long before it is full.
+/// The store's file grows by doubling, which fails long before the disk is completely full.
 #[test]
 fn the_reserve_allows_deletions_on_a_full_disk() {
-    for (rounds, ends) in [1, 8, 20, 35].into_iter().flat_map(|n| [(n, false), (n, true)]) {
+    for (rounds, restarts) in [1, 8, 20, 35].into_iter().flat_map(|n| [(n, false), (n, true)]) {
         let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
         let (mut store_worker, _) =
-            StoreWorker::open(directory.clone(), OPTIONS, None).expect("it is empty");
+            StoreWorker::open(directory.clone(), OPTIONS, None).expect("open an empty directory");
         let mut store = Store::new();
         for round in 0..rounds {
             let job = fill(&mut store, &format!("a{round}-"), 100);
-            rest(&mut store, run(&mut store_worker, job));
+            install_base(&mut store, run(&mut store_worker, job));
         }
         directory.set_capacity(Some(directory.used()));
         let full = (0..).find_map(|round| {
@@ -119,19 +119,18 @@ fn the_reserve_allows_deletions_on_a_full_disk() {
                 base.into_iter().for_each(|base| store.replace_base(base));
                 return Some((job, round));
             }
-            rest(&mut store, done);
+            install_base(&mut store, done);
             None
         });
-        let (job, more) = full.expect("it is never full");
-        if ends {
+        let (job, more) = full.expect("the disk fills up");
+        if restarts {
             // The next run starts with the files of this one.
             drop(store_worker);
-            let opened =
-                StoreWorker::open(directory.clone(), OPTIONS, Some(1)).expect("it is there");
+            let opened = StoreWorker::open(directory.clone(), OPTIONS, Some(1)).expect("reopen");
             store.replace_base(opened.1.expect("a base"));
             store_worker = opened.0;
         }
-        rest_in_the_end(&mut store, &mut store_worker, &job);
+        run_with_retry(&mut store, &mut store_worker, &job);
 
         let delete =
             DeleteRangeRequest { key: "a".into(), range_end: "c".into(), ..Default::default() };
@@ -139,15 +138,15 @@ fn the_reserve_allows_deletions_on_a_full_disk() {
         assert_eq!(deleted, 100 * (rounds + more + 1));
         store.compact(store.revision()).expect("compacts");
         let job = freeze(&mut store);
-        rest(&mut store, run(&mut store_worker, job));
+        install_base(&mut store, run(&mut store_worker, job));
         while store.base().expect("a base").summary().wants_purge() {
             let done = run(&mut store_worker, Job::Purge);
-            rest(&mut store, done);
+            install_base(&mut store, done);
         }
         // The freed space is enough for as many rows again, and for the reserve.
         for round in 0..2 {
             let job = fill(&mut store, &format!("c{round}-"), 75);
-            rest(&mut store, run(&mut store_worker, job));
+            install_base(&mut store, run(&mut store_worker, job));
         }
     }
 }

@@ -21,7 +21,7 @@ impl Temporary {
 
 impl Drop for Temporary {
     fn drop(&mut self) {
-        // A directory that remains does no harm.
+        // A leftover directory is harmless.
         let _ = fs::remove_dir_all(&self.0);
     }
 }
@@ -40,14 +40,14 @@ fn a_log_is_recovered() {
         let (mut log, recovered) = Log::open(open(), options).expect("a log");
         assert_eq!(recovered.next, start * 10 + 1);
         for number in recovered.next..recovered.next + 10 {
-            log.append(&batch(number)).expect("room");
+            log.append(&batch(number)).expect("append");
         }
         assert_eq!(log.sync(), Ok(start * 10 + 10));
     }
-    let mut names = open().names().expect("it can be listed");
+    let mut names = open().names().expect("list the files");
     names.sort();
     assert_eq!(names, ["log-00000001", "log-00000002", "log-00000003"]);
-    // An incomplete write and a flipped bit, in a real file.
+    // Flip a bit in a synced segment.
     let path = directory.0.join(FIRST_FILE);
     let mut bytes = fs::read(&path).expect("a file");
     bytes[100] ^= 4;
@@ -62,13 +62,13 @@ fn a_log_is_recovered() {
 fn a_directory_has_one_owner() {
     let directory = Temporary::new("owner");
     let first = StdDirectory::open(&directory.0).expect("a directory");
-    let error = StdDirectory::open(&directory.0).expect_err("it is taken");
+    let error = StdDirectory::open(&directory.0).expect_err("the directory is locked");
     assert!(error.text.ends_with("is in use by another process"), "{error}");
     drop(first);
-    let again = StdDirectory::open(&directory.0).expect("it is free again");
+    let again = StdDirectory::open(&directory.0).expect("the lock was released");
     again.open("some").expect("a file");
-    assert_eq!(again.names().expect("it can be listed"), ["some"]);
-    again.remove("some").expect("it is there");
+    assert_eq!(again.names().expect("list the files"), ["some"]);
+    again.remove("some").expect("remove the file");
     again.remove("some").expect("a missing file is not an error");
 }
 
@@ -85,13 +85,13 @@ fn errors_name_the_file() {
 fn reads_and_lengths() {
     let directory = Temporary::new("reads");
     let file = StdFile::open(directory.0.join("file")).expect("a file");
-    file.write_at(5, b"hello").expect("room");
+    file.write_at(5, b"hello").expect("write");
     assert_eq!(file.len(), Ok(10));
     let mut bytes = [9; 8];
     assert_eq!(file.read_at(4, &mut bytes), Ok(6));
     assert_eq!(&bytes[..6], b"\0hello");
     assert_eq!(file.read_at(10, &mut bytes), Ok(0));
-    file.set_len(7).expect("room");
+    file.set_len(7).expect("truncate");
     assert_eq!(file.len(), Ok(7));
-    file.sync().expect("a disk");
+    file.sync().expect("sync");
 }

@@ -22,7 +22,7 @@ const OPTIONS: StoreWorkerOptions = StoreWorkerOptions {
     reserve_bytes: 1 << 20,
 };
 
-/// The number of cases is `PROPTEST_CASES`, or suits a usual test run.
+/// `PROPTEST_CASES` overrides the number of cases.
 fn config() -> ProptestConfig {
     let cases = std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok());
     ProptestConfig {
@@ -41,7 +41,7 @@ enum Write {
         key: u8,
         count: u8,
     },
-    /// This number of puts, which a flush needs several transactions for.
+    /// This many puts, enough that a flush needs several transactions.
     Burst(u8),
     /// Compacts to a revision at this distance from the newest.
     Compact {
@@ -50,7 +50,7 @@ enum Write {
 }
 
 #[derive(Clone, Debug)]
-enum Act {
+enum Action {
     Write(Write),
     /// Begins one of the jobs that are possible now. The number chooses which.
     Begin(u8),
@@ -58,13 +58,13 @@ enum Act {
     Steps(usize),
     /// Limits the free space of the disk to this number of bytes.
     Full(u64),
-    Mend,
-    /// Stops the member in order, even during a job.
+    Unlimited,
+    /// Shuts down cleanly, even during a job, and restarts. For the flag, see [`World::crash`].
     Close(bool),
     Crash(Crash, bool),
 }
 
-fn acts() -> impl Strategy<Value = Vec<Act>> {
+fn actions() -> impl Strategy<Value = Vec<Action>> {
     let write = prop_oneof![
         6 => (0..6_u8, 0..400_usize).prop_map(|(key, bytes)| Write::Put { key, bytes }),
         2 => (0..6_u8, 100_000..500_000_usize).prop_map(|(key, bytes)| Write::Put { key, bytes }),
@@ -78,25 +78,25 @@ fn acts() -> impl Strategy<Value = Vec<Act>> {
         (0..100_000_u64).prop_map(Crash::KeepBytes),
         any::<u64>().prop_map(Crash::Scatter),
     ];
-    let act = prop_oneof![
-        14 => write.prop_map(Act::Write),
-        6 => any::<u8>().prop_map(Act::Begin),
-        12 => (1..30_usize).prop_map(Act::Steps),
-        2 => (0..1_500_000_u64).prop_map(Act::Full),
-        1 => Just(Act::Mend),
-        1 => any::<bool>().prop_map(Act::Close),
-        1 => (crash, any::<bool>()).prop_map(|(crash, newer)| Act::Crash(crash, newer)),
+    let action = prop_oneof![
+        14 => write.prop_map(Action::Write),
+        6 => any::<u8>().prop_map(Action::Begin),
+        12 => (1..30_usize).prop_map(Action::Steps),
+        2 => (0..1_500_000_u64).prop_map(Action::Full),
+        1 => Just(Action::Unlimited),
+        1 => any::<bool>().prop_map(Action::Close),
+        1 => (crash, any::<bool>()).prop_map(|(crash, newer)| Action::Crash(crash, newer)),
     ];
-    prop::collection::vec(act, 1..60)
+    prop::collection::vec(action, 1..60)
 }
 
-fn write(store: &mut Store, what: &Write) {
+fn write(store: &mut Store, op: &Write) {
     let name = |key: u8| Bytes::from(vec![b'a' + key]);
-    match what {
+    match op {
         Write::Put { key, bytes } => {
             let value = Bytes::from(vec![store.revision() as u8; *bytes]);
             let put = PutRequest { key: name(*key), value, ..PutRequest::default() };
-            store.put(&put).expect("it can be written");
+            store.put(&put).expect("write");
         }
         Write::Burst(count) => {
             for at in 0..*count {
@@ -106,7 +106,7 @@ fn write(store: &mut Store, what: &Write) {
         Write::Delete { key, count } => {
             let (key, range_end) = (name(*key), name(key + count));
             let delete = DeleteRangeRequest { key, range_end, prev_kv: false };
-            store.delete_range(&delete).expect("it can be written");
+            store.delete_range(&delete).expect("write");
         }
         Write::Compact { back } => {
             // A compaction that the store refuses is also refused by its twin.
@@ -120,7 +120,7 @@ fn all(revision: i64) -> RangeRequest {
     RangeRequest { key: zero.clone(), range_end: zero, revision, ..RangeRequest::default() }
 }
 
-fn same(store: &Store, twin: &Store) -> Result<(), TestCaseError> {
+fn assert_same(store: &Store, twin: &Store) -> Result<(), TestCaseError> {
     prop_assert_eq!(store.hash(0), twin.hash(0));
     for revision in 1..=twin.revision() {
         prop_assert_eq!(store.range(&all(revision)), twin.range(&all(revision)));
@@ -128,10 +128,10 @@ fn same(store: &Store, twin: &Store) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-/// The number of writes in a base, which its note contains.
-fn count_of(base: &SharedBase) -> usize {
-    let note = base.summary().applied_state.as_ref().try_into().expect("four bytes");
-    u32::from_le_bytes(note) as usize
+/// The number of writes in a base, which this test stores as its applied state.
+fn writes_in(base: &SharedBase) -> usize {
+    let count = base.summary().applied_state.as_ref().try_into().expect("four bytes");
+    u32::from_le_bytes(count) as usize
 }
 
 /// The generation that is to replace the current one.
@@ -152,18 +152,18 @@ struct World {
     /// The current generation, as the log would name it.
     generation: Option<u64>,
     next: Option<Next>,
-    /// A flush that found no disk space.
-    again: Option<Job>,
-    under_way: Option<Job>,
+    /// A flush to retry, because it found the disk full.
+    retry: Option<Job>,
+    running: Option<Job>,
     /// The number of writes in a durable base.
-    promised: usize,
+    durable_writes: usize,
 }
 
 impl World {
     fn new() -> Self {
         let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
         let (store_worker, _) =
-            StoreWorker::open(directory.clone(), OPTIONS, None).expect("it is empty");
+            StoreWorker::open(directory.clone(), OPTIONS, None).expect("open an empty directory");
         Self {
             directory,
             store_worker,
@@ -172,64 +172,64 @@ impl World {
             writes: Vec::new(),
             generation: None,
             next: None,
-            again: None,
-            under_way: None,
-            promised: 0,
+            retry: None,
+            running: None,
+            durable_writes: 0,
         }
     }
 
-    fn act(&mut self, act: &Act) -> Result<(), TestCaseError> {
-        match act {
-            Act::Write(what) => {
-                write(&mut self.store, what);
-                write(&mut self.twin, what);
-                self.writes.push(what.clone());
+    fn apply(&mut self, action: &Action) -> Result<(), TestCaseError> {
+        match action {
+            Action::Write(op) => {
+                write(&mut self.store, op);
+                write(&mut self.twin, op);
+                self.writes.push(op.clone());
             }
-            Act::Begin(draw) if self.under_way.is_none() => {
-                if let Some(job) = self.job(*draw) {
+            Action::Begin(choice) if self.running.is_none() => {
+                if let Some(job) = self.job(*choice) {
                     self.begin(job);
                 }
             }
-            Act::Begin(_) => {}
-            Act::Steps(count) => {
+            Action::Begin(_) => {}
+            Action::Steps(count) => {
                 for _ in 0..*count {
                     self.step()?;
                 }
             }
-            Act::Full(free_space) => {
+            Action::Full(free_space) => {
                 let used = self.directory.used();
                 self.directory.set_capacity(Some(used + free_space));
             }
-            Act::Mend => self.directory.set_capacity(None),
-            Act::Close(newer) => {
+            Action::Unlimited => self.directory.set_capacity(None),
+            Action::Close(newer) => {
                 // No reader is left, so the file is closed.
                 self.store = Store::new();
                 self.store_worker = Self::new().store_worker;
                 self.one_header_is_enough()?;
                 self.crash(Crash::Keep, *newer)?;
             }
-            Act::Crash(crash, newer) => self.crash(*crash, *newer)?,
+            Action::Crash(crash, newer) => self.crash(*crash, *newer)?,
         }
         Ok(())
     }
 
     /// A job that is possible now.
-    fn job(&mut self, draw: u8) -> Option<Job> {
+    fn job(&mut self, choice: u8) -> Option<Job> {
         // A complete copy replaces the current generation before any other job.
         if let Some(Next::Finished(_)) = self.next {
             return Some(Job::Switch);
         }
-        match (draw % 5, self.generation, self.next) {
+        match (choice % 5, self.generation, self.next) {
             (0, Some(current), None) => {
                 Some(Job::Begin { generation: current + 1, from: Source::Here })
             }
             // Nothing is purged while there is a copy.
             (1, Some(_), None) => Some(Job::Purge),
-            (0, _, Some(_)) if draw > 200 => Some(Job::Abandon),
+            (0, _, Some(_)) if choice > 200 => Some(Job::Abandon),
             (0 | 1, _, Some(_)) => Some(Job::Copy),
-            _ => self.again.take().or_else(|| {
-                let note = Bytes::copy_from_slice(&(self.writes.len() as u32).to_le_bytes());
-                let layer = self.store.freeze(note)?;
+            _ => self.retry.take().or_else(|| {
+                let count = Bytes::copy_from_slice(&(self.writes.len() as u32).to_le_bytes());
+                let layer = self.store.freeze(count)?;
                 Some(Job::Flush { generation: self.generation.unwrap_or(1), layer })
             }),
         }
@@ -242,28 +242,28 @@ impl World {
             (Job::Switch, Some(Next::Finished(next))) => self.next = Some(Next::Switching(next)),
             _ => {}
         }
-        self.under_way = Some(job.clone());
+        self.running = Some(job.clone());
         self.store_worker.begin(job);
     }
 
     fn step(&mut self) -> Result<(), TestCaseError> {
-        if self.under_way.is_none() {
+        if self.running.is_none() {
             return Ok(());
         }
         let progress = self.store_worker.step();
         let progress = progress.map_err(|error| TestCaseError::fail(error.to_string()))?;
         let Progress::Done(done) = progress else { return Ok(()) };
-        let job = self.under_way.take();
+        let job = self.running.take();
         match done {
             Done::Base(base) => {
                 self.generation = self.generation.or(Some(1));
-                prop_assert!(count_of(&base) >= self.promised);
-                self.promised = count_of(&base);
+                prop_assert!(writes_in(&base) >= self.durable_writes);
+                self.durable_writes = writes_in(&base);
                 self.store.replace_base(base);
             }
             Done::Copied { all: true } => self.begin(Job::Finish { summary: None }),
             Done::Finished(base) => {
-                let Some(Next::Filling(next)) = self.next else { panic!("what is finished?") };
+                let Some(Next::Filling(next)) = self.next else { panic!("no copy in progress") };
                 self.next = Some(Next::Finished(next));
                 prop_assert_eq!(base.summary(), self.store.base().expect("a base").summary());
                 self.store.replace_base(base);
@@ -280,7 +280,7 @@ impl World {
                     self.store.replace_base(base);
                 }
                 match job {
-                    Some(job @ Job::Flush { .. }) => self.again = Some(job),
+                    Some(job @ Job::Flush { .. }) => self.retry = Some(job),
                     Some(Job::Purge) | None => {}
                     // The generation that was being filled is removed.
                     Some(_) => self.next = None,
@@ -298,19 +298,25 @@ impl World {
         let name = format!("store-{generation:08}");
         for copy in [100, 8192 + 100] {
             let directory = MemDirectory::with_files(self.directory.inner().image());
-            directory.file(&name).expect("it is there").flip(copy, 1);
+            directory.file(&name).expect("the file exists").flip(copy, 1);
             let opened = std::panic::catch_unwind(|| {
                 let directory = FaultyDirectory::new(directory, Faults::default());
                 let opened = StoreWorker::open(directory, OPTIONS, Some(generation));
-                opened.map(|(_, base)| base.map(|base| count_of(&base)))
+                opened.map(|(_, base)| base.map(|base| writes_in(&base)))
             });
             let count = opened.ok().and_then(Result::ok).flatten();
-            prop_assert!(count >= Some(self.promised), "{:?} of {}", count, self.promised);
+            prop_assert!(
+                count >= Some(self.durable_writes),
+                "{:?} of {}",
+                count,
+                self.durable_writes
+            );
         }
         Ok(())
     }
 
-    /// Crashes and restarts the machine. If a copy is complete, the log may name either generation.
+    /// Crashes and restarts the machine. If a copy is complete, the log may name either generation;
+    /// `newer` chooses the copy.
     fn crash(&mut self, crash: Crash, newer: bool) -> Result<(), TestCaseError> {
         if let Some(Next::Switching(next)) = self.next {
             self.generation = Some(next);
@@ -324,19 +330,24 @@ impl World {
         let (store_worker, base) =
             opened.map_err(|error| TestCaseError::fail(error.to_string()))?;
         self.store_worker = store_worker;
-        (self.next, self.again, self.under_way) = (None, None, None);
-        let mut moved = 0;
+        (self.next, self.retry, self.running) = (None, None, None);
+        let mut flushed = 0;
         self.store = Store::new();
         if let Some(base) = base {
-            moved = count_of(&base);
+            flushed = writes_in(&base);
             self.store = Store::on(base);
         }
-        prop_assert!(moved >= self.promised, "{} of {} are left", moved, self.promised);
+        prop_assert!(
+            flushed >= self.durable_writes,
+            "{} of {} are left",
+            flushed,
+            self.durable_writes
+        );
         // The log restores the later writes.
-        for what in &self.writes[moved..] {
-            write(&mut self.store, what);
+        for op in &self.writes[flushed..] {
+            write(&mut self.store, op);
         }
-        same(&self.store, &self.twin)
+        assert_same(&self.store, &self.twin)
     }
 }
 
@@ -344,22 +355,22 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn jobs_do_not_change_what_reads_return(acts in acts()) {
+    fn jobs_do_not_change_what_reads_return(actions in actions()) {
         let mut world = World::new();
-        for act in &acts {
-            world.act(act)?;
+        for action in &actions {
+            world.apply(action)?;
         }
-        same(&world.store, &world.twin)?;
-        world.act(&Act::Crash(Crash::Lose, true))?;
+        assert_same(&world.store, &world.twin)?;
+        world.apply(&Action::Crash(Crash::Lose, true))?;
     }
 
     /// A snapshot in pieces gives the same store.
     #[test]
-    fn a_snapshot_is_received_whole(acts in acts(), bytes in 1..2000_usize) {
+    fn a_snapshot_is_received_whole(actions in actions(), bytes in 1..2000_usize) {
         let mut world = World::new();
-        let full = |act: &&Act| !matches!(act, Act::Full(_));
-        for act in acts.iter().filter(full) {
-            world.act(act)?;
+        let not_full = |action: &&Action| !matches!(action, Action::Full(_));
+        for action in actions.iter().filter(not_full) {
+            world.apply(action)?;
         }
         let Some(base) = world.store.base().cloned() else { return Ok(()) };
         let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
@@ -368,7 +379,7 @@ proptest! {
         let mut run = |job| {
             store_worker.begin(job);
             loop {
-                if let Progress::Done(done) = store_worker.step().expect("it can be written") {
+                if let Progress::Done(done) = store_worker.step().expect("a step") {
                     return done;
                 }
             }
@@ -376,7 +387,7 @@ proptest! {
         run(Job::Begin { generation: 1, from: Source::Peer });
         let mut next = Some(Revision::first(0));
         while let Some(from) = next {
-            let piece = piece::read_piece(&*base, from, bytes).expect("it can be read");
+            let piece = piece::read_piece(&*base, from, bytes).expect("read a piece");
             next = piece.next;
             let done = run(Job::Fill(piece.rows));
             prop_assert!(matches!(done, Done::Ready), "{:?}", done);
@@ -385,7 +396,7 @@ proptest! {
         let done = run(Job::Finish { summary: Some(summary.clone()) });
         let Done::Finished(arrived) = done else { return Err(TestCaseError::fail("no base")) };
         prop_assert_eq!(arrived.summary(), &summary);
-        same(&Store::on(arrived), &Store::on(base.clone()))?;
+        assert_same(&Store::on(arrived), &Store::on(base.clone()))?;
 
         // An incomplete snapshot is refused.
         run(Job::Switch);
@@ -397,10 +408,10 @@ proptest! {
 
 impl World {
     /// Begins a job and runs it to its end. Returns the number of steps.
-    fn complete(&mut self, draw: u8) -> usize {
-        self.act(&Act::Begin(draw)).expect("it begins");
+    fn complete(&mut self, choice: u8) -> usize {
+        self.apply(&Action::Begin(choice)).expect("begin the job");
         let mut steps = 0;
-        while self.under_way.is_some() {
+        while self.running.is_some() {
             self.step().expect("a step");
             steps += 1;
         }
@@ -413,35 +424,35 @@ impl World {
 fn a_flush_without_disk_space_continues_in_its_generation() {
     let (burst, mut world) = (Write::Burst(200), World::new());
     let large = Write::Put { key: 5, bytes: 3_000_000 };
-    for what in [Write::Put { key: 0, bytes: 10 }, burst.clone()] {
-        world.act(&Act::Write(what)).expect("it can be written");
+    for op in [Write::Put { key: 0, bytes: 10 }, burst.clone()] {
+        world.apply(&Action::Write(op)).expect("write");
         world.complete(4);
     }
-    for what in [burst, large] {
-        world.act(&Act::Write(what)).expect("it can be written");
+    for op in [burst, large] {
+        world.apply(&Action::Write(op)).expect("write");
     }
-    world.act(&Act::Full(0)).expect("a full disk");
+    world.apply(&Action::Full(0)).expect("a full disk");
     // The worker releases the reserve and continues up to the large value. Later attempts fail
     // there at once.
     let tries = [0; 4].map(|_| world.complete(4));
-    assert!(world.again.is_some(), "there is no room for the large value");
-    assert_eq!(world.promised, 2, "nothing of it has arrived");
-    let longest = tries.into_iter().max().expect("there are some");
-    assert!(tries[3] == tries[2] && tries[2] < longest, "from the front again: {tries:?}");
+    assert!(world.retry.is_some(), "there is no room for the large value");
+    assert_eq!(world.durable_writes, 2, "none of the layer is visible");
+    let longest = tries.into_iter().max().expect("four attempts");
+    assert!(tries[3] == tries[2] && tries[2] < longest, "the flush restarted: {tries:?}");
 
     // A copy of the flushed part replaces the generation. Then there is space, and the whole layer
     // must be flushed there.
-    world.act(&Act::Mend).expect("room");
+    world.apply(&Action::Unlimited).expect("lift the limit");
     world.complete(0);
     while world.next == Some(Next::Filling(2)) {
         world.complete(0);
     }
     world.complete(0);
     assert_eq!(world.generation, Some(2), "the copy has taken over");
-    assert!(world.complete(4) > longest, "from the front, as none of it is in the copy");
-    assert_eq!(world.promised, 4, "all has arrived");
-    same(&world.store, &world.twin).expect("the same");
-    world.act(&Act::Crash(Crash::Lose, true)).expect("the same after a crash");
+    assert!(world.complete(4) > longest, "the flush restarts, as the copy has none of it");
+    assert_eq!(world.durable_writes, 4, "all writes are durable");
+    assert_same(&world.store, &world.twin).expect("the stores match");
+    world.apply(&Action::Crash(Crash::Lose, true)).expect("the stores match after a crash");
 }
 
 /// Flips the bits of a small store's file. Each value that is read must be correct, or refused.
@@ -449,18 +460,18 @@ fn a_flush_without_disk_space_continues_in_its_generation() {
 fn a_flipped_bit_is_never_read_as_other_data() {
     let mut world = World::new();
     for key in 0..6 {
-        world.act(&Act::Write(Write::Put { key, bytes: 30 })).expect("it can be written");
+        world.apply(&Action::Write(Write::Put { key, bytes: 30 })).expect("write");
     }
-    world.act(&Act::Begin(4)).expect("a move");
-    world.act(&Act::Steps(100)).expect("steps");
-    assert_eq!(world.promised, 6);
-    let (image, right) = (world.directory.inner().image(), world.twin.range(&all(0)));
+    world.apply(&Action::Begin(4)).expect("begin a flush");
+    world.apply(&Action::Steps(100)).expect("steps");
+    assert_eq!(world.durable_writes, 6);
+    let (image, expected) = (world.directory.inner().image(), world.twin.range(&all(0)));
     let name = "store-00000001";
     let mut noticed = 0;
     // Tests one bit of every 97th byte, because most of the file is unused.
     for at in (0..image[name].len()).step_by(97) {
         let directory = MemDirectory::with_files(image.clone());
-        directory.file(name).expect("it is there").flip(at as u64, (at % 8) as u8);
+        directory.file(name).expect("the file exists").flip(at as u64, (at % 8) as u8);
         let read = std::panic::catch_unwind(|| {
             let directory = FaultyDirectory::new(directory, Faults::default());
             let (store_worker, base) = StoreWorker::open(directory, OPTIONS, Some(1)).ok()?;
@@ -469,9 +480,9 @@ fn a_flipped_bit_is_never_read_as_other_data() {
             found
         });
         match read {
-            Ok(Some(found)) => assert_eq!(Ok(found), right, "byte {at}"),
+            Ok(Some(found)) => assert_eq!(Ok(found), expected, "byte {at}"),
             Ok(None) | Err(_) => noticed += 1,
         }
     }
-    assert!(noticed > 3, "{noticed} were noticed");
+    assert!(noticed > 3, "only {noticed} flips were detected");
 }

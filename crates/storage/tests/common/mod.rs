@@ -8,8 +8,8 @@ use wal::{Batch, Record, Recovered};
 /// The values of slots, and the entries with their indexes.
 pub(crate) type State = (BTreeMap<u8, Bytes>, Vec<(u64, Bytes)>);
 
-/// A record without its index, which the model computes. An entry is appended `back` entries below
-/// the end.
+/// A record whose index is given relative to the end of the log. The model computes the absolute
+/// index: an `Append` with `back` > 0 overwrites that many entries.
 #[derive(Clone, Debug)]
 pub(crate) enum Draft {
     Append {
