@@ -89,19 +89,19 @@ pub(crate) async fn shared_by_tabs(name: &str, make: impl Fn() -> String) -> Str
 }
 
 /// Writes an item to local storage. Errors are ignored.
-pub(crate) fn keep(name: &str, text: &str) {
+pub(crate) fn set_local(name: &str, text: &str) {
     if let Some(storage) = window().local_storage().ok().flatten() {
         let _ = storage.set_item(name, text);
     }
 }
 
 /// Reads an item from local storage.
-pub(crate) fn kept(name: &str) -> Option<String> {
+pub(crate) fn get_local(name: &str) -> Option<String> {
     window().local_storage().ok().flatten()?.get_item(name).ok()?
 }
 
 /// Writes or removes an item of session storage, which lasts until the tab is closed.
-pub(crate) fn keep_in_tab(name: &str, text: Option<&str>) {
+pub(crate) fn set_session(name: &str, text: Option<&str>) {
     let Some(storage) = window().session_storage().ok().flatten() else { return };
     // If this fails, the next page in this tab starts without the item.
     let _ = match text {
@@ -111,12 +111,12 @@ pub(crate) fn keep_in_tab(name: &str, text: Option<&str>) {
 }
 
 /// Reads an item from session storage.
-pub(crate) fn kept_in_tab(name: &str) -> Option<String> {
+pub(crate) fn get_session(name: &str) -> Option<String> {
     window().session_storage().ok().flatten()?.get_item(name).ok()?
 }
 
 /// Asks the browser not to evict this site's data.
-pub(crate) async fn ask_to_keep() {
+pub(crate) async fn request_persistence() {
     // `persisted` reports whether the browser has agreed.
     let _ = call_storage_manager("persist").await;
 }
@@ -127,7 +127,7 @@ pub(crate) async fn persisted() -> Option<bool> {
 }
 
 /// The usage and the quota of this site in bytes, if the browser reports them.
-pub(crate) async fn bytes() -> Option<(u64, u64)> {
+pub(crate) async fn usage_and_quota() -> Option<(u64, u64)> {
     let estimate = call_storage_manager("estimate").await.ok()?;
     let bytes = |name| js::get(&estimate, name).as_f64().map(|bytes| bytes as u64);
     Some((bytes("usage")?, bytes("quota")?))

@@ -20,7 +20,7 @@ impl Page {
     /// browser.
     pub(crate) async fn change_folder(self, function: &str) -> Result<(), String> {
         if let Some(name) = folder::call(function, &self.address().cluster).await?.as_string() {
-            storage::keep(&self.folder_storage_key(), &name);
+            storage::set_local(&self.folder_storage_key(), &name);
             self.broadcast(&TabMessage::Archive);
             self.folder_changed();
         }
@@ -33,7 +33,7 @@ impl Page {
 
     /// Loads the chosen folder from local storage, and updates the members of this page.
     pub(super) fn folder_changed(self) {
-        self.folder.set(storage::kept(&self.folder_storage_key()).unwrap_or_default());
+        self.folder.set(storage::get_local(&self.folder_storage_key()).unwrap_or_default());
         self.status_lines.set(Vec::new());
         for name in self.lifecycles.get_untracked().keys() {
             self.send_to_worker(name, &ToWorker::Archive(self.archives()));

@@ -55,7 +55,11 @@ pub(crate) struct Branch {
 impl Branch {
     /// The branches that are saved in this browser.
     pub(crate) fn kept() -> Vec<Record> {
-        storage::kept(STORAGE_KEY).unwrap_or_default().lines().filter_map(Record::read).collect()
+        storage::get_local(STORAGE_KEY)
+            .unwrap_or_default()
+            .lines()
+            .filter_map(Record::read)
+            .collect()
     }
 
     /// Opens the branch that the page's URL names, or creates a new one.
@@ -260,7 +264,7 @@ impl Branch {
         let (mut records, own) = (Self::kept(), self.record.get_untracked());
         records.retain(|record| record.name != own.name);
         records.extend(self.is_kept.get_untracked().then_some(own));
-        storage::keep(STORAGE_KEY, &records.iter().map(Record::line).collect::<String>());
+        storage::set_local(STORAGE_KEY, &records.iter().map(Record::line).collect::<String>());
     }
 }
 

@@ -21,7 +21,7 @@ impl Page {
     /// next one.
     pub(super) fn remember_ended(self) {
         let name = format!("kvorum/{}/in-memory", self.address().cluster);
-        let ended = storage::kept_in_tab(&name).and_then(|id| id.parse().ok());
+        let ended = storage::get_session(&name).and_then(|id| id.parse().ok());
         self.ended.set_value(ended.map(ClusterId));
         Effect::new(move |_| {
             let is_in_memory = |name: &String| {
@@ -30,7 +30,7 @@ impl Page {
             // A page that is being left has no members any more. The stored id must stay then.
             if self.lifecycles.with(|lifecycles| !lifecycles.is_empty()) {
                 let ends = self.cluster_id().filter(|_| self.names().iter().all(is_in_memory));
-                storage::keep_in_tab(&name, ends.map(|id| id.0.to_string()).as_deref());
+                storage::set_session(&name, ends.map(|id| id.0.to_string()).as_deref());
             }
         });
     }

@@ -65,16 +65,16 @@ impl Page {
     pub(crate) fn go_to(self, address: &str) {
         let login = self.credentials().zip(self.login.user.get_untracked());
         let login = login.map(|(credentials, user)| format!("{} {user}", credentials.token));
-        storage::keep_in_tab(STORAGE_KEY, login.as_deref());
+        storage::set_session(STORAGE_KEY, login.as_deref());
         // This fails only if the page is being closed.
         let _ = window().location().set_href(address);
     }
 
     /// Takes the token that the previous page has handed over, and removes it from the storage.
     pub(super) fn take_login(self) {
-        let login = storage::kept_in_tab(STORAGE_KEY).unwrap_or_default();
+        let login = storage::get_session(STORAGE_KEY).unwrap_or_default();
         if let Some((token, user)) = login.split_once(' ') {
-            storage::keep_in_tab(STORAGE_KEY, None);
+            storage::set_session(STORAGE_KEY, None);
             self.login.user.set(Some(user.into()));
             self.ask_as(Some(Credentials::token(token.into())));
         }

@@ -20,7 +20,7 @@ impl Page {
         self.quota.set(Some(StorageEstimate::default()));
         spawn_local(async move {
             // If the browser prompts the user, this waits for the user's answer.
-            storage::ask_to_keep().await;
+            storage::request_persistence().await;
             self.estimate_storage().await;
         });
         spawn_local(async move {
@@ -39,7 +39,7 @@ impl Page {
     async fn estimate_storage(self) {
         let expires = quota::expires(&visit::browser());
         let quota = StorageEstimate {
-            bytes: storage::bytes().await,
+            bytes: storage::usage_and_quota().await,
             persisted: storage::persisted().await,
             expires,
         };

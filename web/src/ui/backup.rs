@@ -19,7 +19,7 @@ pub(super) struct Backups {
 
 impl Backups {
     pub(super) fn new(page: Page) -> Self {
-        let offered = RwSignal::new(storage::kept(&storage_key(page)));
+        let offered = RwSignal::new(storage::get_local(&storage_key(page)));
         Self { page, terminal_input: expect_context(), offered }
     }
 
@@ -30,7 +30,7 @@ impl Backups {
     }
 
     fn remember(self, offered: String) {
-        storage::keep(&storage_key(self.page), &offered);
+        storage::set_local(&storage_key(self.page), &offered);
         self.offered.set(Some(offered));
     }
 

@@ -34,7 +34,7 @@ pub struct Lessons {
 impl Lessons {
     /// Creates the lessons about this cluster, which use these facts.
     pub fn new(stage: Stage, facts: Signal<Facts>) -> Self {
-        let finished = storage::kept(FINISHED_STORAGE_KEY).unwrap_or_default();
+        let finished = storage::get_local(FINISHED_STORAGE_KEY).unwrap_or_default();
         Self {
             stage,
             shown: RwSignal::default(),
@@ -80,7 +80,7 @@ impl Lessons {
         self.finished.update(|finished| {
             if !finished.contains(&file) {
                 finished.push(file);
-                storage::keep(FINISHED_STORAGE_KEY, &finished.join("\n"));
+                storage::set_local(FINISHED_STORAGE_KEY, &finished.join("\n"));
             }
         });
     }
