@@ -13,7 +13,7 @@ use super::js;
 const SCRIPT: &str = "offline.js";
 
 /// Installs the service worker, if the browser supports it.
-pub(crate) async fn keep_site() {
+pub(crate) async fn install() {
     // Without a service worker the page works as long as its host can be reached.
     drop(register().await);
 }

@@ -41,12 +41,12 @@ pub(crate) fn is_local() -> bool {
     matches!(&*host, "localhost" | "[::1]") || host.starts_with("127.")
 }
 
-pub(crate) fn browser() -> String {
+pub(crate) fn user_agent() -> String {
     window().navigator().user_agent().unwrap_or_default()
 }
 
 /// Whether the primary pointer is a finger.
-pub(crate) fn by_touch() -> bool {
+pub(crate) fn is_touch_device() -> bool {
     matches("(pointer: coarse)")
 }
 

@@ -222,7 +222,8 @@ impl Page {
             time::sleep(backoff::HUB.jittered_ms(failures, time::random())).await;
             // Firefox delays new WebSockets after each failed one, by up to a minute. So in Firefox
             // the server is probed by HTTP first.
-            let probes_first = visit::browser().contains("Firefox") && self.address().hub.is_none();
+            let probes_first =
+                visit::user_agent().contains("Firefox") && self.address().hub.is_none();
             let is_back = !probes_first || !build::is_server_down().await;
             if self.hub.with_value(|hub| hub.link_number == link_number) {
                 if is_back { self.connect() } else { self.link_lost(0) }

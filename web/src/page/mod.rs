@@ -243,7 +243,7 @@ impl Page {
             page.start_members();
         }
         if source == Source::Static {
-            spawn_local(offline::keep_site());
+            spawn_local(offline::install());
         }
         page
     }

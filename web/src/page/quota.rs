@@ -37,7 +37,7 @@ impl Page {
     }
 
     async fn estimate_storage(self) {
-        let expires = quota::expires(&visit::browser());
+        let expires = quota::expires(&visit::user_agent());
         let quota = StorageEstimate {
             bytes: storage::usage_and_quota().await,
             persisted: storage::persisted().await,

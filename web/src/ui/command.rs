@@ -32,7 +32,7 @@ pub(super) fn Command(command: String) -> impl IntoView {
     let terminal_input = expect_context::<TerminalInput>();
     let endpoint = if is_reached_by_shells() { endpoint() } else { String::new() };
     let shown = format!("etcdctl {endpoint}{command}");
-    let can_copy = is_reached_by_shells() && clipboard::is_there();
+    let can_copy = is_reached_by_shells() && clipboard::is_available();
     let copy = can_copy.then(|| view! { <CopyButton text=shown.clone()/> });
     let name = command.clone();
     view! {

@@ -70,7 +70,7 @@ fn Fields() -> impl IntoView {
         let command = event.ctrl_key() || event.meta_key();
         let one_line = !editor.value.with_untracked(|value| value.contains('\n'));
         let is_plain_enter =
-            !event.shift_key() && !event.is_composing() && !visit::by_touch() && one_line;
+            !event.shift_key() && !event.is_composing() && !visit::is_touch_device() && one_line;
         if event.key() == "Enter" && (is_plain_enter || command) {
             event.prevent_default();
             put(editor);

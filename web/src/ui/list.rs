@@ -60,7 +60,7 @@ pub(super) fn KeyList() -> impl IntoView {
         opened: Memo::new(move |_| {
             editor.basis.with(|basis| basis.as_ref().map(|basis| basis.seen.key.clone()))
         }),
-        row_px: if visit::by_touch() { TOUCH_ROW_PX } else { ROW_PX },
+        row_px: if visit::is_touch_device() { TOUCH_ROW_PX } else { ROW_PX },
         node: NodeRef::new(),
     };
     let ids = Memo::new(move |_| lines.with(|lines| lines.keys().cloned().collect::<Vec<_>>()));
