@@ -9,14 +9,14 @@ use client::Timeouts;
 use leptos::prelude::*;
 
 use super::pages::Pages;
-use super::{PATIENCE, Page};
+use super::{Page, TIMEOUTS};
 use crate::rules::branch::{self, BYTES_MAX};
 use crate::rules::progress::Progress;
 use crate::rules::scope::Scope;
 use crate::rules::text;
 
 /// The server may have to load the whole archive before it answers.
-const ARCHIVE_PATIENCE: Timeouts = Timeouts { within: 10 * 60 * 1000, ..PATIENCE };
+const ARCHIVE_TIMEOUTS: Timeouts = Timeouts { within: 10 * 60 * 1000, ..TIMEOUTS };
 /// The most leases whose TTL is read. The TTL is only displayed: a branch's leases never expire.
 const TTL_READS_MAX: usize = 100;
 /// The TTL of the other leases, and of those that have expired since the copied revision.
@@ -76,7 +76,7 @@ impl KeyCopy {
             let after = self.pairs.last().map(|pair| pair.key.clone()).unwrap_or_default();
             let request =
                 ArchiveRangeRequest { at, prefix: folder.to_owned().into(), after }.into();
-            let answer = self.origin.ask_within(&request, ARCHIVE_PATIENCE).await.result?;
+            let answer = self.origin.ask_within(&request, ARCHIVE_TIMEOUTS).await.result?;
             let Response::ArchiveRange(page) = answer else {
                 return Err(Error::Unavailable("the answer is of another kind".into()));
             };

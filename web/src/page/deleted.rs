@@ -5,7 +5,7 @@ use api::kv::{DeleteRangeRequest, KeyValue};
 use api::session::{Request, Response};
 use leptos::prelude::*;
 
-use super::{PATIENCE, Page};
+use super::{Page, TIMEOUTS};
 use crate::browser::time;
 use crate::rules::outcome::{Answered, Outcome, PendingRequest};
 use crate::rules::undo::{self, Step};
@@ -42,7 +42,7 @@ impl Deleted {
         let description = format!("Delete {name}");
         outcome.set(Some(pending_outcome(description.clone())));
         let request = DeleteRangeRequest { key, prev_kv: true, ..DeleteRangeRequest::default() };
-        self.page.call(&Request::DeleteRange(request), PATIENCE, move |answer| {
+        self.page.call(&Request::DeleteRange(request), TIMEOUTS, move |answer| {
             // The component that owns `outcome` may have been removed meanwhile.
             match answer.result {
                 Ok(response) => {
@@ -82,7 +82,7 @@ impl Deleted {
         let description = format!("Put back {name}");
         self.outcome.set(Some(pending_outcome(description.clone())));
         let request = Request::Txn(undo::txn(&[Step::restore(kv.clone())]));
-        self.page.call(&request, PATIENCE, move |answer| {
+        self.page.call(&request, TIMEOUTS, move |answer| {
             let outcome = match answer.result {
                 Ok(response) => {
                     self.pairs.update(|pairs| pairs.retain(|pair| *pair != kv));

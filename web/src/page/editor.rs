@@ -8,7 +8,7 @@ use client::WatchId;
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use super::{Keys, PATIENCE, Page};
+use super::{Keys, Page, TIMEOUTS};
 use crate::browser::time;
 use crate::rules::basis::{self, Basis};
 use crate::rules::draft::{Draft, DraftError, Field};
@@ -246,7 +246,7 @@ impl Editor {
         let seen = self.seen(&key);
         self.page.command.set(command::put(&KeyValue { value: value.clone(), ..seen.clone() }));
         let request = Request::Txn(basis::put(&seen, value.clone()));
-        self.page.call(&request, PATIENCE, move |answer| {
+        self.page.call(&request, TIMEOUTS, move |answer| {
             if self.is_superseded(action) {
                 return;
             }

@@ -22,7 +22,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use super::pages::Pages;
 use super::rows::DRAW_MS;
-use super::{PATIENCE, Page};
+use super::{Page, TIMEOUTS};
 use crate::browser::time;
 use crate::rules::command;
 use crate::rules::key_table::{Connectivity, KeyTable};
@@ -200,7 +200,7 @@ impl Keys {
         let Ok(scope) = requested else { return self.unwatch() };
         self.waits.set(Some(PendingRequest { description: scope.read(), since: time::now_ms() }));
         let request = Request::Range(scope.range(FIRST_KEYS));
-        let call = self.page.call(&request, PATIENCE, move |answer| {
+        let call = self.page.call(&request, TIMEOUTS, move |answer| {
             self.work.update_value(|work| work.call = None);
             self.waits.set(None);
             match answer.result {

@@ -80,7 +80,7 @@ pub(crate) use import::Import;
 pub(crate) use joining::{InvitationOptions, OpenInvitation};
 pub(crate) use keys::Keys;
 pub(crate) use leases::{Lease, Leases};
-pub(crate) use requests::PATIENCE;
+pub(crate) use requests::TIMEOUTS;
 
 /// The link to the hub.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use api::watch::WatchResponse;
 use api::{Bytes, Error};
 use leptos::prelude::*;
 
-use super::PATIENCE;
+use super::TIMEOUTS;
 use super::keys::{Keys, TYPING, clear, now};
 use crate::rules::key_table::KeyTable;
 
@@ -63,7 +63,7 @@ impl Keys {
         let range = RangeRequest { key: from, revision, ..scope.range(0) };
         let shown = self.work.with_value(|work| work.shown);
         let part = Request::RangePart(RangePartRequest { range });
-        self.page.call(&part, PATIENCE, move |answer| {
+        self.page.call(&part, TIMEOUTS, move |answer| {
             if self.work.with_value(|work| work.shown) != shown {
                 return;
             }
@@ -136,7 +136,7 @@ impl Keys {
             ..RangeRequest::default()
         };
         let shown = self.work.with_value(|work| work.shown);
-        self.page.call(&Request::Range(request), PATIENCE, move |answer| {
+        self.page.call(&Request::Range(request), TIMEOUTS, move |answer| {
             if self.work.with_value(|work| work.shown) != shown {
                 return;
             }

@@ -6,7 +6,7 @@ use api::Message;
 use api::session::{Answer, Call, ClientMessage, ServerMessage};
 use web_sys::MessagePort;
 
-use super::{PATIENCE, Page};
+use super::{Page, TIMEOUTS};
 use crate::browser::port::Port;
 use crate::rules::branch;
 use crate::rules::source::Source;
@@ -25,7 +25,7 @@ impl Page {
                     Some(error) => reply(Err(error)),
                     None => {
                         let Call { credentials, request, .. } = call;
-                        self.call_as(credentials, &request, PATIENCE, move |answer| {
+                        self.call_as(credentials, &request, TIMEOUTS, move |answer| {
                             reply(answer.result)
                         });
                     }

@@ -10,7 +10,7 @@ use api::watch::{EventType, WatchCreateRequest, WatchResponse};
 use client::WatchId;
 use leptos::prelude::*;
 
-use super::{PATIENCE, Page};
+use super::{Page, TIMEOUTS};
 use crate::rules::lesson::Facts;
 use crate::rules::live;
 
@@ -58,7 +58,7 @@ impl Page {
 
     fn watch_key(self, key: Vec<u8>, lesson: u64) {
         let range = RangeRequest { key: key.clone().into(), ..RangeRequest::default() };
-        self.call(&Request::Range(range), PATIENCE, move |answer| {
+        self.call(&Request::Range(range), TIMEOUTS, move |answer| {
             if self.taught.lesson.get_value() != lesson {
                 return;
             }

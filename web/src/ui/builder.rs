@@ -4,7 +4,7 @@ use api::session::{Request, Response};
 use leptos::prelude::*;
 
 use super::context::page;
-use crate::page::PATIENCE;
+use crate::page::TIMEOUTS;
 use crate::rules::builder::{self, RESULTS, TARGETS, VERBS, Words};
 use crate::rules::command;
 
@@ -51,7 +51,7 @@ pub(super) fn Builder() -> impl IntoView {
             Err(why) => return error.set(Some(why)),
         };
         page.command.set(command::txn(&txn));
-        page.call(&Request::Txn(txn), PATIENCE, move |answer| match answer.result {
+        page.call(&Request::Txn(txn), TIMEOUTS, move |answer| match answer.result {
             Ok(Response::Txn(answer)) => drop(text.try_set(builder::describe(&answer))),
             Ok(_) => {}
             Err(why) => drop(error.try_set(Some(format!("Transaction: {}", why.text())))),

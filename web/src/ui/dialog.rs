@@ -8,7 +8,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use super::context::page;
 use super::focus;
-use crate::page::{PATIENCE, Page};
+use crate::page::{Page, TIMEOUTS};
 use crate::rules::rebind::{self, Rebind};
 
 /// A handle that opens the confirmation dialog.
@@ -95,7 +95,7 @@ fn count_keys(page: Page, key_count: RwSignal<Option<i64>>) {
         serializable: true,
         ..RangeRequest::default()
     };
-    page.call(&Request::Range(all), PATIENCE, move |answer| {
+    page.call(&Request::Range(all), TIMEOUTS, move |answer| {
         if let Ok(Response::Range(RangeResponse { count, .. })) = answer.result {
             key_count.set(Some(count));
         }
