@@ -17,36 +17,34 @@ pub(crate) struct Calls {
     timers: BTreeSet<(u64, CallId)>,
     /// Invariant: the sum of [`Call::bytes`].
     bytes: usize,
-    last: u64,
+    last_id: u64,
 }
 
 struct Call {
-    /// The message. A read keeps it, because it may have to be sent again. A write keeps it only
-    /// until it is sent.
+    /// The encoded request. A read keeps it for retries; a write keeps it only until it is sent.
     body: Vec<u8>,
-    /// The size of the message.
+    /// The original length of `body`.
     bytes: usize,
-    read: bool,
+    is_read: bool,
     deadline: u64,
-    /// The milliseconds for which the call waits for a session.
-    wait: u64,
-    /// The time until which the call waits for a session, if there is none.
-    give_up: Option<u64>,
+    /// How long the call waits for a session, in milliseconds.
+    connect_timeout: u64,
+    /// Set while the call waits for a session.
+    connect_deadline: Option<u64>,
 }
 
 impl Call {
     fn ends_at(&self) -> u64 {
-        self.give_up.map_or(self.deadline, |give_up| give_up.min(self.deadline))
+        self.connect_deadline.map_or(self.deadline, |at| at.min(self.deadline))
     }
 }
 
 impl Calls {
     pub(crate) fn next_id(&mut self) -> CallId {
-        self.last += 1;
-        CallId(self.last)
+        self.last_id += 1;
+        CallId(self.last_id)
     }
 
-    /// Whether no more calls can be started.
     pub(crate) fn is_full(&self) -> bool {
         self.calls.len() >= CALLS || self.bytes >= CALL_BYTES
     }
@@ -56,12 +54,13 @@ impl Calls {
         now: u64,
         id: CallId,
         body: Vec<u8>,
-        read: bool,
+        is_read: bool,
         timeouts: Timeouts,
     ) {
         let deadline = now.saturating_add(timeouts.within);
         let bytes = body.len();
-        let call = Call { body, bytes, read, deadline, wait: timeouts.wait, give_up: None };
+        let connect_timeout = timeouts.wait;
+        let call = Call { body, bytes, is_read, deadline, connect_timeout, connect_deadline: None };
         self.bytes += bytes;
         self.timers.insert((call.ends_at(), id));
         self.calls.insert(id, call);
@@ -69,10 +68,10 @@ impl Calls {
     }
 
     /// The message of the next call to send.
-    pub(crate) fn send_next(&mut self) -> Option<Vec<u8>> {
+    pub(crate) fn pop_unsent(&mut self) -> Option<Vec<u8>> {
         let id = self.unsent.pop_first()?;
         let call = self.calls.get_mut(&id)?;
-        Some(if call.read { call.body.clone() } else { std::mem::take(&mut call.body) })
+        Some(if call.is_read { call.body.clone() } else { std::mem::take(&mut call.body) })
     }
 
     pub(crate) fn has_unsent(&self) -> bool {
@@ -88,39 +87,40 @@ impl Calls {
         true
     }
 
-    /// Handles the loss of the session. Returns the calls that end now, each with whether it may
-    /// have taken effect. These are the writes that were sent. If the calls cannot be sent `again`
-    /// at once, they are also those that do not wait for a session.
-    pub(crate) fn lost(&mut self, now: u64, again: bool) -> Vec<(CallId, bool)> {
+    /// Handles the loss of the session. Returns the calls that fail now, each with whether it may
+    /// have taken effect. Writes that were sent always fail. Unless `retry_now` is set, so do calls
+    /// whose connect timeout has expired.
+    pub(crate) fn session_lost(&mut self, now: u64, retry_now: bool) -> Vec<(CallId, bool)> {
         let mut ended = Vec::new();
         for id in self.calls.keys().copied().collect::<Vec<_>>() {
-            let read = self.calls.get(&id).is_some_and(|call| call.read);
-            let known = read || self.unsent.contains(&id);
-            if known && (again || !self.wait(now, id)) {
+            let is_read = self.calls.get(&id).is_some_and(|call| call.is_read);
+            let can_retry = is_read || self.unsent.contains(&id);
+            if can_retry && (retry_now || !self.start_connect_timer(now, id)) {
                 self.unsent.insert(id);
             } else {
                 self.end(id);
-                ended.push((id, !known));
+                ended.push((id, !can_retry));
             }
         }
         ended
     }
 
-    /// Lets a call wait for a session. Returns true if its time for this is over.
-    pub(crate) fn wait(&mut self, now: u64, id: CallId) -> bool {
+    /// Starts a call's connect timeout, unless it is running. Returns true if it has expired.
+    pub(crate) fn start_connect_timer(&mut self, now: u64, id: CallId) -> bool {
         let Some(call) = self.calls.get_mut(&id) else { return true };
         self.timers.remove(&(call.ends_at(), id));
-        let give_up = *call.give_up.get_or_insert(now.saturating_add(call.wait));
+        let deadline =
+            *call.connect_deadline.get_or_insert(now.saturating_add(call.connect_timeout));
         self.timers.insert((call.ends_at(), id));
-        give_up <= now
+        deadline <= now
     }
 
-    /// A member has answered, so the calls have a session again.
-    pub(crate) fn found(&mut self) {
+    /// Stops all connect timeouts, because a member has answered.
+    pub(crate) fn connected(&mut self) {
         for (id, call) in &mut self.calls {
-            if call.give_up.is_some() {
+            if call.connect_deadline.is_some() {
                 self.timers.remove(&(call.ends_at(), *id));
-                call.give_up = None;
+                call.connect_deadline = None;
                 self.timers.insert((call.ends_at(), *id));
             }
         }
@@ -134,7 +134,8 @@ impl Calls {
             if at > now {
                 break;
             }
-            let is_waiting = self.calls.get(&id).is_some_and(|call| call.give_up.is_some());
+            let is_waiting =
+                self.calls.get(&id).is_some_and(|call| call.connect_deadline.is_some());
             let cause = cause.filter(|_| is_waiting);
             ended.push((id, cause.cloned().unwrap_or(Error::Timeout)));
             self.end(id);

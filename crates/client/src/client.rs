@@ -11,9 +11,13 @@ use litemap::LiteMap;
 
 use crate::call::Calls;
 use crate::io::{CallId, Input, Output, StreamId, Timeouts, WatchId};
-use crate::stream::{Streams, unreadable};
+use crate::stream::{Streams, invalid_message};
 use crate::watch::{WatchAction, Watches, canceled};
-use crate::{MESSAGE_BYTES, PAUSE_MAX, PAUSE_MIN, STREAMS, WATCHES};
+use crate::{MESSAGE_BYTES, STREAMS, WATCHES};
+
+/// The bounds of the delay between attempts to open a session.
+const BACKOFF_MIN_MS: u64 = 50;
+const BACKOFF_MAX_MS: u64 = 1000;
 
 /// A client at one end of a link: the calls, watches and raw streams of all its callers.
 pub struct Client {
@@ -23,16 +27,16 @@ pub struct Client {
     last_session: u64,
     /// The session of calls and watches.
     session: Option<Session>,
-    /// The number of sessions in a row that were lost before any answer.
+    /// The number of consecutive sessions that were lost before any answer.
     losses: u32,
     /// The time before which no new session is opened.
-    pause_until: Option<u64>,
-    /// The reason why calls fail now: see [`Client::trouble`].
+    backoff_until: Option<u64>,
+    /// The reason why no member is reachable; `None` if none is known.
     trouble: Option<Error>,
     calls: Calls,
     watches: Watches,
     streams: Streams,
-    /// Answers that have arrived in part, by session.
+    /// Reassembly buffers for answers that arrive in pieces, by session.
     pieces: LiteMap<u64, Vec<u8>>,
     out: VecDeque<Output>,
     /// The credentials of the user who has logged in, if there is one.
@@ -59,7 +63,7 @@ impl Client {
             last_session: 0,
             session: None,
             losses: 0,
-            pause_until: None,
+            backoff_until: None,
             trouble: Some(Error::Unavailable("not connected yet".into())),
             calls: Calls::default(),
             watches: Watches::default(),
@@ -85,21 +89,21 @@ impl Client {
             Input::Message { session, body } => {
                 // A complete message replaces the pieces of an unfinished one.
                 self.pieces.remove(&session);
-                self.message(now, session, body);
+                self.handle_message(now, session, body);
             }
-            Input::Piece { session, last, body } => self.piece(now, session, last, body),
+            Input::Piece { session, last, body } => self.handle_piece(now, session, last, body),
             Input::Wake => {}
         }
         self.expire(now);
         self.flush(now);
     }
 
-    /// Sets the user for whom later requests are sent; `None` if nobody has logged in.
+    /// Sets the credentials for later requests; `None` sends them unauthenticated.
     pub fn set_user(&mut self, user: Option<Credentials>) {
         self.user = user;
     }
 
-    /// The user for whom requests are sent now.
+    /// The credentials that requests are sent with.
     #[must_use]
     pub fn user(&self) -> Option<&Credentials> {
         self.user.as_ref()
@@ -123,24 +127,24 @@ impl Client {
             self.fail(call, Error::TooManyRequests);
             return call;
         }
-        let asked = Call { id: call.0, request: request.clone(), credentials };
-        let body = ClientMessage::Request(asked).encode_to_vec();
+        let message = Call { id: call.0, request: request.clone(), credentials };
+        let body = ClientMessage::Request(message).encode_to_vec();
         if body.len() > MESSAGE_BYTES {
             self.fail(call, Error::RequestTooLarge);
             return call;
         }
         self.calls.start(now, call, body, request.is_read(), timeouts);
-        // A new call does not wait for the end of the pause, because a member may be there now.
-        self.pause_until = None;
-        if !self.up && self.calls.wait(now, call) {
+        // A new call ends the backoff, because a member may have connected meanwhile.
+        self.backoff_until = None;
+        if !self.up && self.calls.start_connect_timer(now, call) {
             self.calls.end(call);
-            self.fail(call, self.why());
+            self.fail(call, self.connection_error());
         }
         self.flush(now);
         call
     }
 
-    /// Forgets a call whose caller has gone. If the request was sent, it may still take effect.
+    /// Drops a call without an answer. If the request was sent, it may still take effect.
     pub fn abandon(&mut self, call: CallId) {
         self.calls.end(call);
         self.out.retain(|out| !matches!(out, Output::Answer { call: c, .. } if *c == call));
@@ -163,7 +167,7 @@ impl Client {
         watch
     }
 
-    /// Ends a watch. No output of it comes after this.
+    /// Ends a watch, and discards its queued outputs.
     pub fn unwatch(&mut self, watch: WatchId) {
         if self.watches.end(watch) {
             self.cancel(watch);
@@ -177,7 +181,7 @@ impl Client {
         let error = if self.streams.len() >= STREAMS {
             Error::TooManyRequests
         } else if !self.up {
-            self.why()
+            self.connection_error()
         } else {
             self.streams.start(stream);
             return stream;
@@ -197,7 +201,7 @@ impl Client {
         self.out.push_back(Output::Send { session: stream.0, body });
     }
 
-    /// Ends a raw stream. No output of it comes after this.
+    /// Ends a raw stream, and discards its queued outputs.
     pub fn close(&mut self, stream: StreamId) {
         if self.streams.end(stream) {
             self.send(stream.0, &ClientMessage::End(End {}));
@@ -214,11 +218,11 @@ impl Client {
     /// The time at which to pass [`Input::Wake`], unless another input comes first.
     #[must_use]
     pub fn wake_at(&self) -> Option<u64> {
-        let pause = self.pause_until.filter(|_| self.up && self.has_unsent());
+        let pause = self.backoff_until.filter(|_| self.up && self.has_unsent());
         [self.calls.wake_at(), pause].into_iter().flatten().min()
     }
 
-    /// The reason why calls fail now: there is no link, or no member behind it.
+    /// The current connection error: the link is down, or no member is reachable over it.
     #[must_use]
     pub fn trouble(&self) -> Option<&Error> {
         self.trouble.as_ref()
@@ -236,7 +240,7 @@ impl Client {
         self.up = false;
         self.session = None;
         self.losses = 0;
-        self.pause_until = None;
+        self.backoff_until = None;
         let error = Error::Unavailable(reason.to_owned());
         self.trouble = Some(error.clone());
         // Messages for the old link must not be sent on the next one.
@@ -244,8 +248,8 @@ impl Client {
         for stream in self.streams.end_all() {
             self.out.push_back(Output::Stream { stream, result: Err(error.clone()) });
         }
-        self.watches.lost();
-        for (call, may_be_done) in self.calls.lost(now, false) {
+        self.watches.session_lost();
+        for (call, may_be_done) in self.calls.session_lost(now, false) {
             let error = if may_be_done { Error::TimeoutConnectionLost } else { error.clone() };
             self.fail(call, error);
         }
@@ -254,23 +258,25 @@ impl Client {
     /// Treats the link as down, and ends its sessions at the member, which continues to run.
     fn leave(&mut self, now: u64, reason: &str) {
         let session = self.session.as_ref().map(|session| session.number);
-        let open: Vec<u64> = session.into_iter().chain(self.streams.numbers()).collect();
+        let open: Vec<u64> = session.into_iter().chain(self.streams.sessions()).collect();
         self.link_down(now, reason);
         for session in open {
             self.send(session, &ClientMessage::End(End {}));
         }
     }
 
-    fn message(&mut self, now: u64, session: u64, body: &[u8]) {
+    fn handle_message(&mut self, now: u64, session: u64, body: &[u8]) {
         if self.session.as_ref().is_some_and(|s| s.number == session) {
             match ServerMessage::decode(body) {
                 Ok(ServerMessage::Response(Answer { id, result })) => {
-                    self.answer(CallId(id), result);
+                    self.handle_answer(CallId(id), result);
                 }
-                Ok(ServerMessage::Watch(response)) => self.watch_response(response),
-                Ok(ServerMessage::Lost(error)) => self.lost(now, error),
-                Ok(ServerMessage::Nothing) => self.lost(now, unreadable("nothing")),
-                Err(error) => self.lost(now, unreadable(&error.to_string())),
+                Ok(ServerMessage::Watch(response)) => self.handle_watch_response(response),
+                Ok(ServerMessage::Lost(error)) => self.session_lost(now, error),
+                Ok(ServerMessage::Nothing) => {
+                    self.session_lost(now, invalid_message("it is empty"))
+                }
+                Err(error) => self.session_lost(now, invalid_message(&error.to_string())),
             }
             return;
         }
@@ -285,77 +291,76 @@ impl Client {
     }
 
     /// Adds a piece to its answer.
-    fn piece(&mut self, now: u64, session: u64, last: bool, body: &[u8]) {
-        let known = self.session.as_ref().is_some_and(|s| s.number == session);
-        if !known && !self.streams.has(StreamId(session)) {
+    fn handle_piece(&mut self, now: u64, session: u64, last: bool, body: &[u8]) {
+        let is_shared_session = self.session.as_ref().is_some_and(|s| s.number == session);
+        if !is_shared_session && !self.streams.contains(StreamId(session)) {
             return;
         }
-        let whole = self.pieces.entry(session).or_default();
-        if whole.len() + body.len() > limits::ANSWER_BYTES {
-            // No correct member sends such a long answer. Without its beginning it is treated as
-            // invalid.
-            whole.clear();
+        let buffer = self.pieces.entry(session).or_default();
+        if buffer.len() + body.len() > limits::ANSWER_BYTES {
+            // Only a faulty member exceeds the limit. The truncated answer will fail to decode.
+            buffer.clear();
         }
-        whole.extend_from_slice(body);
-        if last && let Some(whole) = self.pieces.remove(&session) {
-            self.message(now, session, &whole);
+        buffer.extend_from_slice(body);
+        if last && let Some(buffer) = self.pieces.remove(&session) {
+            self.handle_message(now, session, &buffer);
         }
     }
 
-    /// Notes that a member has answered in the session.
+    /// Records that a member has answered in the session.
     fn mark_alive(&mut self) {
         if let Some(session) = self.session.as_mut().filter(|session| !session.alive) {
             session.alive = true;
             self.losses = 0;
             self.trouble = None;
-            self.calls.found();
+            self.calls.connected();
         }
     }
 
-    fn answer(&mut self, call: CallId, result: Result<Response, Error>) {
+    fn handle_answer(&mut self, call: CallId, result: Result<Response, Error>) {
         self.mark_alive();
         if self.calls.end(call) {
             self.out.push_back(Output::Answer { call, result });
         }
     }
 
-    fn watch_response(&mut self, response: WatchResponse) {
+    fn handle_watch_response(&mut self, response: WatchResponse) {
         self.mark_alive();
         match self.watches.handle(response) {
             WatchAction::Nothing => {}
             WatchAction::Deliver(watch, response) => {
                 self.out.push_back(Output::Watch { watch, response });
             }
-            WatchAction::GiveUp(watch, response) => {
+            WatchAction::Abort(watch, response) => {
                 self.cancel(watch);
                 self.out.push_back(Output::Watch { watch, response });
             }
         }
     }
 
-    /// Handles the loss of the session, or that no member could open one.
-    fn lost(&mut self, now: u64, error: Error) {
+    /// Handles the loss of the session, or a failure to open it.
+    fn session_lost(&mut self, now: u64, error: Error) {
         let Some(session) = self.session.take() else { return };
         // Messages that were in flight when the session was lost may have opened it again at
         // another member. It has to end there as well.
         self.send(session.number, &ClientMessage::End(End {}));
         self.losses = if session.alive { 0 } else { self.losses.saturating_add(1) };
-        // Another member may be available, so the client tries again at once: after a session that
-        // worked, and after the first one that did not.
-        let again = self.losses <= 1;
+        // Another member may be available, so retry at once after a session that worked, and after
+        // the first failed attempt.
+        let retry_now = self.losses <= 1;
         self.trouble = Some(error.clone());
-        self.watches.lost();
+        self.watches.session_lost();
         // A write that was sent in the session may have happened, whatever the reason for the loss.
         // So its error needs the code `Unavailable`, because etcd's other errors mean that nothing
         // has happened.
-        let unknown = match error.code() {
+        let error = match error.code() {
             Code::Unavailable => error,
             _ => Error::TimeoutConnectionLost,
         };
-        for (call, _) in self.calls.lost(now, again) {
-            self.fail(call, unknown.clone());
+        for (call, _) in self.calls.session_lost(now, retry_now) {
+            self.fail(call, error.clone());
         }
-        self.pause_until = (!again).then(|| now.saturating_add(pause(self.losses)));
+        self.backoff_until = (!retry_now).then(|| now.saturating_add(backoff(self.losses)));
     }
 
     fn expire(&mut self, now: u64) {
@@ -364,12 +369,12 @@ impl Client {
         }
     }
 
-    /// Sends waiting messages, if there is a link and no pause.
+    /// Sends queued requests, unless the link is down or the client is backing off.
     fn flush(&mut self, now: u64) {
-        if !self.up || self.pause_until.is_some_and(|until| now < until) || !self.has_unsent() {
+        if !self.up || self.backoff_until.is_some_and(|until| now < until) || !self.has_unsent() {
             return;
         }
-        self.pause_until = None;
+        self.backoff_until = None;
         let session = match &self.session {
             Some(session) => session.number,
             None => {
@@ -378,11 +383,11 @@ impl Client {
                 number
             }
         };
-        while let Some(create) = self.watches.create_next() {
+        while let Some(create) = self.watches.pop_create_request() {
             let call = WatchCall { request: create, credentials: self.user.clone() };
             self.send(session, &ClientMessage::Watch(call));
         }
-        while let Some(body) = self.calls.send_next() {
+        while let Some(body) = self.calls.pop_unsent() {
             self.out.push_back(Output::Send { session, body });
         }
     }
@@ -418,13 +423,13 @@ impl Client {
     }
 
     /// The error for a call or stream that cannot be sent now.
-    fn why(&self) -> Error {
+    fn connection_error(&self) -> Error {
         self.trouble.clone().unwrap_or_else(|| Error::Unavailable("not connected".into()))
     }
 }
 
-/// The pause after `losses` sessions in a row that were lost before any answer.
-fn pause(losses: u32) -> u64 {
+/// The delay after `losses` consecutive sessions that were lost before any answer.
+fn backoff(losses: u32) -> u64 {
     let doublings = losses.saturating_sub(2).min(10);
-    (PAUSE_MIN << doublings).min(PAUSE_MAX)
+    (BACKOFF_MIN_MS << doublings).min(BACKOFF_MAX_MS)
 }

@@ -19,9 +19,9 @@ pub struct StreamId(pub u64);
 /// The limits on how long a caller waits, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
-    /// The time for the answer, in total.
+    /// The timeout of the whole call.
     pub within: u64,
-    /// The time for a link and a member behind it, if there is none; 0 fails at once.
+    /// The timeout for connecting to a member, if none is connected; 0 fails at once.
     pub wait: u64,
 }
 
@@ -57,7 +57,7 @@ pub enum Input<'a> {
         /// The bytes of the piece.
         body: &'a [u8],
     },
-    /// The time that [`wake_at`](crate::Client::wake_at) named has come.
+    /// The timer set to [`wake_at`](crate::Client::wake_at) has fired.
     Wake,
 }
 
@@ -80,11 +80,11 @@ pub enum Output {
         /// The answer.
         result: Result<Response, Error>,
     },
-    /// A watch was created (once), saw events or progress, or has ended (`canceled`, the last).
+    /// A watch response: `created` once, then events or progress, and `canceled` last.
     Watch {
         /// The watch.
         watch: WatchId,
-        /// The response. Its `watch_id` is that of `watch`.
+        /// The response. Its `watch_id` equals `watch`.
         response: WatchResponse,
     },
     /// An answer on a raw stream, exactly as the member has sent it. An error is the last answer,

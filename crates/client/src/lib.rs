@@ -11,9 +11,9 @@
 //!
 //! # The session
 //!
-//! All calls and watches share one session, which the first of them opens. Each raw stream has a
-//! session of its own, which ends with the stream. A session's number is never reused, so that late
-//! messages are not assigned to a new session.
+//! All calls and watches share one session, which is opened on first use. A *raw stream* is a watch
+//! stream that the client does not resume; each has its own session. Session numbers are never
+//! reused, so that late messages are not assigned to a new session.
 //!
 //! ```text
 //!         Up              something to send              any answer
@@ -22,19 +22,18 @@
 //!   │              │    │ first time           │ Lost                    │ Lost
 //!   │              │    └──────────────────────┤                         │
 //!   │ Down, Leave  │                           ▼ again                   │
-//!   │ from         │◄─── time, or a call ─── pausing                     │
-//!   │ anywhere     │     that is new    (50 ms, then twice as            │
-//!   │              │                     long each time, up to 1 s)      │
+//!   │ from         │◄─── timer, or a ─────── backoff                     │
+//!   │ anywhere     │     new call       (50 ms, doubling up to 1 s)      │
 //!   │              └─────────────────────────────────────────────────────┘
 //! ```
 //!
 //! When the session is lost:
 //!
-//! | what            | without an answer                         | not sent yet        |
+//! | request         | in flight                                 | not sent yet        |
 //! |-----------------|-------------------------------------------|---------------------|
-//! | a write         | ends at once: its fate is unknown         | waits ([`Timeouts`])|
-//! | a read          | is sent again, within its [`Timeouts`]    | waits ([`Timeouts`])|
-//! | a watch         | goes on after the last revision seen      | waits for ever      |
+//! | a write         | fails at once: its outcome is unknown     | waits ([`Timeouts`])|
+//! | a read          | is retried, within its [`Timeouts`]       | waits ([`Timeouts`])|
+//! | a watch         | resumes after the last revision seen      | waits indefinitely  |
 //! | a raw stream    | ends with an error                        | -                   |
 //!
 //! # Watches
@@ -62,27 +61,21 @@ pub use io::{CallId, Input, Output, StreamId, Timeouts, WatchId};
 
 use api::limits;
 
-/// The most calls that wait for an answer.
+/// The maximum number of pending calls.
 pub const CALLS: usize = limits::PROPOSALS_IN_FLIGHT + limits::READS_IN_FLIGHT;
 
-/// The most bytes of calls that wait for an answer. A member accepts no more than this, so further
-/// calls would only wait on the way.
+/// The maximum total size of pending calls. A member accepts no more than this, so further calls
+/// would only queue up on the link.
 pub const CALL_BYTES: usize = 64 * 1024 * 1024;
 
-/// The most watches at once.
+/// The maximum number of open watches.
 pub const WATCHES: usize = limits::WATCHES_PER_SESSION;
 
-/// The most raw streams at once: a relay's limit on sessions, minus the one for calls and watches.
+/// The maximum number of raw streams: a relay's session limit, minus the shared session.
 pub const STREAMS: usize = limits::CONSOLE_SESSIONS - 1;
 
-/// The largest message to a member. Its frame needs some more bytes for the header.
+/// The maximum size of a message to a member. It leaves space for the frame header.
 pub const MESSAGE_BYTES: usize = limits::FRAME_BYTES - 64;
 
-/// The most bytes of events that a watch holds back until a revision is complete.
+/// The maximum size of the events that a watch buffers until their revision is complete.
 pub const HELD_BYTES: usize = 64 * 1024 * 1024;
-
-/// The first pause, in milliseconds, when no member is behind the link.
-pub const PAUSE_MIN: u64 = 50;
-
-/// The longest pause, in milliseconds.
-pub const PAUSE_MAX: u64 = 1000;

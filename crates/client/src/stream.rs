@@ -19,7 +19,6 @@ use crate::io::StreamId;
 #[derive(Default)]
 pub(crate) struct Streams(LiteMap<StreamId, Stream>);
 
-/// One stream.
 #[derive(Default)]
 pub(crate) struct Stream {
     /// Watches that are being created, in order, each with whether its caller accepts fragments.
@@ -45,7 +44,7 @@ impl Streams {
         self.0.insert(id, Stream::default());
     }
 
-    pub(crate) fn has(&self, id: StreamId) -> bool {
+    pub(crate) fn contains(&self, id: StreamId) -> bool {
         self.0.contains_key(&id)
     }
 
@@ -59,7 +58,7 @@ impl Streams {
     }
 
     /// The sessions of all streams.
-    pub(crate) fn numbers(&self) -> impl Iterator<Item = u64> {
+    pub(crate) fn sessions(&self) -> impl Iterator<Item = u64> {
         self.0.keys().map(|stream| stream.0)
     }
 
@@ -70,7 +69,7 @@ impl Streams {
 }
 
 impl Stream {
-    /// The request to send to the member for a caller's request.
+    /// Makes a create request ask for fragments, and records whether the caller did.
     pub(crate) fn prepare_request(&mut self, mut request: WatchRequest) -> WatchRequest {
         if let WatchRequest::Create(create) = &mut request {
             let fragment = std::mem::replace(&mut create.fragment, true);
@@ -83,25 +82,25 @@ impl Stream {
     /// caller, if there is one. A `Response` is invalid here, because a stream sends no calls.
     pub(crate) fn handle(&mut self, body: &[u8]) -> Result<Option<WatchResponse>, Error> {
         match ServerMessage::decode(body) {
-            Ok(ServerMessage::Watch(response)) => self.join(response, body.len()),
+            Ok(ServerMessage::Watch(response)) => self.reassemble(response, body.len()),
             Ok(ServerMessage::Lost(error)) => Err(error),
             Ok(ServerMessage::Response(_) | ServerMessage::Nothing) => {
-                Err(unreadable("an answer that nobody asked for"))
+                Err(invalid_message("an unsolicited response"))
             }
-            Err(error) => Err(unreadable(&error.to_string())),
+            Err(error) => Err(invalid_message(&error.to_string())),
         }
     }
 
-    fn join(
+    fn reassemble(
         &mut self,
         mut response: WatchResponse,
         bytes: usize,
     ) -> Result<Option<WatchResponse>, Error> {
         let id = response.watch_id;
-        let fragments = response.created.then(|| self.creating.pop_front()).flatten();
+        let accepts_fragments = response.created.then(|| self.creating.pop_front()).flatten();
         if response.canceled {
             self.reassembly.remove(&id);
-        } else if fragments == Some(false) {
+        } else if accepts_fragments == Some(false) {
             self.reassembly.insert(id, Fragments::default());
         }
         let Some(buffer) = self.reassembly.get_mut(&id) else { return Ok(Some(response)) };
@@ -121,6 +120,6 @@ impl Stream {
     }
 }
 
-pub(crate) fn unreadable(what: &str) -> Error {
-    Error::Unavailable(format!("the member sent something that makes no sense: {what}"))
+pub(crate) fn invalid_message(detail: &str) -> Error {
+    Error::Unavailable(format!("the member sent an invalid message: {detail}"))
 }

@@ -52,7 +52,7 @@ enum Command {
     },
     /// A put whose message exceeds the limit by this many bytes.
     Large { extra: i64 },
-    /// The caller has gone.
+    /// Abandons a call.
     Abandon { call: u64 },
     /// Starts a watch.
     Watch {
@@ -100,11 +100,11 @@ enum Command {
     },
     /// The session is lost.
     Lost { session: u64, reason: String },
-    /// The session is lost because the member has too much to do.
+    /// The session is lost because the member is overloaded.
     Busy { session: u64 },
     /// A member sends something unreadable.
     Garbage { session: u64 },
-    /// Shows why calls fail now.
+    /// Prints the current connection error.
     Trouble,
 }
 
@@ -139,8 +139,8 @@ impl goldenscript::Runner for Runner {
             }
             Command::Large { extra } => {
                 // A put with an empty key and value has a message of 22 bytes.
-                let room = i64::try_from(crate::MESSAGE_BYTES)? - 22 + extra;
-                let value = Bytes::from(vec![0; usize::try_from(room)?]);
+                let value_len = i64::try_from(crate::MESSAGE_BYTES)? - 22 + extra;
+                let value = Bytes::from(vec![0; usize::try_from(value_len)?]);
                 let put = Request::Put(PutRequest { value, ..PutRequest::default() });
                 self.client.call(self.now, &put, Timeouts { within: 1000, wait: 0 });
             }
@@ -252,12 +252,12 @@ fn watch_message(
     ServerMessage::Watch(response)
 }
 
-fn request(what: &str, key: &str) -> Result<Request, Box<dyn Error>> {
+fn request(kind: &str, key: &str) -> Result<Request, Box<dyn Error>> {
     let key = Bytes::from(key.to_owned());
     let range = RangeRequest { key: key.clone(), ..RangeRequest::default() };
     let put = PutRequest { key, ..PutRequest::default() };
     let txn = |success| TxnRequest { success, ..TxnRequest::default() };
-    Ok(match what {
+    Ok(match kind {
         "get" => Request::Range(range),
         "put" => Request::Put(put),
         "read" => Request::Txn(txn(vec![RequestOp::Txn(txn(vec![RequestOp::Range(range)]))])),
@@ -268,7 +268,7 @@ fn request(what: &str, key: &str) -> Result<Request, Box<dyn Error>> {
     })
 }
 
-/// `KEY@REVISION`
+/// Parses `KEY@REVISION`.
 fn event(text: &str) -> Result<Event, Box<dyn Error>> {
     let (key, revision) = text.split_once('@').ok_or("an event is KEY@REVISION")?;
     let kv = KeyValue {

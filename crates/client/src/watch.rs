@@ -13,9 +13,9 @@ pub(crate) struct Watches {
     watches: BTreeMap<WatchId, Watch>,
     /// The watches that have to be created in the session.
     pending: BTreeSet<WatchId>,
-    /// The watches whose creation was sent, in order. If one is refused, the answer has no id.
+    /// The create requests in flight, in order. A refusal has no id, so it is matched by order.
     creating: VecDeque<WatchId>,
-    last: i64,
+    last_id: i64,
 }
 
 struct Watch {
@@ -23,8 +23,8 @@ struct Watch {
     /// The first revision that the caller has not seen; 0 if the watch starts with the next change,
     /// whose revision is not known yet.
     next: i64,
-    /// Whether the caller knows that the watch is created.
-    reported: bool,
+    /// Whether the caller has received the `created` response.
+    created: bool,
     /// The events of a revision that may be incomplete. Invariant: all belong to one revision,
     /// which is `next` or later.
     held: Vec<Event>,
@@ -37,14 +37,14 @@ pub(crate) enum WatchAction {
     Nothing,
     /// Pass this response to the caller.
     Deliver(WatchId, WatchResponse),
-    /// Pass this response to the caller, and end the watch at the member.
-    GiveUp(WatchId, WatchResponse),
+    /// Pass this response to the caller, and cancel the watch at the member.
+    Abort(WatchId, WatchResponse),
 }
 
 impl Watches {
     pub(crate) fn next_id(&mut self) -> WatchId {
-        self.last += 1;
-        WatchId(self.last)
+        self.last_id += 1;
+        WatchId(self.last_id)
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -56,7 +56,7 @@ impl Watches {
         // The client joins the fragments for the caller.
         create.fragment = true;
         let next = create.start_revision;
-        self.watches.insert(id, Watch { create, next, reported: false, held: Vec::new() });
+        self.watches.insert(id, Watch { create, next, created: false, held: Vec::new() });
         self.pending.insert(id);
     }
 
@@ -65,7 +65,7 @@ impl Watches {
     }
 
     /// The next request that creates a watch in the session.
-    pub(crate) fn create_next(&mut self) -> Option<WatchRequest> {
+    pub(crate) fn pop_create_request(&mut self) -> Option<WatchRequest> {
         let id = self.pending.pop_first()?;
         let watch = self.watches.get(&id)?;
         self.creating.push_back(id);
@@ -73,13 +73,13 @@ impl Watches {
         Some(WatchRequest::Create(create))
     }
 
-    /// Ends a watch whose caller has gone. Returns whether the member knows of the watch.
+    /// Removes a watch. Returns whether it has to be canceled at the member too.
     pub(crate) fn end(&mut self, id: WatchId) -> bool {
         self.watches.remove(&id).is_some() && !self.pending.remove(&id)
     }
 
     /// Handles the loss of the session: all watches have to be created again.
-    pub(crate) fn lost(&mut self) {
+    pub(crate) fn session_lost(&mut self) {
         self.creating.clear();
         for (id, watch) in &mut self.watches {
             watch.held.clear();
@@ -89,7 +89,7 @@ impl Watches {
 
     /// Handles an answer of the member in the session.
     pub(crate) fn handle(&mut self, mut response: WatchResponse) -> WatchAction {
-        let Some(id) = self.watch_of(&response) else { return WatchAction::Nothing };
+        let Some(id) = self.resolve_id(&response) else { return WatchAction::Nothing };
         response.watch_id = id.0;
         let Some(watch) = self.watches.get_mut(&id) else { return WatchAction::Nothing };
         if response.canceled {
@@ -97,18 +97,18 @@ impl Watches {
             self.pending.remove(&id);
             return WatchAction::Deliver(id, response);
         }
-        if watch.take(&mut response) {
+        if watch.filter_response(&mut response) {
             return WatchAction::Deliver(id, response);
         }
         if watch.held_bytes() > HELD_BYTES {
             self.watches.remove(&id);
             let reason = format!("one revision has more than {HELD_BYTES} bytes of events");
-            return WatchAction::GiveUp(id, canceled(id, reason));
+            return WatchAction::Abort(id, canceled(id, reason));
         }
         WatchAction::Nothing
     }
 
-    fn watch_of(&mut self, response: &WatchResponse) -> Option<WatchId> {
+    fn resolve_id(&mut self, response: &WatchResponse) -> Option<WatchId> {
         if response.created && response.watch_id == -1 {
             return self.creating.pop_front();
         }
@@ -121,52 +121,53 @@ impl Watches {
 }
 
 impl Watch {
-    /// Removes events from the answer that the caller has seen. Returns false if nothing is left.
-    fn take(&mut self, response: &mut WatchResponse) -> bool {
+    /// Reduces the response to new events of complete revisions. Returns whether to deliver it.
+    fn filter_response(&mut self, response: &mut WatchResponse) -> bool {
         let fragment = std::mem::take(&mut response.fragment);
-        let is_new = response.created && !self.reported;
+        let is_new = response.created && !self.created;
         let progress = !response.created && response.events.is_empty() && !fragment;
         let behind = response.header.revision.saturating_add(1) < self.next;
-        if response.created {
-            self.reported = true;
-            self.reach(response.header.revision, self.next == 0);
+        self.created |= response.created;
+        if response.created && self.next == 0 {
+            self.advance_past(response.header.revision);
         }
-        response.events = self.ready(std::mem::take(&mut response.events), fragment);
+        response.events = self.complete_events(std::mem::take(&mut response.events), fragment);
         if let Some(last) = response.events.last() {
-            self.reach(last.kv.mod_revision, true);
+            self.advance_past(last.kv.mod_revision);
             return true;
         }
-        // There are no events up to that revision. If the member is behind, the caller gets no
-        // answer, because its revision would go back.
-        self.reach(response.header.revision, progress);
+        if progress {
+            self.advance_past(response.header.revision);
+        }
+        // Progress from a lagging member is dropped, so that the caller's revision never decreases.
         is_new || (progress && !behind)
     }
 
-    /// If `reached` is set, records that the caller has seen everything up to this revision.
-    fn reach(&mut self, revision: i64, reached: bool) {
-        if reached {
-            self.next = self.next.max(revision.saturating_add(1));
-        }
+    /// Records that the caller has seen everything up to this revision.
+    fn advance_past(&mut self, revision: i64) {
+        self.next = self.next.max(revision.saturating_add(1));
     }
 
     /// Returns the new events of complete revisions. Holds back the events of the last revision if
     /// more fragments may follow.
-    fn ready(&mut self, events: Vec<Event>, fragment: bool) -> Vec<Event> {
+    fn complete_events(&mut self, events: Vec<Event>, fragment: bool) -> Vec<Event> {
         let next = self.next;
         self.held.extend(events.into_iter().filter(|event| event.kv.mod_revision >= next));
         let Some(last) = self.held.last().filter(|_| fragment) else {
             return std::mem::take(&mut self.held);
         };
         let last = last.kv.mod_revision;
-        let whole = self.held.partition_point(|event| event.kv.mod_revision < last);
-        let rest = self.held.split_off(whole);
+        let complete = self.held.partition_point(|event| event.kv.mod_revision < last);
+        let rest = self.held.split_off(complete);
         std::mem::replace(&mut self.held, rest)
     }
 
     fn held_bytes(&self) -> usize {
-        let of = |kv: &api::kv::KeyValue| kv.key.len() + kv.value.len();
+        let kv_bytes = |kv: &api::kv::KeyValue| kv.key.len() + kv.value.len();
         let events = self.held.iter();
-        events.map(|e| size_of::<Event>() + of(&e.kv) + e.prev_kv.as_ref().map_or(0, of)).sum()
+        events
+            .map(|e| size_of::<Event>() + kv_bytes(&e.kv) + e.prev_kv.as_ref().map_or(0, kv_bytes))
+            .sum()
     }
 }
 

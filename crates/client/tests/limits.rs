@@ -16,7 +16,7 @@ fn drain(client: &mut Client) -> Vec<Output> {
     std::iter::from_fn(|| client.poll()).collect()
 }
 
-fn up() -> Client {
+fn connected_client() -> Client {
     let mut client = Client::new();
     client.handle(0, Input::Up);
     client
@@ -24,7 +24,7 @@ fn up() -> Client {
 
 #[test]
 fn calls() {
-    let mut client = up();
+    let mut client = connected_client();
     let get = Request::Range(RangeRequest::default());
     let timeouts = Timeouts { within: 10, wait: 0 };
     let first = client.call(0, &get, timeouts);
@@ -44,12 +44,12 @@ fn calls() {
 
 #[test]
 fn bytes_of_calls() {
-    let mut client = up();
+    let mut client = connected_client();
     let value = Bytes::from(vec![0; MESSAGE_BYTES - 64]);
     let put = Request::Put(PutRequest { key: "k".into(), value, ..PutRequest::default() });
     let timeouts = Timeouts { within: 10, wait: 0 };
     let first = client.call(0, &put, timeouts);
-    let Some(Output::Send { body, .. }) = client.poll() else { panic!("it is sent") };
+    let Some(Output::Send { body, .. }) = client.poll() else { panic!("no request") };
     for _ in 0..CALL_BYTES.div_ceil(body.len()) - 1 {
         client.call(0, &put, timeouts);
     }
@@ -63,7 +63,7 @@ fn bytes_of_calls() {
 
 #[test]
 fn watches() {
-    let mut client = up();
+    let mut client = connected_client();
     let first = client.watch(0, WatchCreateRequest::default());
     for _ in 1..WATCHES {
         client.watch(0, WatchCreateRequest::default());
@@ -82,7 +82,7 @@ fn watches() {
 
 #[test]
 fn streams() {
-    let mut client = up();
+    let mut client = connected_client();
     let first = client.open();
     for _ in 1..STREAMS {
         client.open();
@@ -103,7 +103,7 @@ fn one_revision(client: &mut Client, bytes: usize) -> Vec<Output> {
     receive_fragments(client, watch_id, bytes)
 }
 
-/// Does the same on a raw stream whose client did not ask for fragments.
+/// Like [`one_revision`], on a raw stream whose caller did not ask for fragments.
 fn one_revision_of_a_stream(client: &mut Client, bytes: usize) -> Vec<Output> {
     let stream = client.open();
     client.send_on(stream, WatchRequest::Create(WatchCreateRequest::default()).into());
@@ -131,10 +131,10 @@ fn receive(client: &mut Client, response: WatchResponse) {
 
 #[test]
 fn bytes_of_one_revision() {
-    let out = one_revision(&mut up(), HELD_BYTES);
+    let out = one_revision(&mut connected_client(), HELD_BYTES);
     assert!(matches!(out[..], [Output::Watch { .. }]), "the response only confirms the creation");
 
-    let out = one_revision(&mut up(), HELD_BYTES + 4_000_000);
+    let out = one_revision(&mut connected_client(), HELD_BYTES + 4_000_000);
     let [_, Output::Send { body, .. }, Output::Watch { response, .. }] = &out[..] else {
         panic!("{} outputs", out.len())
     };
@@ -142,10 +142,10 @@ fn bytes_of_one_revision() {
     assert_eq!(ClientMessage::decode(&**body), Ok(ClientMessage::Watch(cancel.into())));
     assert!(response.canceled);
 
-    let out = one_revision_of_a_stream(&mut up(), ANSWER_BYTES);
+    let out = one_revision_of_a_stream(&mut connected_client(), ANSWER_BYTES);
     assert!(matches!(out[..], [Output::Stream { .. }]), "the response only confirms the creation");
 
-    let out = one_revision_of_a_stream(&mut up(), ANSWER_BYTES + 4_000_000);
+    let out = one_revision_of_a_stream(&mut connected_client(), ANSWER_BYTES + 4_000_000);
     let [_, Output::Send { body, .. }, Output::Stream { result: Err(error), .. }] = &out[..] else {
         panic!("{} outputs", out.len())
     };
@@ -155,7 +155,7 @@ fn bytes_of_one_revision() {
 
 #[test]
 fn answers_in_parts() {
-    let mut client = up();
+    let mut client = connected_client();
     let get = Request::Range(RangeRequest::default());
     let timeouts = Timeouts { within: 10, wait: 0 };
     let call = client.call(0, &get, timeouts);
@@ -175,7 +175,7 @@ fn answers_in_parts() {
     client.handle(3, Input::Piece { session, last: false, body: front });
     client.handle(3, Input::Down { reason: "gone" });
     client.handle(3, Input::Up);
-    let [Output::Send { session, .. }] = drain(&mut client)[..] else { panic!("not again") };
+    let [Output::Send { session, .. }] = drain(&mut client)[..] else { panic!("no retry") };
     let answer = ServerMessage::Response(Answer { id: call.0, result: Err(Error::NoLeader) })
         .encode_to_vec();
     client.handle(4, Input::Message { session, body: &answer });

@@ -29,17 +29,17 @@ enum Step {
         watch: usize,
         events: usize,
     },
-    /// This number of the member's answers arrive.
-    Arrive(usize),
+    /// Delivers this many of the answers in flight.
+    Deliver(usize),
     /// The member fails. The next one is behind by this number of revisions.
     Lose {
         behind: usize,
     },
-    /// The link is lost and restored.
+    /// The link is lost.
     Down,
     Up,
     /// Time passes.
-    Pass(u64),
+    AdvanceTime(u64),
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -49,28 +49,28 @@ fn step() -> impl Strategy<Value = Step> {
         1 => (0_usize..4).prop_map(Step::Unwatch),
         3 => (1_usize..4).prop_map(Step::CatchUp),
         6 => (0_usize..4, 0_usize..5).prop_map(|(watch, events)| Step::Serve { watch, events }),
-        5 => (1_usize..4).prop_map(Step::Arrive),
+        5 => (1_usize..4).prop_map(Step::Deliver),
         2 => (0_usize..5).prop_map(|behind| Step::Lose { behind }),
         1 => Just(Step::Down),
         2 => Just(Step::Up),
-        1 => (1_u64..2000).prop_map(Step::Pass),
+        1 => (1_u64..2000).prop_map(Step::AdvanceTime),
     ]
 }
 
 /// The state of one watch at a member.
-struct Served {
+struct ServerWatch {
     /// The next event to send, as an index into the history.
     next: usize,
     /// The end of an answer that is sent in fragments.
-    whole: usize,
+    revision_end: usize,
 }
 
 /// The member behind the session.
 struct Member {
     session: u64,
     applied: i64,
-    watches: BTreeMap<i64, Served>,
-    under_way: VecDeque<WatchResponse>,
+    watches: BTreeMap<i64, ServerWatch>,
+    in_flight: VecDeque<WatchResponse>,
 }
 
 struct World {
@@ -80,10 +80,9 @@ struct World {
     history: Vec<Event>,
     behind: usize,
     member: Option<Member>,
-    /// What each caller has seen: the first revision that it may see, once that is known, and the
-    /// events.
+    /// For each watch, its first revision (once known) and the events received.
     seen: BTreeMap<WatchId, (Option<i64>, Vec<Event>)>,
-    asked: BTreeMap<WatchId, i64>,
+    start_revisions: BTreeMap<WatchId, i64>,
     ended: Vec<WatchId>,
 }
 
@@ -97,7 +96,7 @@ impl World {
             behind: 0,
             member: None,
             seen: BTreeMap::new(),
-            asked: BTreeMap::new(),
+            start_revisions: BTreeMap::new(),
             ended: Vec::new(),
         }
     }
@@ -106,13 +105,13 @@ impl World {
         self.history.last().map_or(1, |event| event.kv.mod_revision)
     }
 
-    fn take(&mut self, step: &Step) {
+    fn apply(&mut self, step: &Step) {
         match *step {
             Step::Write(events) => self.write(events),
             Step::Watch(start_revision) => {
                 let create = WatchCreateRequest { start_revision, ..Default::default() };
                 let watch = self.client.watch(self.now, create);
-                self.asked.insert(watch, start_revision);
+                self.start_revisions.insert(watch, start_revision);
                 let first = (start_revision > 0).then_some(start_revision);
                 self.seen.insert(watch, (first, Vec::new()));
             }
@@ -129,7 +128,7 @@ impl World {
                 }
             }
             Step::Serve { watch, events } => self.serve(watch, events),
-            Step::Arrive(answers) => self.arrive(answers),
+            Step::Deliver(answers) => self.deliver(answers),
             Step::Lose { behind } => self.lose(behind),
             Step::Down => {
                 self.up = false;
@@ -141,7 +140,7 @@ impl World {
                 self.member = None;
                 self.client.handle(self.now, Input::Up);
             }
-            Step::Pass(ms) => {
+            Step::AdvanceTime(ms) => {
                 self.now += ms;
                 self.client.handle(self.now, Input::Wake);
             }
@@ -166,26 +165,26 @@ impl World {
             n + self.history[n..].iter().take_while(|e| e.kv.mod_revision == last).count()
         };
         let applied = member.applied;
-        let have = self.history.partition_point(|event| event.kv.mod_revision <= applied);
-        let to = have.min(served.next + events);
+        let available = self.history.partition_point(|event| event.kv.mod_revision <= applied);
+        let to = available.min(served.next + events);
         let header = ResponseHeader { revision: applied, ..ResponseHeader::default() };
         let mut response = WatchResponse { header, watch_id: *id, ..WatchResponse::default() };
         if to > served.next {
             response.events = self.history[served.next..to].to_vec();
             served.next = to;
-            served.whole = end(to);
-            response.fragment = to < served.whole;
-        } else if served.next < have || served.next < served.whole {
+            served.revision_end = end(to);
+            response.fragment = to < served.revision_end;
+        } else if served.next < available || served.next < served.revision_end {
             // A member reports progress only to a watch that has no events to get.
             return;
         }
-        member.under_way.push_back(response);
+        member.in_flight.push_back(response);
     }
 
-    fn arrive(&mut self, answers: usize) {
+    fn deliver(&mut self, answers: usize) {
         for _ in 0..answers {
             let Some(member) = &mut self.member else { return };
-            let Some(response) = member.under_way.pop_front() else { return };
+            let Some(response) = member.in_flight.pop_front() else { return };
             let session = member.session;
             self.send_message(session, &ServerMessage::Watch(response));
             self.drain();
@@ -212,7 +211,7 @@ impl World {
                     assert!(self.up, "sent without a link");
                     self.receive(session, ClientMessage::decode(&*body).unwrap());
                 }
-                Output::Watch { watch, response } => self.see(watch, response),
+                Output::Watch { watch, response } => self.check_response(watch, response),
                 other => panic!("{other:?}"),
             }
         }
@@ -222,8 +221,8 @@ impl World {
         let revision = self.revision();
         if self.member.as_ref().is_none_or(|member| member.session < session) {
             let applied = (revision - self.behind as i64).max(1);
-            let (watches, under_way) = (BTreeMap::new(), VecDeque::new());
-            self.member = Some(Member { session, applied, watches, under_way });
+            let (watches, in_flight) = (BTreeMap::new(), VecDeque::new());
+            self.member = Some(Member { session, applied, watches, in_flight });
         }
         let Some(member) = self.member.as_mut().filter(|member| member.session == session) else {
             return;
@@ -235,10 +234,10 @@ impl World {
                     start => start,
                 };
                 let next = self.history.partition_point(|e| e.kv.mod_revision < start);
-                let served = Served { next, whole: next };
-                assert!(member.watches.insert(create.watch_id, served).is_none(), "an id twice");
+                let served = ServerWatch { next, revision_end: next };
+                assert!(member.watches.insert(create.watch_id, served).is_none(), "duplicate id");
                 let header = ResponseHeader { revision: member.applied, ..Default::default() };
-                member.under_way.push_back(WatchResponse {
+                member.in_flight.push_back(WatchResponse {
                     header,
                     watch_id: create.watch_id,
                     created: true,
@@ -253,43 +252,47 @@ impl World {
         }
     }
 
-    fn see(&mut self, watch: WatchId, response: WatchResponse) {
-        assert!(!self.ended.contains(&watch), "an answer after its end");
+    fn check_response(&mut self, watch: WatchId, response: WatchResponse) {
+        assert!(!self.ended.contains(&watch), "an answer for an ended watch");
         assert!(!response.canceled && !response.fragment, "{response:?}");
         let (first, events) = self.seen.get_mut(&watch).unwrap();
         if response.created {
-            assert_eq!(self.asked.get(&watch), Some(&first.unwrap_or(0)), "created twice");
+            assert_eq!(
+                self.start_revisions.get(&watch),
+                Some(&first.unwrap_or(0)),
+                "created twice"
+            );
             first.get_or_insert(response.header.revision + 1);
         }
         events.extend(response.events);
         // The events have no gap, no duplicate and no incomplete revision.
         let first = first.expect("events before it was created");
         let from = self.history.partition_point(|e| e.kv.mod_revision < first);
-        let want = &self.history[from..];
-        assert_eq!(events[..], want[..events.len()]);
+        let expected = &self.history[from..];
+        assert_eq!(events[..], expected[..events.len()]);
         let last = events.last().map(|event| event.kv.mod_revision);
-        let next = want.get(events.len()).map(|event| event.kv.mod_revision);
+        let next = expected.get(events.len()).map(|event| event.kv.mod_revision);
         assert!(last.is_none() || last != next, "a revision was split");
     }
 
     /// Ends all faults: each watch must now see everything.
     fn heal(&mut self) {
         self.behind = 0;
-        self.take(&Step::Up);
-        self.take(&Step::Pass(2000));
-        self.take(&Step::CatchUp(1_000_000));
+        self.apply(&Step::Up);
+        self.apply(&Step::AdvanceTime(2000));
+        self.apply(&Step::CatchUp(1_000_000));
         for nth in 0..self.seen.len() {
-            self.take(&Step::Arrive(1000));
-            self.take(&Step::Serve { watch: nth, events: 1000 });
+            self.apply(&Step::Deliver(1000));
+            self.apply(&Step::Serve { watch: nth, events: 1000 });
         }
-        self.take(&Step::Arrive(1000));
+        self.apply(&Step::Deliver(1000));
         for (watch, (first, events)) in &self.seen {
             if self.ended.contains(watch) {
                 continue;
             }
-            let first = first.expect("created by now");
-            let want = self.history.iter().filter(|event| event.kv.mod_revision >= first);
-            assert_eq!(events.iter().collect::<Vec<_>>(), want.collect::<Vec<_>>());
+            let first = first.expect("the watch was created");
+            let expected = self.history.iter().filter(|event| event.kv.mod_revision >= first);
+            assert_eq!(events.iter().collect::<Vec<_>>(), expected.collect::<Vec<_>>());
         }
     }
 }
@@ -300,7 +303,7 @@ proptest! {
     fn resumed_watches_see_every_event_once(steps in proptest::collection::vec(step(), 0..120)) {
         let mut world = World::new();
         for step in &steps {
-            world.take(step);
+            world.apply(step);
         }
         world.heal();
     }
