@@ -1,5 +1,5 @@
-//! Which cluster owns the name of a room: the first that formed under it. This is durable until a
-//! console gives the name to another cluster.
+//! Binds the name of a room to the first cluster that forms under it. The binding is durable, and
+//! lasts until a console releases the name with `Rebind`.
 //!
 //! ```text
 //!             a formed member registers           Saved
@@ -10,13 +10,13 @@
 //!     └──────────────────────────────────────────────── releasing ◄──── Rebind
 //! ```
 //!
-//! While a room is unbound, a member's name belongs to the first directory that connects with it.
-//! Once the room is bound, formed members of other clusters are refused. An unformed member is
-//! admitted, and its peers decide: if they refuse it, they tell it why. While a change is being
-//! saved, members that register have to wait.
+//! While a room is unbound, a member name belongs to the first data directory that registers it.
+//! Once the room is bound, members of other clusters are refused. A member whose cluster has not
+//! formed is admitted, and its peers accept or refuse it. While a change is being saved,
+//! registrations are queued.
 //!
-//! All clients in a room learn the names and boots of all members. So when a console lists the
-//! members of its page, only those count whose connections have shown the page's secret.
+//! `Rebind` lists the members that the console's page runs. Any client in the room could list their
+//! names and boots, so a member counts only if its connection presented the same page's secret.
 
 use std::collections::BTreeSet;
 
@@ -29,18 +29,18 @@ use crate::io::AccessPolicy;
 use crate::outputs::{Outputs, Refusal};
 use crate::room::{Member, Room};
 
-/// A run of a member that a page hosts: the page's secret, the member's name and its boot.
+/// Identifies a boot of a member in a page: the page's secret, the member's name and its boot.
 pub(crate) type HostedMember = (u128, String, Boot);
 
 /// A change of the binding that is being saved.
-pub(crate) enum Saving {
+pub(crate) enum BindingChange {
     /// The name is bound to this cluster.
     Bind(ClusterId),
     /// The name becomes unbound.
-    GiveAway {
+    Release {
         /// The console that asked.
         console: u64,
-        /// The runs of members that end with the change.
+        /// The members of the console's page, which are evicted once the change is saved.
         hosted: BTreeSet<HostedMember>,
     },
 }
@@ -55,13 +55,13 @@ impl Room {
     ) -> Result<(), Refusal> {
         if self.saving.is_some() {
             if self.waiting.len() >= ROOM_MEMBERS {
-                let reason = format!("{ROOM_MEMBERS} members wait to attach already");
+                let reason = format!("{ROOM_MEMBERS} members are already waiting to register");
                 return Err(Refusal::new(CloseCode::Full, reason));
             }
             self.waiting.push((conn, identity));
             return Ok(());
         }
-        self.check_free(conn, &identity)?;
+        self.check_conflicts(conn, &identity)?;
         match (self.bound, identity.formed) {
             (Some(bound), Some((cluster, _))) if bound != cluster => {
                 let name = &self.name;
@@ -73,20 +73,20 @@ impl Room {
             (None, Some((cluster, _)))
                 if self.policies.get(&conn) != Some(&AccessPolicy::OfServer) =>
             {
-                self.saving = Some(Saving::Bind(cluster));
+                self.saving = Some(BindingChange::Bind(cluster));
                 self.waiting.push((conn, identity));
                 out.save(&self.name, Some(cluster));
                 Ok(())
             }
-            _ => self.enter(conn, identity, out),
+            _ => self.admit(conn, identity, out),
         }
     }
 
-    /// Refuses a run that ended when the name was given to another cluster. In an unbound room,
-    /// also refuses a member whose name belongs to another directory.
-    fn check_free(&self, conn: u64, new: &MemberIdentity) -> Result<(), Refusal> {
+    /// Refuses a member that was evicted when the room's name was released. In an unbound room,
+    /// also refuses a member whose name is in use by another data directory.
+    fn check_conflicts(&self, conn: u64, new: &MemberIdentity) -> Result<(), Refusal> {
         let name = &new.name;
-        if self.is_of(&self.ended, conn, new) {
+        if self.is_listed(&self.evicted, conn, new) {
             let reason = format!("the name {:?} was given to a new cluster", self.name);
             return Err(Refusal::new(CloseCode::Rebound, reason));
         }
@@ -100,8 +100,8 @@ impl Room {
         Ok(())
     }
 
-    /// Releases the name for a new cluster when a console asks for it, unless members of its owner
-    /// run elsewhere.
+    /// Handles a console's request to release the name. It is refused if members of the bound
+    /// cluster run outside the console's page.
     pub(crate) fn rebind(
         &mut self,
         console: u64,
@@ -113,14 +113,14 @@ impl Room {
             let reason = format!("a page that runs {count} members; a cluster has {max} at most");
             return Err(Refusal::malformed(reason));
         }
-        let page = self.page(console);
-        let run = |(name, boot)| page.map(|page| (page, name, boot));
-        let hosted = hosted.into_iter().filter_map(run).collect();
-        if let Some(reason) = self.keeps_name(&hosted) {
+        let page = self.page_secret(console);
+        let key = |(name, boot)| page.map(|page| (page, name, boot));
+        let hosted = hosted.into_iter().filter_map(key).collect();
+        if let Some(reason) = self.release_refusal(&hosted) {
             out.send(console, &Frame::Rebound { reason });
             return Ok(());
         }
-        self.saving = Some(Saving::GiveAway { console, hosted });
+        self.saving = Some(BindingChange::Release { console, hosted });
         match self.bound {
             Some(_) => out.save(&self.name, None),
             // There is no binding to remove, so nothing has to be saved.
@@ -130,15 +130,15 @@ impl Room {
     }
 
     /// The reason why the name cannot be released now; `None` if it can.
-    fn keeps_name(&self, hosted: &BTreeSet<HostedMember>) -> Option<String> {
+    fn release_refusal(&self, hosted: &BTreeSet<HostedMember>) -> Option<String> {
         if self.saving.is_some() {
-            return Some("the owner of this name is just changing; try again".into());
+            return Some("the owner of this name is being changed; try again".into());
         }
         let owns =
             |p: &MemberIdentity| self.bound.is_some() && p.formed.map(|(c, _)| c) == self.bound;
         let owners = || self.members.iter().filter(|(_, member)| owns(&member.identity));
         let runs_elsewhere =
-            |(conn, member): &(&u64, &Member)| !self.is_of(hosted, **conn, &member.identity);
+            |(conn, member): &(&u64, &Member)| !self.is_listed(hosted, **conn, &member.identity);
         if let Some((_, member)) = owners().find(runs_elsewhere) {
             let name = &member.identity.name;
             return Some(format!(
@@ -148,48 +148,54 @@ impl Room {
         // At a public hub anybody can register as a console.
         let is_of_other_cluster = self.public && self.bound.is_some() && owners().next().is_none();
         is_of_other_cluster.then(|| {
-            "on a public hub a cluster's name is given away by a page that runs its members".into()
+            "on a public hub, only a page that runs a cluster's members can release its name".into()
         })
     }
 
     /// The secret of the page that has opened a connection.
-    fn page(&self, conn: u64) -> Option<u128> {
+    fn page_secret(&self, conn: u64) -> Option<u128> {
         match self.policies.get(&conn) {
             Some(AccessPolicy::Page(page)) => Some(*page),
             _ => None,
         }
     }
 
-    /// Whether a connection belongs to one of these runs.
-    fn is_of(&self, runs: &BTreeSet<HostedMember>, conn: u64, identity: &MemberIdentity) -> bool {
-        let run = |page| (page, identity.name.clone(), identity.boot);
-        self.page(conn).map(run).is_some_and(|run| runs.contains(&run))
+    /// Whether the member on a connection is in `listed`.
+    fn is_listed(
+        &self,
+        listed: &BTreeSet<HostedMember>,
+        conn: u64,
+        identity: &MemberIdentity,
+    ) -> bool {
+        let key = |page| (page, identity.name.clone(), identity.boot);
+        self.page_secret(conn).map(key).is_some_and(|key| listed.contains(&key))
     }
 
     /// Applies the change that is now durable.
     pub(crate) fn saved(&mut self, out: &mut Outputs) {
         match self.saving.take() {
             None => return,
-            Some(Saving::Bind(cluster)) => {
+            Some(BindingChange::Bind(cluster)) => {
                 self.bound = Some(cluster);
-                self.ended.clear();
+                self.evicted.clear();
             }
-            Some(Saving::GiveAway { console, hosted }) => {
+            Some(BindingChange::Release { console, hosted }) => {
                 self.bound = None;
-                self.ended = hosted;
+                self.evicted = hosted;
                 if self.consoles.contains_key(&console) {
                     out.send(console, &Frame::Rebound { reason: String::new() });
                 }
-                self.end_runs(out);
+                self.close_evicted(out);
             }
         }
         self.admit_waiting(out);
     }
 
-    /// Closes the connections of the runs that ended.
-    fn end_runs(&mut self, out: &mut Outputs) {
-        let ended = |conn: u64, member: &Member| self.is_of(&self.ended, conn, &member.identity);
-        let members = self.members.iter().filter(|(conn, member)| ended(**conn, member));
+    /// Closes the connections of the evicted members.
+    fn close_evicted(&mut self, out: &mut Outputs) {
+        let is_evicted =
+            |conn: u64, member: &Member| self.is_listed(&self.evicted, conn, &member.identity);
+        let members = self.members.iter().filter(|(conn, member)| is_evicted(**conn, member));
         let conns: Vec<u64> = members.map(|(conn, _)| *conn).collect();
         for conn in conns {
             let reason = format!("the name {:?} was given to a new cluster", self.name);
@@ -202,19 +208,19 @@ impl Room {
     pub(crate) fn not_saved(&mut self, reason: &str, out: &mut Outputs) {
         match self.saving.take() {
             None => return,
-            Some(Saving::Bind(_)) => {
+            Some(BindingChange::Bind(_)) => {
                 // These members would request the same change again, and it would fail again.
-                let formed = |(_, p): &(u64, MemberIdentity)| p.formed.is_some();
+                let formed = |(_, identity): &(u64, MemberIdentity)| identity.formed.is_some();
                 let (formed, rest) =
                     std::mem::take(&mut self.waiting).into_iter().partition(formed);
                 self.waiting = rest;
                 for (conn, _) in formed {
-                    let reason = format!("the hub cannot keep whose name it is: {reason}");
+                    let reason = format!("the hub cannot save the name's binding: {reason}");
                     out.refuse(conn, Refusal::new(CloseCode::Unsaved, reason));
                     self.leave(conn, out);
                 }
             }
-            Some(Saving::GiveAway { console, .. }) => {
+            Some(BindingChange::Release { console, .. }) => {
                 if self.consoles.contains_key(&console) {
                     out.send(console, &Frame::Rebound { reason: reason.to_owned() });
                 }

@@ -12,14 +12,14 @@ pub struct Config {
     /// The build of the pages that this relay serves. Pages of other builds are told to reload. If
     /// it is empty, all pages are accepted.
     pub build: String,
-    /// The address of the page as people type it, for error messages.
+    /// The public URL of the page, for error messages.
     pub page: String,
     /// The names that are already bound to clusters, as the host has saved them.
     pub bindings: BTreeMap<String, ClusterId>,
     /// Whether anybody can register as a console. Then only a page that runs members of a cluster
     /// can release the cluster's name.
     pub public: bool,
-    /// The only cluster at this relay, whatever name clients give; `None` if there may be several.
+    /// If set, the relay serves only this cluster, whatever name clients register with.
     pub only: Option<String>,
 }
 
@@ -28,15 +28,14 @@ pub struct Config {
 pub enum AccessPolicy {
     /// Members and consoles.
     All,
-    /// Like [`All`](Self::All), for a page with this secret, which it shows on all of its
-    /// connections. With it, the page's console can prove which members the page runs. Other pages
-    /// do not know the secret.
+    /// Like [`All`](Self::All), for a page that presents this secret on all its connections. The
+    /// secret proves which members run in the same page as a console.
     Page(u128),
     /// Like [`All`](Self::All), at the relay of a server. The name belongs to the server's own
     /// cluster, so clients can neither bind nor release it.
     OfServer,
-    /// Only consoles, which cannot release the cluster's name. This is for the relay of a server
-    /// whose cluster has no members behind relays, and has invited none.
+    /// Only consoles, which cannot release the cluster's name. A server's relay uses this while its
+    /// cluster has no members behind relays and no invitations.
     Consoles,
 }
 
@@ -81,10 +80,10 @@ pub enum Input {
         /// The connection's number.
         conn: u64,
     },
-    /// Look for members that no longer answer. The host passes this at intervals in which a member
-    /// has enough time to answer its peers. If a member was sent a frame before the previous
-    /// `Look`, and has sent none since, it is frozen or asleep although its connection is open. The
-    /// relay then returns a [`Close`](Output::Close) for it.
+    /// Disconnect unresponsive members. The host passes this periodically, at an interval long
+    /// enough for a member to answer its peers. A member that was sent a frame before the previous
+    /// `Look`, and has sent none since, is frozen or asleep although its connection is open. The
+    /// relay returns a [`Close`](Output::Close) for it.
     Look,
     /// The [`SaveBinding`](Output::SaveBinding) of this name is durable.
     Saved {
@@ -126,7 +125,7 @@ pub enum Output {
     SaveBinding {
         /// The cluster's name.
         name: String,
-        /// The cluster that owns it from now on.
+        /// The cluster that owns the name from now on; `None` removes the binding.
         cluster: Option<ClusterId>,
     },
 }

@@ -35,9 +35,9 @@ pub mod testing;
 pub use io::{AccessPolicy, Config, Input, Output};
 pub use relay::Relay;
 
-/// The most member connections in a room. The number is larger than that of a cluster's members,
-/// because members with wiped or copied directories also register, to learn why they are refused.
+/// The maximum number of member connections in a room. It exceeds the size of a cluster, because
+/// members with wiped or copied directories also register, to learn why they are refused.
 pub const ROOM_MEMBERS: usize = 4 * api::limits::MEMBERS;
 
-/// The most names that are bound to clusters at one hub.
+/// The maximum number of names that are bound to clusters at one hub.
 pub const BINDINGS: usize = 4096;

@@ -27,7 +27,7 @@ impl Refusal {
     }
 }
 
-/// Outputs in order, and the connections that they end.
+/// The output queue, and the connections that its outputs close.
 #[derive(Default)]
 pub(crate) struct Outputs {
     queue: VecDeque<Output>,
@@ -45,24 +45,24 @@ impl Outputs {
     }
 
     pub(crate) fn send(&mut self, conn: u64, frame: &Frame<'_>) {
-        self.pass(conn, frame.encode().into());
+        self.send_encoded(conn, frame.encode().into());
     }
 
     /// Sends a frame on many connections. It is encoded once.
     pub(crate) fn send_all(&mut self, conns: impl Iterator<Item = u64>, frame: &Frame<'_>) {
         let bytes = Bytes::from(frame.encode());
         for conn in conns {
-            self.pass(conn, bytes.clone());
+            self.send_encoded(conn, bytes.clone());
         }
     }
 
     /// Sends a frame that is already encoded.
-    pub(crate) fn pass(&mut self, conn: u64, frame: Bytes) {
+    pub(crate) fn send_encoded(&mut self, conn: u64, frame: Bytes) {
         self.queue.push_back(Output::Send { conn, frame });
     }
 
-    /// Tells a console that its session has ended.
-    pub(crate) fn lost(&mut self, console: u64, session: u64, error: Error) {
+    /// Notifies a console that its session is lost.
+    pub(crate) fn session_lost(&mut self, console: u64, session: u64, error: Error) {
         let body = ServerMessage::Lost(error).encode_to_vec();
         self.send(console, &Frame::Server { session, body: &body });
     }

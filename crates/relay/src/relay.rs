@@ -35,10 +35,10 @@ pub struct Relay {
 
 /// The state of a connection.
 enum ConnState {
-    /// No client has registered yet. The policy tells which clients may.
-    Outside(AccessPolicy),
+    /// No client has registered yet. The policy decides which clients may register.
+    Unregistered(AccessPolicy),
     /// A client has registered for the room of this name.
-    Inside(String),
+    Registered(String),
 }
 
 impl Relay {
@@ -62,15 +62,15 @@ impl Relay {
         match input {
             Input::Opened { conn, policy } => self.open(conn, policy),
             Input::Frame { conn, bytes } => self.frame(conn, &bytes),
-            Input::Closed { conn } => self.forget(conn),
-            Input::Slow { conn } => self.slow(conn),
-            Input::Full { conn } => self.full(conn, true),
-            Input::Writable { conn } => self.full(conn, false),
-            Input::Look => self.look(),
+            Input::Closed { conn } => self.remove_conn(conn),
+            Input::Slow { conn } => self.close_slow(conn),
+            Input::Full { conn } => self.set_full(conn, true),
+            Input::Writable { conn } => self.set_full(conn, false),
+            Input::Look => self.check_liveness(),
             Input::Saved { name } => self.saved(&name, Ok(())),
             Input::NotSaved { name, reason } => self.saved(&name, Err(reason)),
         }
-        // Connections that closed earlier have already left their rooms.
+        // These connections have already left their rooms.
         for conn in self.out.take_ended() {
             self.conns.remove(&conn);
         }
@@ -95,7 +95,7 @@ impl Relay {
             let reason = format!("the hub serves {} connections already", self.conns.len());
             return self.out.refuse(conn, Refusal::new(CloseCode::Full, reason));
         }
-        self.conns.insert(conn, ConnState::Outside(policy));
+        self.conns.insert(conn, ConnState::Unregistered(policy));
     }
 
     fn frame(&mut self, conn: u64, bytes: &Bytes) {
@@ -106,20 +106,20 @@ impl Relay {
         }
         let result = match (frame, state) {
             (Err(error), _) => Err(Refusal::new(error.close_code(), error.to_string())),
-            (Ok(Frame::Register(register)), ConnState::Outside(policy)) => {
+            (Ok(Frame::Register(register)), ConnState::Unregistered(policy)) => {
                 self.register(conn, *policy, register)
             }
-            (Ok(_), ConnState::Outside(_)) => {
+            (Ok(_), ConnState::Unregistered(_)) => {
                 Err(Refusal::malformed("the first frame must be Register"))
             }
-            (Ok(frame), ConnState::Inside(name)) => match self.rooms.get_mut(name) {
+            (Ok(frame), ConnState::Registered(name)) => match self.rooms.get_mut(name) {
                 Some(room) => room.frame(conn, frame, bytes, &mut self.out),
                 None => Ok(()),
             },
         };
         if let Err(refusal) = result {
             self.out.refuse(conn, refusal);
-            self.forget(conn);
+            self.remove_conn(conn);
         }
     }
 
@@ -138,22 +138,22 @@ impl Relay {
         if !self.rooms.contains_key(&cluster) {
             let bound = self.bound(&cluster);
             if bound.is_none() && self.public && self.bindings.len() >= BINDINGS {
-                self.free_a_name();
+                self.evict_idle_binding();
             }
             if bound.is_none() && self.bindings.len() >= BINDINGS {
-                let reason = format!("the hub knows {BINDINGS} clusters, which is all it can");
+                let reason = format!("the hub has reached its limit of {BINDINGS} clusters");
                 return Err(Refusal::new(CloseCode::Full, reason));
             }
             let room = Room::new(cluster.clone(), bound, self.page.clone(), self.public);
             self.rooms.insert(cluster.clone(), room);
         }
         // The connection is recorded before the room decides: if the room refuses the client,
-        // `forget` removes the connection again.
-        self.conns.insert(conn, ConnState::Inside(cluster.clone()));
-        let room = self.rooms.get_mut(&cluster).expect("made above if it was not there");
+        // `remove_conn` removes the connection again.
+        self.conns.insert(conn, ConnState::Registered(cluster.clone()));
+        let room = self.rooms.get_mut(&cluster).expect("the room was created above");
         room.policies.insert(conn, policy);
         match who {
-            ClientKind::Console => room.attach_console(conn, &mut self.out),
+            ClientKind::Console => room.register_console(conn, &mut self.out),
             ClientKind::Member(identity) => {
                 check_name("member", &identity.name, limits::MEMBER_NAME_CHARS)?;
                 room.register(conn, identity, &mut self.out)?;
@@ -162,44 +162,43 @@ impl Relay {
         Ok(())
     }
 
-    /// Releases the name of a disconnected cluster, so that a public hub always has names for new
-    /// ones. When the cluster returns, it gets its name again, because only its own users know the
-    /// name.
-    fn free_a_name(&mut self) {
-        let away = self.bindings.keys().find(|name| !self.rooms.contains_key(*name)).cloned();
-        if let Some(name) = away {
+    /// Evicts the binding of a disconnected cluster, so that a public hub can always accept new
+    /// clusters. If the cluster reconnects, it binds its name again: other users do not know it.
+    fn evict_idle_binding(&mut self) {
+        let idle = self.bindings.keys().find(|name| !self.rooms.contains_key(*name)).cloned();
+        if let Some(name) = idle {
             self.bindings.remove(&name);
             self.out.save(&name, None);
         }
     }
 
-    fn slow(&mut self, conn: u64) {
+    fn close_slow(&mut self, conn: u64) {
         if self.conns.contains_key(&conn) {
             let reason = "the connection reads too slowly for what is sent to it".to_owned();
             self.out.close(conn, CloseCode::Slow, reason);
-            self.forget(conn);
+            self.remove_conn(conn);
         }
     }
 
-    fn look(&mut self) {
-        for conn in self.rooms.values_mut().flat_map(Room::look).collect::<Vec<_>>() {
+    fn check_liveness(&mut self) {
+        for conn in self.rooms.values_mut().flat_map(Room::check_liveness).collect::<Vec<_>>() {
             let reason = "the member does not answer its peers".to_owned();
             self.out.close(conn, CloseCode::Slow, reason);
-            self.forget(conn);
+            self.remove_conn(conn);
         }
     }
 
-    fn full(&mut self, conn: u64, full: bool) {
-        if let Some(ConnState::Inside(name)) = self.conns.get(&conn)
+    fn set_full(&mut self, conn: u64, full: bool) {
+        if let Some(ConnState::Registered(name)) = self.conns.get(&conn)
             && let Some(room) = self.rooms.get_mut(name)
         {
-            room.full(conn, full);
+            room.set_full(conn, full);
         }
     }
 
     /// Removes a connection, and its room if that is then empty.
-    fn forget(&mut self, conn: u64) {
-        let Some(ConnState::Inside(name)) = self.conns.remove(&conn) else { return };
+    fn remove_conn(&mut self, conn: u64) {
+        let Some(ConnState::Registered(name)) = self.conns.remove(&conn) else { return };
         if let Some(room) = self.rooms.get_mut(&name) {
             room.leave(conn, &mut self.out);
             self.remove_if_empty(&name);
@@ -212,7 +211,7 @@ impl Relay {
             Ok(()) => room.saved(&mut self.out),
             Err(reason) => room.not_saved(&reason, &mut self.out),
         }
-        match room.bound() {
+        match room.bound {
             Some(cluster) => self.bindings.insert(name.to_owned(), cluster),
             None => self.bindings.remove(name),
         };
@@ -242,13 +241,13 @@ fn check_build(ours: &str, theirs: &str) -> Result<(), Refusal> {
     Err(Refusal::new(CloseCode::Reload, reason))
 }
 
-fn check_name(what: &str, name: &str, max: usize) -> Result<(), Refusal> {
+fn check_name(kind: &str, name: &str, max: usize) -> Result<(), Refusal> {
     let chars = name.chars().count();
     if chars == 0 {
-        return Err(Refusal::malformed(format!("a {what} without a name")));
+        return Err(Refusal::malformed(format!("a {kind} without a name")));
     }
     if chars > max {
-        let reason = format!("a {what}'s name of {chars} characters; the limit is {max}");
+        let reason = format!("a {kind}'s name of {chars} characters; the limit is {max}");
         return Err(Refusal::malformed(reason));
     }
     Ok(())

@@ -8,7 +8,7 @@ use api::identity::ClusterId;
 use api::report::{MemberReport, Role};
 
 use crate::ROOM_MEMBERS;
-use crate::binding::{HostedMember, Saving};
+use crate::binding::{BindingChange, HostedMember};
 use crate::io::AccessPolicy;
 use crate::outputs::{Outputs, Refusal};
 use crate::session::{ConsoleSessions, MemberSessions};
@@ -31,38 +31,35 @@ pub(crate) struct Room {
     /// The cluster that owns the name durably.
     pub(crate) bound: Option<ClusterId>,
     /// The change of `bound` that is being saved.
-    pub(crate) saving: Option<Saving>,
-    /// Members that have to wait until `saving` has ended, in order. A member that was here before,
-    /// and registers again, is in `members` as well.
+    pub(crate) saving: Option<BindingChange>,
+    /// Registrations that are queued until `saving` has ended. A member that registers again is in
+    /// `members` as well.
     pub(crate) waiting: Vec<(u64, MemberIdentity)>,
-    /// Runs of members that ended when the name was released. They may not bind it again.
-    pub(crate) ended: BTreeSet<HostedMember>,
+    /// The members that were evicted when the name was released. They may not bind it again.
+    pub(crate) evicted: BTreeSet<HostedMember>,
 }
 
 /// A connected member.
 pub(crate) struct Member {
     pub(crate) identity: MemberIdentity,
-    /// The latest report of this run, and its frame.
+    /// The member's latest report, decoded and encoded.
     pub(crate) report: Option<(MemberReport, Bytes)>,
-    /// The sessions of consoles with this member.
-    pub(crate) calls: MemberSessions,
+    pub(crate) sessions: MemberSessions,
     /// Whether the queue of its connection is nearly full. Consoles then cannot send it anything.
     pub(crate) full: bool,
-    /// Whether the member has left its peers without an answer: see [`Room::look`].
-    pub(crate) spoken_to: SpokenTo,
+    liveness: Liveness,
 }
 
-/// Whether peers have sent frames to a member that has sent none since. It changes with each call
-/// of [`Room::look`], which the host requests from time to time.
+/// Whether a member answers the frames of its peers. [`Room::check_liveness`] checks this periodically.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum SpokenTo {
+enum Liveness {
     /// No peer has sent the member a frame since its last own frame.
     #[default]
-    No,
-    /// A peer has, after the last look.
-    SinceTheLook,
-    /// A peer has, before the last look.
-    BeforeTheLook,
+    Responsive,
+    /// The member has not answered a frame that was sent after the last check.
+    AnswerPending,
+    /// The member has not answered a frame that was sent before the last check.
+    AnswerOverdue,
 }
 
 impl Room {
@@ -77,12 +74,8 @@ impl Room {
             bound,
             saving: None,
             waiting: Vec::new(),
-            ended: BTreeSet::new(),
+            evicted: BTreeSet::new(),
         }
-    }
-
-    pub(crate) fn bound(&self) -> Option<ClusterId> {
-        self.bound
     }
 
     /// Whether no connection is here, and no change of `bound` is being saved.
@@ -95,11 +88,11 @@ impl Room {
 
     /// Adds a console. It need not wait for `saving`, because a console does not affect the
     /// binding.
-    pub(crate) fn attach_console(&mut self, conn: u64, out: &mut Outputs) {
+    pub(crate) fn register_console(&mut self, conn: u64, out: &mut Outputs) {
         self.consoles.insert(conn, ConsoleSessions::default());
         self.send_attached(conn, out);
         for (_, frame) in self.members.values().filter_map(|member| member.report.as_ref()) {
-            out.pass(conn, frame.clone());
+            out.send_encoded(conn, frame.clone());
         }
     }
 
@@ -115,20 +108,20 @@ impl Room {
             return self.console_frame(conn, frame, out);
         }
         if let Some(member) = self.members.get_mut(&conn) {
-            member.spoken_to = SpokenTo::No;
+            member.liveness = Liveness::Responsive;
         }
         match frame {
             Frame::Register(register) => self.register_again(conn, register, out),
             Frame::Peer { route, .. } | Frame::Sealed { route, .. } => {
-                self.peer(conn, &route, bytes, out)
+                self.forward_to_peer(conn, &route, bytes, out)
             }
             Frame::Report(report) => self.report(conn, report, bytes, out),
             Frame::Server { session, body } => {
-                self.answer(conn, session, body, out);
+                self.forward_answer(conn, session, body, out);
                 Ok(())
             }
             Frame::Piece { session, last, body } => {
-                self.answer_in_part(conn, session, (last, body), out);
+                self.forward_piece(conn, session, (last, body), out);
                 Ok(())
             }
             Frame::Unknown => Ok(()),
@@ -144,7 +137,7 @@ impl Room {
     ) -> Result<(), Refusal> {
         match frame {
             Frame::Client { session, body } => {
-                self.ask(conn, session, body, out);
+                self.forward_request(conn, session, body, out);
                 Ok(())
             }
             // A console of a server must not release the name of the server's cluster.
@@ -174,12 +167,12 @@ impl Room {
     ) -> Result<(), Refusal> {
         let Register { cluster, build: _, who } = register;
         let (ClientKind::Member(new), Some(old)) = (who, self.identity_of(conn)) else {
-            return Err(Refusal::malformed("a member that attaches again as something else"));
+            return Err(Refusal::malformed("a member registered again as a console"));
         };
         let same = new.name == old.name && new.incarnation == old.incarnation;
         let same = same && new.boot == old.boot && cluster == self.name;
         if !same || (old.formed.is_some() && new.formed != old.formed) {
-            return Err(Refusal::malformed("a member that attaches again as another"));
+            return Err(Refusal::malformed("a member registered again with another identity"));
         }
         // The member may use its new ids at once, even while the binding is being saved.
         if let Some(member) = self.members.get_mut(&conn) {
@@ -200,7 +193,7 @@ impl Room {
     }
 
     /// Admits a member, and informs it and the others of each other.
-    pub(crate) fn enter(
+    pub(crate) fn admit(
         &mut self,
         conn: u64,
         identity: MemberIdentity,
@@ -212,18 +205,18 @@ impl Room {
             out.refuse(older, Refusal::new(CloseCode::Replaced, reason));
             report = self.remove_member(older, out).and_then(|member| member.report);
         }
-        let here = self.members.len();
+        let count = self.members.len();
         match self.members.get_mut(&conn) {
             Some(member) => member.identity = identity.clone(),
-            None if here >= ROOM_MEMBERS => {
+            None if count >= ROOM_MEMBERS => {
                 let reason = format!("{ROOM_MEMBERS} members of this name are connected already");
                 return Err(Refusal::new(CloseCode::Full, reason));
             }
             None => {
-                let calls = MemberSessions::default();
+                let sessions = MemberSessions::default();
                 let identity = identity.clone();
-                let spoken_to = SpokenTo::default();
-                let member = Member { identity, report, calls, full: false, spoken_to };
+                let liveness = Liveness::default();
+                let member = Member { identity, report, sessions, full: false, liveness };
                 self.members.insert(conn, member);
             }
         }
@@ -232,8 +225,8 @@ impl Room {
         Ok(())
     }
 
-    /// The older connections of the same run of a member. A run is identified by its directory, and
-    /// once its cluster has formed, also by its raft id.
+    /// The older connections of a member: those with the same boot, and the same data directory or
+    /// raft id.
     fn older_connections(&self, conn: u64, new: &MemberIdentity) -> Vec<u64> {
         let same = |old: &MemberIdentity| {
             let directory = old.name == new.name && old.incarnation == new.incarnation;
@@ -245,7 +238,7 @@ impl Room {
         same.map(|(other, _)| *other).collect()
     }
 
-    /// Tells a connection that it is registered, and which other members are here.
+    /// Confirms a registration, and lists the other connected members.
     fn send_attached(&self, conn: u64, out: &mut Outputs) {
         out.send(conn, &Frame::Attached(Attached { bound: self.bound }));
         for (_, member) in self.members.iter().filter(|(other, _)| **other != conn) {
@@ -253,8 +246,8 @@ impl Room {
         }
     }
 
-    /// Handles that the queue of a connection is nearly full, or has space again.
-    pub(crate) fn full(&mut self, conn: u64, full: bool) {
+    /// Records whether the queue of a connection is nearly full.
+    pub(crate) fn set_full(&mut self, conn: u64, full: bool) {
         if let Some(member) = self.members.get_mut(&conn) {
             member.full = full;
         }
@@ -277,13 +270,13 @@ impl Room {
     fn remove_member(&mut self, conn: u64, out: &mut Outputs) -> Option<Member> {
         self.policies.remove(&conn);
         let member = self.members.remove(&conn)?;
-        self.lose_sessions(&member, out);
+        self.fail_sessions(&member, out);
         Some(member)
     }
 
     /// Forwards a frame between members to each connection that its route names as the receiver.
     /// The route must name the true sender.
-    fn peer(
+    fn forward_to_peer(
         &mut self,
         conn: u64,
         route: &Route,
@@ -299,28 +292,27 @@ impl Room {
         }
         for (other, member) in &mut self.members {
             if *other != conn && is_receiver(&member.identity, route) {
-                out.pass(*other, bytes.clone());
-                // Frames that are routed by names are hellos. The last of them needs no answer, and
-                // the members may continue on a direct link.
-                let is_answered = matches!(route, Route::Members { .. });
-                if is_answered && member.spoken_to == SpokenTo::No {
-                    member.spoken_to = SpokenTo::SinceTheLook;
+                out.send_encoded(*other, bytes.clone());
+                // Frames routed by name are handshakes. Their last frame gets no answer, and the
+                // members may then switch to a direct link.
+                let expects_answer = matches!(route, Route::Members { .. });
+                if expects_answer && member.liveness == Liveness::Responsive {
+                    member.liveness = Liveness::AnswerPending;
                 }
             }
         }
         Ok(())
     }
 
-    /// Returns the connections of members that no longer answer their peers: see
-    /// [`Input::Look`](crate::Input::Look). Only members that lead or follow a leader are checked,
-    /// because others may have nothing to send.
-    pub(crate) fn look(&mut self) -> Vec<u64> {
+    /// Returns the connections of members that no longer answer their peers. Only members that lead
+    /// or follow a leader are checked, because others may have nothing to send.
+    pub(crate) fn check_liveness(&mut self) -> Vec<u64> {
         let mut silent = Vec::new();
         for (conn, member) in &mut self.members {
-            match member.spoken_to {
-                SpokenTo::No => {}
-                SpokenTo::BeforeTheLook if takes_part(member) => silent.push(*conn),
-                _ => member.spoken_to = SpokenTo::BeforeTheLook,
+            match member.liveness {
+                Liveness::Responsive => {}
+                Liveness::AnswerOverdue if has_leader(member) => silent.push(*conn),
+                _ => member.liveness = Liveness::AnswerOverdue,
             }
         }
         silent
@@ -340,7 +332,7 @@ impl Room {
         if let Some(member) = self.members.get_mut(&conn) {
             member.report = Some((report, bytes.clone()));
             for console in self.consoles.keys() {
-                out.pass(*console, bytes.clone());
+                out.send_encoded(*console, bytes.clone());
             }
         }
         Ok(())
@@ -348,7 +340,7 @@ impl Room {
 }
 
 /// Whether a member leads or follows a leader, and therefore often exchanges frames with peers.
-fn takes_part(member: &Member) -> bool {
+fn has_leader(member: &Member) -> bool {
     let report = member.report.as_ref().map(|(report, _)| report);
     report.is_some_and(|report| match report.role {
         Role::Leader => true,

@@ -9,7 +9,7 @@
 //!  Server{1, ..} ◄──── (7, 1) ⇄ (3, 12) ◄──── Server{12, ..}
 //! ```
 //!
-//! A session belongs to the same member until one of them ends it or disconnects. The relay reads
+//! A session stays with its member until either side ends it or disconnects. The relay reads
 //! the bodies of messages only to detect the end of a session.
 
 use std::collections::BTreeMap;
@@ -25,78 +25,84 @@ use crate::room::{Member, Room};
 /// The encoding of `ClientMessage::End(End {})`: field 3 without contents.
 const END: &[u8] = &[0x1a, 0];
 
-/// The cluster of a page whose address names none.
-const DEFAULT: &str = "default";
+/// The cluster name of a page whose URL has no `?cluster=`.
+const DEFAULT_CLUSTER: &str = "default";
 
 /// The first byte of each encoded `ServerMessage::Lost`: field 3.
 const LOST: u8 = 0x1a;
 
-/// A console's sessions, by number. Each has the member's connection and the number there.
-#[derive(Default)]
-pub(crate) struct ConsoleSessions(BTreeMap<u64, (u64, u64)>);
+/// Maps a console's session numbers to the member's connection and session number.
+pub(crate) type ConsoleSessions = BTreeMap<u64, (u64, u64)>;
 
-/// A member's sessions, by number. Each has the console's connection and the number there.
+/// The sessions of a member.
 #[derive(Default)]
 pub(crate) struct MemberSessions {
-    seats: BTreeMap<u64, (u64, u64)>,
+    /// Maps the member's session numbers to the console's connection and session number.
+    routes: BTreeMap<u64, (u64, u64)>,
     /// The highest number used. Numbers are never reused.
     last: u64,
 }
 
 impl Room {
     /// Forwards a message of a console to its member. The first message opens the session.
-    pub(crate) fn ask(&mut self, console: u64, session: u64, body: &[u8], out: &mut Outputs) {
+    pub(crate) fn forward_request(
+        &mut self,
+        console: u64,
+        session: u64,
+        body: &[u8],
+        out: &mut Outputs,
+    ) {
         let ends = body == END;
-        let Some(seats) = self.consoles.get_mut(&console) else { return };
-        let seat = match seats.0.get(&session) {
-            Some(seat) => *seat,
+        let Some(routes) = self.consoles.get_mut(&console) else { return };
+        let route = match routes.get(&session) {
+            Some(route) => *route,
             None if ends => return,
-            None if seats.0.len() >= limits::CONSOLE_SESSIONS => {
-                return out.lost(console, session, Error::TooManyRequests);
+            None if routes.len() >= limits::CONSOLE_SESSIONS => {
+                return out.session_lost(console, session, Error::TooManyRequests);
             }
-            None => match self.open(console, session) {
-                Ok(seat) => seat,
-                Err(error) => return out.lost(console, session, error),
+            None => match self.open_session(console, session) {
+                Ok(route) => route,
+                Err(error) => return out.session_lost(console, session, error),
             },
         };
-        let (member, number) = seat;
+        let (member, number) = route;
         if self.is_full(member) && !ends {
             // This message is dropped, so the session has to end: later messages must not be
             // processed without it. Earlier ones may have taken effect, so etcd's error "too many
             // requests" would be wrong.
             out.send(member, &Frame::Client { session: number, body: END });
-            self.end(console, session);
-            return out.lost(console, session, Error::TimeoutConnectionLost);
+            self.end_session(console, session);
+            return out.session_lost(console, session, Error::TimeoutConnectionLost);
         }
         out.send(member, &Frame::Client { session: number, body });
         if ends {
-            self.end(console, session);
+            self.end_session(console, session);
         }
     }
 
-    fn open(&mut self, console: u64, session: u64) -> Result<(u64, u64), Error> {
-        let conn = self.choose().ok_or_else(|| self.no_member_error())?;
+    fn open_session(&mut self, console: u64, session: u64) -> Result<(u64, u64), Error> {
+        let conn = self.choose_member().ok_or_else(|| self.no_member_error())?;
         if self.is_full(conn) {
             return Err(Error::TooManyRequests);
         }
-        let member = self.members.get_mut(&conn).expect("the chosen one is here");
-        let calls = &mut member.calls;
-        calls.last += 1;
-        calls.seats.insert(calls.last, (console, session));
-        let seat = (conn, calls.last);
-        if let Some(seats) = self.consoles.get_mut(&console) {
-            seats.0.insert(session, seat);
+        let member = self.members.get_mut(&conn).expect("the chosen member is connected");
+        let sessions = &mut member.sessions;
+        sessions.last += 1;
+        sessions.routes.insert(sessions.last, (console, session));
+        let route = (conn, sessions.last);
+        if let Some(routes) = self.consoles.get_mut(&console) {
+            routes.insert(session, route);
         }
-        Ok(seat)
+        Ok(route)
     }
 
     fn is_full(&self, member: u64) -> bool {
         self.members.get(&member).is_some_and(|member| member.full)
     }
 
-    /// The member that can serve best. Of several equal ones, the one that connected first. A
-    /// member with a full queue gets a new session only if there is no other.
-    fn choose(&self) -> Option<u64> {
+    /// Chooses the member for a new session by [`preference`], then by oldest connection. Members
+    /// with a full queue rank last.
+    fn choose_member(&self) -> Option<u64> {
         let rank = |conn: u64, member: &Member| (member.full, preference(member), conn);
         let best = self.members.iter().min_by_key(|(conn, member)| rank(**conn, member));
         best.map(|(conn, _)| *conn)
@@ -104,34 +110,41 @@ impl Room {
 
     fn no_member_error(&self) -> Error {
         let (name, page) = (&self.name, &self.page);
-        let query = if name == DEFAULT { String::new() } else { format!("?cluster={name}") };
+        let query =
+            if name == DEFAULT_CLUSTER { String::new() } else { format!("?cluster={name}") };
         Error::Unavailable(format!(
             "no member of cluster {name:?} is connected: open {page}{query} in the browser that \
              holds it"
         ))
     }
 
-    fn end(&mut self, console: u64, session: u64) {
-        let seat = self.consoles.get_mut(&console).and_then(|seats| seats.0.remove(&session));
-        let Some((conn, number)) = seat else { return };
+    fn end_session(&mut self, console: u64, session: u64) {
+        let route = self.consoles.get_mut(&console).and_then(|routes| routes.remove(&session));
+        let Some((conn, number)) = route else { return };
         if let Some(member) = self.members.get_mut(&conn) {
-            member.calls.seats.remove(&number);
+            member.sessions.routes.remove(&number);
         }
     }
 
     /// Forwards an answer of a member to its console. If the session is unknown, it has ended
     /// meanwhile.
-    pub(crate) fn answer(&mut self, conn: u64, number: u64, body: &[u8], out: &mut Outputs) {
+    pub(crate) fn forward_answer(
+        &mut self,
+        conn: u64,
+        number: u64,
+        body: &[u8],
+        out: &mut Outputs,
+    ) {
         let Some(member) = self.members.get(&conn) else { return };
-        let Some(&(console, session)) = member.calls.seats.get(&number) else { return };
+        let Some(&(console, session)) = member.sessions.routes.get(&number) else { return };
         out.send(console, &Frame::Server { session, body });
         if body.first() == Some(&LOST) {
-            self.end(console, session);
+            self.end_session(console, session);
         }
     }
 
-    /// Like [`answer`](Self::answer), for one piece of an answer.
-    pub(crate) fn answer_in_part(
+    /// Like [`forward_answer`](Self::forward_answer), for one piece of an answer.
+    pub(crate) fn forward_piece(
         &self,
         conn: u64,
         number: u64,
@@ -139,30 +152,30 @@ impl Room {
         out: &mut Outputs,
     ) {
         let Some(member) = self.members.get(&conn) else { return };
-        let Some(&(console, session)) = member.calls.seats.get(&number) else { return };
+        let Some(&(console, session)) = member.sessions.routes.get(&number) else { return };
         out.send(console, &Frame::Piece { session, last, body });
     }
 
-    /// Tells consoles that their member has disconnected.
-    pub(crate) fn lose_sessions(&mut self, member: &Member, out: &mut Outputs) {
-        for (console, session) in member.calls.seats.values() {
-            if let Some(seats) = self.consoles.get_mut(console) {
-                seats.0.remove(session);
+    /// Fails the sessions of a member that has disconnected.
+    pub(crate) fn fail_sessions(&mut self, member: &Member, out: &mut Outputs) {
+        for (console, session) in member.sessions.routes.values() {
+            if let Some(routes) = self.consoles.get_mut(console) {
+                routes.remove(session);
             }
             let name = &member.identity.name;
             let text = format!(
                 "member {name:?} went away before it answered; a write may or may not have happened"
             );
-            out.lost(*console, *session, Error::Unavailable(text));
+            out.session_lost(*console, *session, Error::Unavailable(text));
         }
     }
 
-    /// Removes a console, and tells its members.
+    /// Removes a console, and ends its sessions at the members.
     pub(crate) fn remove_console(&mut self, console: u64, out: &mut Outputs) {
-        let Some(seats) = self.consoles.remove(&console) else { return };
-        for (conn, number) in seats.0.into_values() {
+        let Some(routes) = self.consoles.remove(&console) else { return };
+        for (conn, number) in routes.into_values() {
             if let Some(member) = self.members.get_mut(&conn) {
-                member.calls.seats.remove(&number);
+                member.sessions.routes.remove(&number);
                 out.send(conn, &Frame::Client { session: number, body: END });
             }
         }

@@ -38,8 +38,8 @@ enum Command {
         #[arg(key, many, optional)]
         bindings: Vec<(String, String)>,
     },
-    /// Opens a connection. With `invites`, it is one to the relay of a server, which accepts
-    /// members or not.
+    /// Opens a connection. If `invites` is given, the relay belongs to a server, and the value is
+    /// whether it accepts members.
     Open {
         conn: u64,
         #[arg(key)]
@@ -75,7 +75,7 @@ enum Command {
     Full { conn: u64 },
     /// The queue of the connection has space again.
     Room { conn: u64 },
-    /// The host asks the relay to look for silent members.
+    /// The host asks the relay to check for unresponsive members.
     Look,
     /// Peer frame routed by names.
     Names { conn: u64, from: String, to: String, body: String },
@@ -157,7 +157,9 @@ impl goldenscript::Runner for Runner {
             Command::Slow { conn } => self.relay.handle(Input::Slow { conn: *conn }),
             Command::Full { conn } => self.relay.handle(Input::Full { conn: *conn }),
             Command::Room { conn } => self.relay.handle(Input::Writable { conn: *conn }),
-            Command::Look => self.relay.handle(Input::Look),
+            Command::Look => {
+                self.relay.handle(Input::Look);
+            }
             Command::Bytes { conn, hex } => self.bytes(*conn, hex_bytes(hex)?),
             Command::Large { conn, extra } => {
                 let size = limits::FRAME_BYTES as i64 + extra;

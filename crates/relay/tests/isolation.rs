@@ -12,12 +12,12 @@ use proptest::prelude::*;
 use relay::{AccessPolicy, Config, Input, Output, Relay};
 
 const STRANGER: u64 = 99;
-const ITS_NAME: &str = "stranger";
+const STRANGER_NAME: &str = "stranger";
 
 /// An action of the stranger. It sends frames of every kind, with names and numbers of the others,
 /// damaged frames, and random bytes.
 #[derive(Clone, Debug)]
-enum Act {
+enum Action {
     Open,
     /// Registers for the others' room, so that its later frames are not all dropped.
     Join(Vec<u8>),
@@ -26,7 +26,7 @@ enum Act {
 }
 
 fn identity() -> impl Strategy<Value = MemberIdentity> {
-    let name = prop_oneof![Just(ITS_NAME), Just("1")].prop_map(str::to_owned);
+    let name = prop_oneof![Just(STRANGER_NAME), Just("1")].prop_map(str::to_owned);
     let formed = prop_oneof![Just(None), Just(Some((ClusterId(2), RaftId(7))))];
     // The stranger never uses a directory of the others, because a newer connection of the same
     // directory correctly replaces the older one.
@@ -46,7 +46,7 @@ fn register() -> impl Strategy<Value = Frame<'static>> {
 }
 
 fn route() -> impl Strategy<Value = Route> {
-    let name = || prop_oneof![Just("1"), Just("2"), Just(ITS_NAME)].prop_map(str::to_owned);
+    let name = || prop_oneof![Just("1"), Just("2"), Just(STRANGER_NAME)].prop_map(str::to_owned);
     let names = (name(), name()).prop_map(|(from, to)| Route::Names { from, to });
     let members = (1_u64..3, 1_u64..4, 1_u64..4).prop_map(|(cluster, from, to)| Route::Members {
         cluster: ClusterId(cluster),
@@ -71,7 +71,7 @@ fn any_frame() -> impl Strategy<Value = Vec<u8>> {
         })
     });
     let body: &'static [u8] = b"\x02body";
-    let others = [1, 2].map(run_of_others).map(|p| (p.name, p.boot));
+    let others = [1, 2].map(member_identity).map(|p| (p.name, p.boot));
     let frame = prop_oneof![
         4 => register(),
         1 => report,
@@ -89,8 +89,7 @@ fn any_frame() -> impl Strategy<Value = Vec<u8>> {
         3 => damaged.clone().prop_map(|(bytes, _, _)| bytes),
         1 => damaged.prop_map(|(mut bytes, at, xor)| {
             let at = at.index(bytes.len());
-            // Header and numbers stay, because damage could otherwise turn it into a valid frame of
-            // another client.
+            // Only truncate: changed bytes could make it a valid frame of another client.
             bytes.truncate(at + usize::from(xor % 2));
             bytes
         }),
@@ -98,26 +97,27 @@ fn any_frame() -> impl Strategy<Value = Vec<u8>> {
     ]
 }
 
-fn act() -> impl Strategy<Value = Act> {
-    let whos = prop_oneof![Just(ClientKind::Console), Just(ClientKind::Member(its_run()))];
-    let join = whos.prop_map(|who| {
+fn action() -> impl Strategy<Value = Action> {
+    let kinds =
+        prop_oneof![Just(ClientKind::Console), Just(ClientKind::Member(stranger_identity()))];
+    let join = kinds.prop_map(|who| {
         let register = Register { cluster: "a".into(), build: String::new(), who };
-        Act::Join(Frame::Register(register).encode())
+        Action::Join(Frame::Register(register).encode())
     });
-    let frame = any_frame().prop_map(Act::Frame);
-    prop_oneof![1 => Just(Act::Open), 1 => Just(Act::Close), 3 => join, 8 => frame]
+    let frame = any_frame().prop_map(Action::Frame);
+    prop_oneof![1 => Just(Action::Open), 1 => Just(Action::Close), 3 => join, 8 => frame]
 }
 
-fn its_run() -> MemberIdentity {
+fn stranger_identity() -> MemberIdentity {
     MemberIdentity {
-        name: ITS_NAME.into(),
+        name: STRANGER_NAME.into(),
         incarnation: Incarnation(50),
         boot: Boot { counter: 1, nonce: 5 },
         formed: None,
     }
 }
 
-fn run_of_others(number: u64) -> MemberIdentity {
+fn member_identity(number: u64) -> MemberIdentity {
     MemberIdentity {
         name: number.to_string(),
         incarnation: Incarnation(number.into()),
@@ -144,8 +144,8 @@ fn others() -> Vec<Vec<Input>> {
         Frame::Peer { route, body: b"append" }
     };
     vec![
-        register(1, ClientKind::Member(run_of_others(1))),
-        register(2, ClientKind::Member(run_of_others(2))),
+        register(1, ClientKind::Member(member_identity(1))),
+        register(2, ClientKind::Member(member_identity(2))),
         register(3, ClientKind::Console),
         vec![frame(1, peer(1, 2))],
         vec![frame(3, Frame::Client { session: 1, body: b"get" })],
@@ -157,27 +157,27 @@ fn others() -> Vec<Vec<Input>> {
     ]
 }
 
-/// The outputs for the others.
-fn drain(relay: &mut Relay, got: &mut Vec<Output>) {
+/// Collects the outputs for the others, except for those about the stranger.
+fn drain(relay: &mut Relay, outputs: &mut Vec<Output>) {
     while let Some(output) = relay.poll() {
         match output {
-            Output::Send { conn, ref frame } if conn != STRANGER && !of_stranger(frame) => {
-                got.push(output);
+            Output::Send { conn, ref frame } if conn != STRANGER && !is_about_stranger(frame) => {
+                outputs.push(output);
             }
-            Output::Close { conn, .. } if conn != STRANGER => got.push(output),
+            Output::Close { conn, .. } if conn != STRANGER => outputs.push(output),
             Output::SaveBinding { ref name, .. } => {
-                assert_ne!(name, "a", "the name of the others is at stake");
+                assert_ne!(name, "a", "the stranger changed the others' binding");
             }
             _ => {}
         }
     }
 }
 
-fn of_stranger(frame: &Bytes) -> bool {
-    let its_own = |name: &str, boot: Boot| name == ITS_NAME || boot.nonce == 5;
-    match Frame::decode(frame).expect("the relay sends frames") {
-        Frame::Present(p) | Frame::Gone(p) => its_own(&p.name, p.boot),
-        Frame::Report(r) => its_own(&r.name, r.boot),
+fn is_about_stranger(frame: &Bytes) -> bool {
+    let is_stranger = |name: &str, boot: Boot| name == STRANGER_NAME || boot.nonce == 5;
+    match Frame::decode(frame).expect("the relay sends valid frames") {
+        Frame::Present(p) | Frame::Gone(p) => is_stranger(&p.name, p.boot),
+        Frame::Report(r) => is_stranger(&r.name, r.boot),
         // Ignores the stranger's sessions with the members, and its frames to them under its own
         // name.
         Frame::Client { body, .. } => body != b"get",
@@ -186,54 +186,54 @@ fn of_stranger(frame: &Bytes) -> bool {
     }
 }
 
-fn play(acts: &[Vec<Act>]) -> Vec<Output> {
+fn run(actions: &[Vec<Action>]) -> Vec<Output> {
     let bindings = [("a".to_owned(), ClusterId(1))].into();
     let mut relay = Relay::new(Config { bindings, ..Config::default() });
-    let mut got = Vec::new();
+    let mut outputs = Vec::new();
     for (step, inputs) in others().into_iter().enumerate() {
         for input in inputs {
-            relay.handle(as_asked(input, &got));
-            drain(&mut relay, &mut got);
+            relay.handle(with_request_session(input, &outputs));
+            drain(&mut relay, &mut outputs);
         }
-        for act in acts.get(step).into_iter().flatten() {
+        for action in actions.get(step).into_iter().flatten() {
             let frame =
                 |bytes: &Vec<u8>| Input::Frame { conn: STRANGER, bytes: bytes.clone().into() };
-            match act {
-                Act::Open => {
+            match action {
+                Action::Open => {
                     relay.handle(Input::Opened { conn: STRANGER, policy: AccessPolicy::All });
                 }
-                Act::Close => relay.handle(Input::Closed { conn: STRANGER }),
-                Act::Frame(bytes) => relay.handle(frame(bytes)),
-                Act::Join(bytes) => {
+                Action::Close => relay.handle(Input::Closed { conn: STRANGER }),
+                Action::Frame(bytes) => relay.handle(frame(bytes)),
+                Action::Join(bytes) => {
                     relay.handle(Input::Closed { conn: STRANGER });
                     relay.handle(Input::Opened { conn: STRANGER, policy: AccessPolicy::All });
                     relay.handle(frame(bytes));
                 }
             }
-            drain(&mut relay, &mut got);
+            drain(&mut relay, &mut outputs);
         }
     }
-    got
+    outputs
 }
 
 /// Sets the session number of a member's answer to that of the last request.
-fn as_asked(input: Input, got: &[Output]) -> Input {
+fn with_request_session(input: Input, outputs: &[Output]) -> Input {
     let Input::Frame { conn, bytes } = &input else { return input };
     let Ok(Frame::Server { body, .. }) = Frame::decode(bytes) else { return input };
-    let asked = got.iter().rev().find_map(|output| match output {
+    let requested = outputs.iter().rev().find_map(|output| match output {
         Output::Send { conn: to, frame } if to == conn => match Frame::decode(frame) {
             Ok(Frame::Client { session, .. }) => Some(session),
             _ => None,
         },
         _ => None,
     });
-    let session = asked.expect("a member answers what it was asked");
+    let session = requested.expect("the member received a request");
     Input::Frame { conn: *conn, bytes: Frame::Server { session, body }.encode().into() }
 }
 
 /// Removes session numbers. They depend on the stranger's sessions, and only their order matters.
-fn without_numbers(outputs: Vec<Output>) -> Vec<Output> {
-    let plain = |output| match output {
+fn without_session_numbers(outputs: Vec<Output>) -> Vec<Output> {
+    let normalize = |output| match output {
         Output::Send { conn, frame } => match Frame::decode(&frame) {
             Ok(Frame::Client { body, .. }) => {
                 let frame = Frame::Client { session: 0, body }.encode().into();
@@ -243,14 +243,14 @@ fn without_numbers(outputs: Vec<Output>) -> Vec<Output> {
         },
         other => other,
     };
-    outputs.into_iter().map(plain).collect()
+    outputs.into_iter().map(normalize).collect()
 }
 
 proptest! {
     #[test]
     fn a_misbehaving_connection_does_not_affect_others(
-        acts in proptest::collection::vec(proptest::collection::vec(act(), 0..5), 0..10)
+        actions in proptest::collection::vec(proptest::collection::vec(action(), 0..5), 0..10)
     ) {
-        prop_assert_eq!(without_numbers(play(&acts)), without_numbers(play(&[])));
+        prop_assert_eq!(without_session_numbers(run(&actions)), without_session_numbers(run(&[])));
     }
 }

@@ -66,7 +66,7 @@ fn members_of_a_room() {
     }
     let full = Some((max, CloseCode::Full));
     assert_eq!(closed(&register(&mut relay, max, "a", member(max))), full);
-    // A run that reconnects replaces its own connection, even in a full room.
+    // A member that reconnects replaces its own connection, even in a full room.
     let replaced = register(&mut relay, max + 1, "a", member(0));
     assert_eq!(closed(&replaced), Some((0, CloseCode::Replaced)));
     assert_eq!(closed(&register(&mut relay, max + 2, "b", member(max))), None);
@@ -101,7 +101,7 @@ fn bound_names() {
     let full = Some((2, CloseCode::Full));
     assert_eq!(closed(&register(&mut relay, 2, "new", member(1))), full);
 
-    // A public hub releases the name of a disconnected cluster, and refuses to rebind names.
+    // A public hub releases the name of a disconnected cluster.
     let config = Config { bindings: bindings.clone(), public: true, ..Config::default() };
     let mut relay = Relay::new(config);
     assert_eq!(closed(&register(&mut relay, 1, "0", member(1))), None);
@@ -122,10 +122,10 @@ fn bound_names() {
 fn a_public_hub_rebinds_a_name_for_the_page_that_runs_its_members() {
     let bindings = BTreeMap::from([("a".into(), ClusterId(7))]);
     let mut relay = Relay::new(Config { bindings, public: true, ..Config::default() });
-    let ClientKind::Member(one) = member(1) else { panic!("it is one") };
-    let member = MemberIdentity { formed: Some((ClusterId(7), RaftId(1))), ..one };
+    let ClientKind::Member(unformed) = member(1) else { unreachable!() };
+    let member = MemberIdentity { formed: Some((ClusterId(7), RaftId(1))), ..unformed };
     let hosted = vec![(member.name.clone(), member.boot)];
-    // The console and the member of one page, which both show its secret.
+    // The console and the member of one page, which both present its secret.
     for (conn, who) in [(1, ClientKind::Console), (2, ClientKind::Member(member))] {
         if conn == 2 {
             let sent = frame(&mut relay, 1, &Frame::Rebind { hosted: hosted.clone() });
@@ -149,8 +149,8 @@ fn an_answer_in_pieces_reaches_its_console() {
     let sent = frame(&mut relay, 2, &Frame::Client { session: 7, body: b"get" });
     let [Output::Send { conn: 1, frame: bytes }] = &sent[..] else { panic!("{sent:?}") };
     let Ok(Frame::Client { session, .. }) = Frame::decode(bytes) else { panic!("{bytes:?}") };
-    // The first byte of a later piece has no meaning, even if it is that of `Lost`.
-    for (last, body) in [(false, b"\x02one"), (true, b"\x02two")] {
+    // A piece does not end the session, even if it starts with the same byte as `Lost`.
+    for (last, body) in [(false, b"\x1aone"), (true, b"\x1atwo")] {
         let passed = frame(&mut relay, 1, &Frame::Piece { session, last, body });
         let expected = Frame::Piece { session: 7, last, body }.encode();
         assert_eq!(passed, [Output::Send { conn: 2, frame: expected.into() }]);
