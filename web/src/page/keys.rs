@@ -177,7 +177,7 @@ impl Keys {
     /// reach the watch's start revision only much later.
     fn reset(self) {
         self.unwatch();
-        self.table.update(KeyTable::forget);
+        self.table.update(KeyTable::clear);
         self.read_after(Duration::ZERO);
     }
 
@@ -195,7 +195,7 @@ impl Keys {
         self.cancel_read();
         let requested = self.scope();
         self.table.update(|table| {
-            table.ask(requested.clone());
+            table.set_scope(requested.clone());
         });
         let Ok(scope) = requested else { return self.unwatch() };
         self.waits.set(Some(PendingRequest { description: scope.read(), since: time::now_ms() }));
@@ -232,7 +232,7 @@ impl Keys {
             work.values.clear();
         });
         let next = page.header.revision + 1;
-        self.table.update(|table| table.read(scope.clone(), page, answered));
+        self.table.update(|table| table.show(scope.clone(), page, answered));
         if scope.revision.is_none() {
             let watch = self.page.watch(scope.watch(next), move |response| self.changed(response));
             self.work.update_value(|work| work.watch = Some(watch));

@@ -25,7 +25,7 @@ impl Keys {
         if response.canceled {
             // The revisions that the watch needs were compacted, so the keys have to be read again.
             self.work.update_value(|work| work.watch = None);
-            self.table.update(KeyTable::forget);
+            self.table.update(KeyTable::clear);
             self.read_after(TYPING);
         } else if !response.events.is_empty() {
             self.table.update_untracked(|table| table.apply(response.events));

@@ -71,7 +71,7 @@ pub struct Connectivity {
 
 /// Whether the rows are current.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum Freshness {
     /// The rows are updated when keys change.
     Live,
     /// The rows show a past revision.
@@ -84,7 +84,7 @@ pub enum Kind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caption {
     /// Whether the rows are current.
-    pub kind: Kind,
+    pub kind: Freshness,
     /// The keys and the revision that are shown.
     pub text: String,
     /// The member that answered.
@@ -106,7 +106,7 @@ impl Default for KeyTable {
 impl KeyTable {
     /// Records the scope that the user has requested, or the error in the input. The old rows and
     /// their caption stay until the answer arrives. Returns true if the request has changed.
-    pub fn ask(&mut self, requested: Result<Scope, String>) -> bool {
+    pub fn set_scope(&mut self, requested: Result<Scope, String>) -> bool {
         let is_changed = requested != self.requested;
         match &requested {
             Err(message) => {
@@ -121,7 +121,7 @@ impl KeyTable {
     }
 
     /// Shows the first keys of the requested scope.
-    pub fn read(&mut self, scope: Scope, page: RangeResponse, answered: Answered) {
+    pub fn show(&mut self, scope: Scope, page: RangeResponse, answered: Answered) {
         let mut listing = Listing::first(page, scope.revision);
         listing.find(&self.search, self.in_values);
         self.shown = Some(Shown { scope, listing, answered });
@@ -135,7 +135,7 @@ impl KeyTable {
             .as_ref()
             .map_or_else(|_| String::new(), |requested| requested.read() + ": ");
         self.error = Some(context + error);
-        if !self.fits() {
+        if !self.matches_request() {
             self.shown = None;
         }
     }
@@ -164,7 +164,7 @@ impl KeyTable {
     }
 
     /// Removes the rows, because they are outdated.
-    pub fn forget(&mut self) {
+    pub fn clear(&mut self) {
         self.shown = None;
         self.error = None;
     }
@@ -175,7 +175,7 @@ impl KeyTable {
     }
 
     /// Whether the rows belong to the requested scope.
-    pub fn fits(&self) -> bool {
+    pub fn matches_request(&self) -> bool {
         self.scope() == self.requested.as_ref().ok()
     }
 
@@ -190,17 +190,17 @@ impl KeyTable {
     }
 
     /// Whether the input is not a valid scope.
-    pub fn mistyped(&self) -> bool {
+    pub fn has_invalid_scope(&self) -> bool {
         self.requested.is_err()
     }
 
     /// Whether the rows belong to a scope that is no longer requested.
-    pub fn is_late(&self) -> bool {
-        self.has_read() && !self.fits()
+    pub fn is_outdated(&self) -> bool {
+        self.has_read() && !self.matches_request()
     }
 
-    /// Whether keys can be deleted here. In a past revision they cannot.
-    pub fn may_delete(&self) -> bool {
+    /// Whether the rows show the newest revision, not a past one.
+    pub fn is_latest(&self) -> bool {
         self.scope().is_some_and(|scope| scope.revision.is_none())
     }
 
@@ -239,7 +239,7 @@ impl KeyTable {
 
     /// The metadata of a key's newest version, if the key is listed.
     pub fn meta(&self, key: &[u8]) -> Option<Meta> {
-        self.listing().filter(|_| self.may_delete())?.meta(key)
+        self.listing().filter(|_| self.is_latest())?.meta(key)
     }
 
     fn listing(&self) -> Option<&Listing> {
@@ -257,12 +257,12 @@ impl KeyTable {
         let copy = scope.serializable.then(|| format!(" in member {}’s own copy", answered.by));
         let keys = text::sentence(&scope.keys()) + &copy.unwrap_or_default();
         let newest = listing.newest_revision();
-        let behind = |why| (Kind::Behind, format!("{keys} as of revision {newest}. {why}"));
+        let behind = |why| (Freshness::Behind, format!("{keys} as of revision {newest}. {why}"));
         let (kind, text) = match scope.revision {
             Some(revision) => {
                 let text =
                     format!("{keys} as they were at revision {revision}. They do not change.");
-                (Kind::Past, text)
+                (Freshness::Past, text)
             }
             None if !connectivity.reached => {
                 behind("No member is reached, so changes are not seen.")
@@ -270,7 +270,9 @@ impl KeyTable {
             None if !connectivity.led => {
                 behind("There is no leader, so newer changes may be missing.")
             }
-            None => (Kind::Live, format!("{keys}, live since revision {}.", answered.revision)),
+            None => {
+                (Freshness::Live, format!("{keys}, live since revision {}.", answered.revision))
+            }
         };
         let (by, elapsed) = (&answered.by, text::millis(answered.millis));
         Some(Caption { kind, text, answered: format!("Answered by member {by} in {elapsed}.") })
@@ -291,7 +293,7 @@ impl KeyTable {
     }
 
     /// The text that is shown if there are no rows.
-    pub fn nothing(&self) -> Option<&'static str> {
+    pub fn empty_text(&self) -> Option<&'static str> {
         let Some(Shown { scope, listing, .. }) = &self.shown else {
             return self.error.is_none().then_some("Nothing has been read yet.");
         };
@@ -341,8 +343,8 @@ mod tests {
     /// A table that shows the rows of a scope.
     fn table(scope: Scope) -> KeyTable {
         let mut table = KeyTable::default();
-        table.ask(Ok(scope.clone()));
-        table.read(scope, page(&["a"], false), answered());
+        table.set_scope(Ok(scope.clone()));
+        table.show(scope, page(&["a"], false), answered());
         table
     }
 
@@ -354,34 +356,34 @@ mod tests {
     fn rows_keep_their_caption_until_new_ones_arrive() {
         let mut table = table(scope("", "4"));
         let past = "All keys as they were at revision 4. They do not change.";
-        assert_eq!((caption_of(&table).as_deref(), table.may_delete()), (Some(past), false));
-        table.ask(Ok(scope("key", "")));
-        assert_eq!((caption_of(&table).as_deref(), table.may_delete()), (Some(past), false));
-        assert!(table.is_late());
-        table.read(scope("key", ""), page(&["key1"], false), answered());
+        assert_eq!((caption_of(&table).as_deref(), table.is_latest()), (Some(past), false));
+        table.set_scope(Ok(scope("key", "")));
+        assert_eq!((caption_of(&table).as_deref(), table.is_latest()), (Some(past), false));
+        assert!(table.is_outdated());
+        table.show(scope("key", ""), page(&["key1"], false), answered());
         let live = "Keys that start with “key”, live since revision 9.";
-        assert_eq!((caption_of(&table).as_deref(), table.may_delete()), (Some(live), true));
-        assert!(table.fits() && !table.is_late());
+        assert_eq!((caption_of(&table).as_deref(), table.is_latest()), (Some(live), true));
+        assert!(table.matches_request() && !table.is_outdated());
     }
 
     #[test]
     fn a_failed_read_removes_the_old_rows() {
         let mut table = table(scope("", "4"));
-        table.ask(Ok(scope("", "99999")));
+        table.set_scope(Ok(scope("", "99999")));
         table.failed("a future revision");
         let error = "Read all keys at revision 99999: a future revision";
         assert_eq!((caption_of(&table), table.error()), (None, Some(error)));
-        assert_eq!((table.rows(), table.nothing()), (0, None));
-        assert!(!table.is_late());
+        assert_eq!((table.rows(), table.empty_text()), (0, None));
+        assert!(!table.is_outdated());
     }
 
     #[test]
     fn an_invalid_revision_removes_the_rows() {
         for invalid in ["abc", "-5", "0"] {
             let mut table = table(scope("", "4"));
-            table.ask(Scope::parse("", invalid, false));
-            assert_eq!((caption_of(&table), table.may_delete()), (None, false), "{invalid}");
-            assert!(table.mistyped() && table.error().is_some());
+            table.set_scope(Scope::parse("", invalid, false));
+            assert_eq!((caption_of(&table), table.is_latest()), (None, false), "{invalid}");
+            assert!(table.has_invalid_scope() && table.error().is_some());
         }
     }
 
@@ -390,9 +392,9 @@ mod tests {
         let mut table = table(scope("", ""));
         table.failed("timed out");
         assert_eq!(table.rows(), 1, "rows of the requested scope stay");
-        table.ask(Ok(scope("", "")));
+        table.set_scope(Ok(scope("", "")));
         assert_eq!(table.error(), Some("Read all keys: timed out"));
-        table.ask(Ok(scope("b", "")));
+        table.set_scope(Ok(scope("b", "")));
         assert_eq!(table.error(), None);
     }
 
@@ -405,7 +407,7 @@ mod tests {
             [Connectivity { reached: false, led: true }, Connectivity { reached: true, led: false }]
         {
             let caption = table.caption(connectivity).expect("there are rows");
-            assert_eq!(caption.kind, Kind::Behind);
+            assert_eq!(caption.kind, Freshness::Behind);
             assert!(caption.text.starts_with("All keys as of revision 12."), "{}", caption.text);
         }
     }
@@ -421,13 +423,13 @@ mod tests {
     #[test]
     fn an_empty_table_shows_why() {
         let mut empty = table(scope("", ""));
-        empty.read(scope("", ""), page(&[], false), answered());
-        assert_eq!(empty.nothing(), Some("There are no keys yet. Put the first one."));
-        empty.read(scope("", ""), page(&["a"], true), answered());
-        assert_eq!((empty.nothing(), empty.count().as_deref()), (None, Some("1 of 2 keys")));
+        empty.show(scope("", ""), page(&[], false), answered());
+        assert_eq!(empty.empty_text(), Some("There are no keys yet. Put the first one."));
+        empty.show(scope("", ""), page(&["a"], true), answered());
+        assert_eq!((empty.empty_text(), empty.count().as_deref()), (None, Some("1 of 2 keys")));
         empty.find("b", false);
-        assert_eq!(empty.nothing(), Some("No key contains this."));
+        assert_eq!(empty.empty_text(), Some("No key contains this."));
         empty.more(page(&["b"], false).kvs, None);
-        assert_eq!((empty.nothing(), empty.count().as_deref()), (None, Some("1 of 2 keys")));
+        assert_eq!((empty.empty_text(), empty.count().as_deref()), (None, Some("1 of 2 keys")));
     }
 }

@@ -15,7 +15,7 @@ use super::list::KeyList;
 use super::tabs::{Part, Tabs};
 use super::waiting::Waiting;
 use crate::page::{BulkUndo, Deleted, Editor, Keys};
-use crate::rules::key_table::{Caption, KeyTable, Kind};
+use crate::rules::key_table::{Caption, Freshness, KeyTable};
 use crate::rules::link;
 
 /// The tabs below the keys.
@@ -108,7 +108,7 @@ fn open_linked(editor: Editor) {
 #[component]
 fn Filters() -> impl IntoView {
     let keys = expect_context::<Keys>();
-    let mistyped = move || keys.table.with(KeyTable::mistyped);
+    let is_invalid = move || keys.table.with(KeyTable::has_invalid_scope);
     view! {
         <form class="filters" role="search" on:submit=move |event| {
             event.prevent_default();
@@ -132,7 +132,7 @@ fn Filters() -> impl IntoView {
                 <label for="revision">"Read at revision"</label>
                 <input id="revision" class="mono" type="text" inputmode="numeric" autocomplete="off"
                     placeholder="now" aria-describedby="read-error"
-                    aria-invalid=move || mistyped().to_string() bind:value=keys.revision/>
+                    aria-invalid=move || is_invalid().to_string() bind:value=keys.revision/>
             </div>
             <label class="check">
                 <input type="checkbox" bind:checked=keys.serializable/>
@@ -163,9 +163,9 @@ fn ListHeader() -> impl IntoView {
 fn CaptionLine(caption: Caption) -> impl IntoView {
     let Caption { kind, text, answered } = caption;
     let (name, is_past) = match kind {
-        Kind::Live => ("live", false),
-        Kind::Past => ("past", true),
-        Kind::Behind => ("behind", false),
+        Freshness::Live => ("live", false),
+        Freshness::Past => ("past", true),
+        Freshness::Behind => ("behind", false),
     };
     view! {
         <div class="caption" role="status" data-field="caption" data-kind=name>

@@ -67,7 +67,7 @@ pub(super) fn KeyList() -> impl IntoView {
     let window = NodeRef::<html::Div>::new();
     let parent = move || window.get().map(|window| (*window).clone().into());
     sorted(parent, ids, move |id| view! { <Row id list/> }.into_any());
-    let is_outdated = Memo::new(move |_| table.with(KeyTable::is_late));
+    let is_outdated = Memo::new(move |_| table.with(KeyTable::is_outdated));
     let rows = Memo::new(move |_| table.with(KeyTable::rows));
     let first = Memo::new(move |_| keys.sight.get().0);
     let cursor = move || {
@@ -94,7 +94,7 @@ pub(super) fn KeyList() -> impl IntoView {
                     style=move || format!("transform: translateY({}px)", first.get() * list.row_px)
                 ></div>
             </div>
-            <p class="empty">{move || table.with(KeyTable::nothing)}</p>
+            <p class="empty">{move || table.with(KeyTable::empty_text)}</p>
         </div>
     }
 }
