@@ -2,7 +2,7 @@
 //! answers to JSON.
 //!
 //! A table contains the path of each call and the fields of its messages. `tests/definitions.rs`
-//! generates it from etcd's definitions, so the code needs no knowledge of single messages. The
+//! generates it from etcd's definitions, so no code is specific to a message type. The
 //! host sends and receives the bytes:
 //!
 //! ```text

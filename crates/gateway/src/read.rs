@@ -8,9 +8,9 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 
 use crate::table::{Field, Kind, Message};
 
-/// The deepest nesting of objects and lists. prost decodes up to a hundred nested messages, which
-/// may need two levels each. The deepest transaction that is allowed fits.
-const DEPTH: u32 = 150;
+/// The maximum nesting of objects and arrays. It allows the deepest valid transaction, in which a
+/// message may need two levels, and keeps transactions within prost's limit of 100 nested messages.
+const MAX_DEPTH: u32 = 150;
 
 const OPTIONAL_PADDING: GeneralPurposeConfig =
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
@@ -24,11 +24,11 @@ pub struct Invalid(pub String);
 type Result<T> = std::result::Result<T, Invalid>;
 
 impl Message {
-    /// Translates the message at the beginning of this JSON to protobuf. An empty text is an empty
-    /// message. As in etcd, anything after the message is ignored.
+    /// Translates the message at the beginning of this JSON to protobuf. Empty input is an empty
+    /// message. As in etcd, unknown fields and anything after the message are ignored.
     ///
     /// # Errors
-    /// If the JSON is not a valid message. Unknown fields are ignored.
+    /// Fails if the JSON is not a valid message.
     pub fn protobuf(&self, json: &[u8]) -> Result<Vec<u8>> {
         let text = str::from_utf8(json).map_err(|_| Invalid("proto: invalid UTF-8".into()))?;
         let mut reader = Reader { text, at: 0, depth: 0 };
@@ -42,45 +42,46 @@ impl Message {
 
 struct Reader<'a> {
     text: &'a str,
-    /// The number of bytes that were read.
+    /// The byte offset in `text`.
     at: usize,
     depth: u32,
 }
 
 /// A token: a simple value, or the beginning of an object or list.
 enum Token<'a> {
-    Text(Cow<'a, str>),
+    String(Cow<'a, str>),
     /// A number, `true`, `false` or `null`.
-    Word(&'a str),
+    Literal(&'a str),
     /// `{`, `[`, or an unexpected character.
-    Sign,
+    Punctuation,
 }
 
 impl<'a> Reader<'a> {
     fn message(&mut self, message: &Message, out: &mut Vec<u8>) -> Result<()> {
         let mut seen = 0_u32;
-        self.list('{', '}', |this| {
-            let start = this.at;
-            let name = this.name()?;
-            let Some(index) = message.fields.iter().position(|field| field.is_called(&name)) else {
-                return this.skip();
+        self.list('{', '}', |reader| {
+            let start = reader.at;
+            let name = reader.name()?;
+            let Some(index) = message.fields.iter().position(|field| field.matches_name(&name))
+            else {
+                return reader.skip();
             };
             let field = &message.fields[index];
-            if this.eat_null()? {
+            if reader.eat_null()? {
                 return Ok(());
             }
-            if seen & field.rivals != 0 {
+            if seen & field.conflicts != 0 {
                 let message = match seen & 1 << index {
-                    0 => format!("another choice than {name:?} is already set"),
+                    0 => format!("the oneof of field {name:?} is already set"),
                     _ => format!("duplicate field {name:?}"),
                 };
-                return Err(this.wrong(start, &message));
+                return Err(reader.error_at(start, &message));
             }
             seen |= 1 << index;
             if field.is_list {
-                this.list('[', ']', |this| this.value(field, out))
+                reader.list('[', ']', |reader| reader.value(field, out))
             } else {
-                this.value(field, out)
+                reader.value(field, out)
             }
         })
     }
@@ -99,15 +100,15 @@ impl<'a> Reader<'a> {
         self.peek()?;
         let start = self.at;
         let token = self.token()?;
-        let wrong = |this: &Self| {
-            let (kind, raw) = (field.kind.name(), &this.text[start..this.at]);
-            // The text may be very long, so the error contains only its beginning.
+        let invalid_value = |reader: &Self| {
+            let (kind, raw) = (field.kind.name(), &reader.text[start..reader.at]);
+            // The value may be very long, so the error quotes only a prefix.
             let raw = &raw[..raw.floor_char_boundary(100)];
-            this.wrong(start, &format!("invalid value for {kind} field {}: {raw}", field.name))
+            reader.error_at(start, &format!("invalid value for {kind} field {}: {raw}", field.name))
         };
-        if let (Kind::Bytes | Kind::String, Token::Text(text)) = (field.kind, &token) {
+        if let (Kind::Bytes | Kind::String, Token::String(text)) = (field.kind, &token) {
             let bytes = match field.kind {
-                Kind::Bytes => Cow::Owned(bytes(text).ok_or_else(|| wrong(self))?),
+                Kind::Bytes => Cow::Owned(decode_base64(text).ok_or_else(|| invalid_value(self))?),
                 _ => Cow::Borrowed(text.as_bytes()),
             };
             varint(u64::from(field.number << 3 | 2), out);
@@ -116,9 +117,9 @@ impl<'a> Reader<'a> {
             return Ok(());
         }
         let number = match (field.kind, &token) {
-            (Kind::Bool, Token::Word("true")) => Some(1),
-            (Kind::Bool, Token::Word("false")) => Some(0),
-            (Kind::Enum(names), Token::Text(text)) => {
+            (Kind::Bool, Token::Literal("true")) => Some(1),
+            (Kind::Bool, Token::Literal("false")) => Some(0),
+            (Kind::Enum(names), Token::String(text)) => {
                 match names.iter().find(|(name, _)| name == text) {
                     Some((_, number)) => Some(i64::from(*number).cast_unsigned()),
                     // An unknown name of an enumeration is ignored, like an unknown field.
@@ -137,7 +138,7 @@ impl<'a> Reader<'a> {
             (Kind::Uint64, token) => number(token).and_then(|n| u64::try_from(n).ok()),
             _ => None,
         };
-        let number = number.ok_or_else(|| wrong(self))?;
+        let number = number.ok_or_else(|| invalid_value(self))?;
         varint(u64::from(field.number << 3), out);
         varint(number, out);
         Ok(())
@@ -152,8 +153,8 @@ impl<'a> Reader<'a> {
     ) -> Result<()> {
         self.expect(open)?;
         self.depth += 1;
-        if self.depth > DEPTH {
-            return Err(self.wrong(self.at, "exceeded max depth"));
+        if self.depth > MAX_DEPTH {
+            return Err(self.error_at(self.at, "exceeded max depth"));
         }
         if self.peek()? != close {
             each(self)?;
@@ -169,9 +170,9 @@ impl<'a> Reader<'a> {
     /// Skips a value.
     fn skip(&mut self) -> Result<()> {
         match self.peek()? {
-            '{' => self.list('{', '}', |this| {
-                this.name()?;
-                this.skip()
+            '{' => self.list('{', '}', |reader| {
+                reader.name()?;
+                reader.skip()
             }),
             '[' => self.list('[', ']', Self::skip),
             _ => self.token().map(drop),
@@ -182,7 +183,7 @@ impl<'a> Reader<'a> {
     fn name(&mut self) -> Result<Cow<'a, str>> {
         self.peek()?;
         let start = self.at;
-        let Token::Text(name) = self.token()? else { return Err(self.unexpected(start)) };
+        let Token::String(name) = self.token()? else { return Err(self.unexpected(start)) };
         self.expect(':')?;
         Ok(name)
     }
@@ -197,28 +198,28 @@ impl<'a> Reader<'a> {
     fn token(&mut self) -> Result<Token<'a>> {
         let (first, start) = (self.peek()?, self.at);
         if first == '"' {
-            return self.text().map(Token::Text);
+            return self.text().map(Token::String);
         }
         let rest = &self.text[start..];
-        let is_of_word = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'+' | b'-' | b'.');
-        let word = &rest[..rest.bytes().position(|b| !is_of_word(b)).unwrap_or(rest.len())];
+        let is_literal_byte = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'+' | b'-' | b'.');
+        let word = &rest[..rest.bytes().position(|b| !is_literal_byte(b)).unwrap_or(rest.len())];
         self.at += word.len();
         match word {
-            "" => Ok(Token::Sign),
-            "true" | "false" | "null" => Ok(Token::Word(word)),
-            _ if first == '-' || first.is_ascii_digit() => Ok(Token::Word(word)),
+            "" => Ok(Token::Punctuation),
+            "true" | "false" | "null" => Ok(Token::Literal(word)),
+            _ if first == '-' || first.is_ascii_digit() => Ok(Token::Literal(word)),
             _ => Err(self.unexpected(start)),
         }
     }
 
-    /// Reads a quoted text. It is borrowed, unless it contains escapes.
+    /// Reads a string literal. It is borrowed, unless it contains escapes.
     fn text(&mut self) -> Result<Cow<'a, str>> {
         self.at += 1;
         let mut text = Cow::Borrowed("");
         loop {
             let rest = &self.text[self.at..];
             let ends = |b| b == b'"' || b == b'\\' || b < b' ';
-            let end = rest.bytes().position(ends).ok_or_else(cut_off)?;
+            let end = rest.bytes().position(ends).ok_or_else(unexpected_eof)?;
             if text.is_empty() {
                 text = Cow::Borrowed(&rest[..end]);
             } else {
@@ -229,17 +230,17 @@ impl<'a> Reader<'a> {
             match rest.as_bytes()[end] {
                 b'"' => return Ok(text),
                 b'\\' => text.to_mut().push(self.escaped(start)?),
-                _ => return Err(self.wrong(start, "a control character in a text")),
+                _ => return Err(self.error_at(start, "control character in string")),
             }
         }
     }
 
     /// Reads the character after a backslash, which is at `start`.
     fn escaped(&mut self, start: usize) -> Result<char> {
-        let sign = self.text[self.at..].chars().next().ok_or_else(cut_off)?;
-        self.at += sign.len_utf8();
-        Ok(match sign {
-            '"' | '\\' | '/' => sign,
+        let escape = self.text[self.at..].chars().next().ok_or_else(unexpected_eof)?;
+        self.at += escape.len_utf8();
+        Ok(match escape {
+            '"' | '\\' | '/' => escape,
             'b' => '\u{8}',
             'f' => '\u{c}',
             'n' => '\n',
@@ -247,36 +248,36 @@ impl<'a> Reader<'a> {
             't' => '\t',
             'u' => {
                 // Two surrogates form one character above U+FFFF.
-                let first = self.unit(start)?;
+                let first = self.utf16_unit(start)?;
                 let mut units = vec![first];
                 if (0xd800..0xdc00).contains(&first) && self.text[self.at..].starts_with("\\u") {
                     self.at += 2;
-                    units.push(self.unit(start)?);
+                    units.push(self.utf16_unit(start)?);
                 }
                 let character = char::decode_utf16(units).next().and_then(std::result::Result::ok);
-                character.ok_or_else(|| self.wrong(start, "half a character in a text"))?
+                character.ok_or_else(|| self.error_at(start, "unpaired surrogate in string"))?
             }
-            _ => return Err(self.wrong(start, "an unknown escape in a text")),
+            _ => return Err(self.error_at(start, "invalid escape in string")),
         })
     }
 
-    fn unit(&mut self, start: usize) -> Result<u16> {
+    fn utf16_unit(&mut self, start: usize) -> Result<u16> {
         let digits = self.text.get(self.at..self.at + 4);
         let digits = digits.filter(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit()));
-        let digits = digits.ok_or_else(|| self.wrong(start, "an unknown escape in a text"))?;
+        let digits = digits.ok_or_else(|| self.error_at(start, "invalid escape in string"))?;
         self.at += 4;
-        Ok(u16::from_str_radix(digits, 16).expect("four digits"))
+        Ok(u16::from_str_radix(digits, 16).expect("four hex digits fit in u16"))
     }
 
     /// The next character that is not white space, without consuming it.
     fn peek(&mut self) -> Result<char> {
         let is_space = |b| matches!(b, b' ' | b'\t' | b'\r' | b'\n');
         self.at += self.text.as_bytes()[self.at..].iter().take_while(|b| is_space(**b)).count();
-        self.text[self.at..].chars().next().ok_or_else(cut_off)
+        self.text[self.at..].chars().next().ok_or_else(unexpected_eof)
     }
 
-    fn expect(&mut self, sign: char) -> Result<()> {
-        if self.peek()? != sign {
+    fn expect(&mut self, character: char) -> Result<()> {
+        if self.peek()? != character {
             return Err(self.unexpected(self.at));
         }
         self.at += 1;
@@ -293,7 +294,7 @@ impl<'a> Reader<'a> {
         ))
     }
 
-    fn wrong(&self, at: usize, message: &str) -> Invalid {
+    fn error_at(&self, at: usize, message: &str) -> Invalid {
         Invalid(format!("proto: {}: {message}", self.line_and_column(at)))
     }
 
@@ -304,30 +305,30 @@ impl<'a> Reader<'a> {
     }
 }
 
-fn cut_off() -> Invalid {
+fn unexpected_eof() -> Invalid {
     Invalid("unexpected EOF".into())
 }
 
 /// Parses an integer, which may also be quoted, or written as `1e3` or `1.0`.
 fn number(token: &Token<'_>) -> Option<i128> {
     let text: &str = match token {
-        Token::Text(text) => text,
-        Token::Word(word) => word,
-        Token::Sign => return None,
+        Token::String(text) => text,
+        Token::Literal(word) => word,
+        Token::Punctuation => return None,
     };
     if text.starts_with('+') {
         return None;
     }
-    text.parse().ok().or_else(|| scaled(text))
+    text.parse().ok().or_else(|| parse_scaled(text))
 }
 
 /// Parses an integer with a fraction or an exponent. This does not use floats, because their parser
 /// would add 13 KB to the wasm module.
-fn scaled(text: &str) -> Option<i128> {
+fn parse_scaled(text: &str) -> Option<i128> {
     let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
     let fraction = fraction.trim_end_matches('0');
-    let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
+    let digits: i128 = format!("{integer}{fraction}").parse().ok()?;
     let shift = exponent.parse::<i32>().ok()?.checked_sub(i32::try_from(fraction.len()).ok()?)?;
     let scale = 10_i128.checked_pow(shift.unsigned_abs())?;
     match shift {
@@ -336,9 +337,9 @@ fn scaled(text: &str) -> Option<i128> {
     }
 }
 
-fn bytes(text: &str) -> Option<Vec<u8>> {
-    let for_urls = text.bytes().any(|b| matches!(b, b'-' | b'_'));
-    let engine = if for_urls { BASE64_URL } else { BASE64 };
+fn decode_base64(text: &str) -> Option<Vec<u8>> {
+    let is_url_safe = text.bytes().any(|b| matches!(b, b'-' | b'_'));
+    let engine = if is_url_safe { BASE64_URL } else { BASE64 };
     engine.decode(text).ok()
 }
 
@@ -356,7 +357,7 @@ mod tests {
 
     #[test]
     fn integers_have_several_forms() {
-        let read = |text| number(&Token::Word(text));
+        let read = |text| number(&Token::Literal(text));
         for (text, value) in
             [("7", 7), ("-7", -7), ("1e3", 1000), ("1.50e1", 15), ("2.000", 2), ("-30E-1", -3)]
         {

@@ -9,13 +9,13 @@ pub struct Call {
     pub path: &'static str,
     /// The path in gRPC.
     pub method: &'static str,
-    /// The message of the call's requests.
+    /// The request type.
     pub request: &'static Message,
-    /// The message of the call's answers.
+    /// The response type.
     pub response: &'static Message,
-    /// Whether the call is a stream of requests.
+    /// Whether the client sends a stream of requests.
     pub takes_many: bool,
-    /// Whether the call is a stream of answers.
+    /// Whether the server sends a stream of responses.
     pub is_server_streaming: bool,
 }
 
@@ -25,15 +25,14 @@ pub struct Message {
     pub(crate) fields: &'static [Field],
 }
 
-/// One field.
 #[derive(Debug)]
 pub(crate) struct Field {
     pub(crate) number: u32,
     pub(crate) name: &'static str,
     pub(crate) kind: Kind,
     pub(crate) is_list: bool,
-    /// The fields of the same `oneof`, including this one, with a bit for each.
-    pub(crate) rivals: u32,
+    /// A bit mask, by field index, of this field and the others in its `oneof`.
+    pub(crate) conflicts: u32,
 }
 
 /// The type of a field.
@@ -62,16 +61,15 @@ pub fn call(path: &str) -> Option<&'static Call> {
 }
 
 impl Field {
-    /// Whether this is the field's name in JSON, which is the name in the definition, or
-    /// `inCamelCase`.
-    pub(crate) fn is_called(&self, name: &str) -> bool {
-        let mut raise = false;
+    /// Whether a JSON key names this field, either as in the `.proto` file or in camelCase.
+    pub(crate) fn matches_name(&self, name: &str) -> bool {
+        let mut capitalize = false;
         let camel = self.name.chars().filter_map(|c| match c {
             '_' => {
-                raise = true;
+                capitalize = true;
                 None
             }
-            c if std::mem::take(&mut raise) => Some(c.to_ascii_uppercase()),
+            c if std::mem::take(&mut capitalize) => Some(c.to_ascii_uppercase()),
             c => Some(c),
         });
         self.name == name || camel.eq(name.chars())
@@ -79,7 +77,7 @@ impl Field {
 }
 
 impl Kind {
-    /// The name of the type in definitions.
+    /// The protobuf name of the type.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Bool => "bool",

@@ -1,4 +1,4 @@
-//! Splits bytes that arrive into JSON values.
+//! Splits a byte stream into JSON values.
 
 /// The size limit of a value. The largest request fits, in base64 and with its other fields.
 pub const VALUE_BYTES: usize = 16 * 1024 * 1024;
@@ -7,36 +7,36 @@ pub const VALUE_BYTES: usize = 16 * 1024 * 1024;
 #[derive(Debug, Default)]
 pub struct Values {
     bytes: Vec<u8>,
-    /// The number of bytes that were examined.
-    seen: usize,
+    /// The length of the prefix of `bytes` that has been scanned.
+    scanned: usize,
     depth: usize,
-    in_text: bool,
+    in_string: bool,
     is_escaped: bool,
 }
 
 impl Values {
-    /// Adds bytes that have arrived.
+    /// Appends received bytes.
     pub fn add(&mut self, bytes: &[u8]) {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// The next complete value. A text without an opening bracket counts as a value up to the end
-    /// of its line. Calls refuse it with an error.
+    /// The next complete value. Input without an opening bracket is returned line by line, so that
+    /// the parser can reject it.
     pub fn next_whole(&mut self) -> Option<Vec<u8>> {
-        while let Some(&byte) = self.bytes.get(self.seen) {
-            self.seen += 1;
+        while let Some(&byte) = self.bytes.get(self.scanned) {
+            self.scanned += 1;
             let is_escaped = std::mem::take(&mut self.is_escaped);
             match byte {
-                b'\\' if self.in_text => self.is_escaped = !is_escaped,
-                b'"' => self.in_text = self.in_text == is_escaped,
-                _ if self.in_text => {}
+                b'\\' if self.in_string => self.is_escaped = !is_escaped,
+                b'"' => self.in_string = self.in_string == is_escaped,
+                _ if self.in_string => {}
                 b'{' | b'[' => self.depth += 1,
                 b'}' | b']' => self.depth = self.depth.saturating_sub(1),
                 _ => {}
             }
-            let ends = !self.in_text && matches!(byte, b'}' | b']' | b'\n') && self.depth == 0;
-            if ends && !self.bytes[..self.seen].trim_ascii().is_empty() {
-                let rest = self.bytes.split_off(std::mem::take(&mut self.seen));
+            let ends = !self.in_string && matches!(byte, b'}' | b']' | b'\n') && self.depth == 0;
+            if ends && !self.bytes[..self.scanned].trim_ascii().is_empty() {
+                let rest = self.bytes.split_off(std::mem::take(&mut self.scanned));
                 return Some(std::mem::replace(&mut self.bytes, rest));
             }
         }

@@ -10,8 +10,8 @@ use crate::table::{Field, Kind, Message};
 impl Message {
     /// Translates this message from protobuf to JSON; `None` if the bytes are invalid.
     ///
-    /// Missing fields are omitted. The values of a list must follow each other, which all encoders
-    /// ensure.
+    /// Missing fields are omitted. The values of a repeated field must be contiguous, as all
+    /// encoders write them.
     #[must_use]
     pub fn json(&self, protobuf: &[u8]) -> Option<String> {
         let mut out = String::with_capacity(protobuf.len() * 3 / 2);
@@ -24,7 +24,7 @@ impl Message {
         let mut last = None::<&Field>;
         while !bytes.is_empty() {
             let key = varint(&mut bytes)?;
-            let value = Value::take(key & 7, &mut bytes)?;
+            let value = Value::decode(key & 7, &mut bytes)?;
             let Some(field) = self.fields.iter().find(|field| u64::from(field.number) == key >> 3)
             else {
                 continue;
@@ -32,7 +32,7 @@ impl Message {
             match last {
                 Some(last) if last.number == field.number && last.is_list => out.push(','),
                 last => {
-                    end(last, out);
+                    close_list(last, out);
                     out.push_str(if last.is_some() { "," } else { "" });
                     let open = if field.is_list { "[" } else { "" };
                     write!(out, "\"{}\":{open}", field.name).ok()?;
@@ -41,14 +41,14 @@ impl Message {
             last = Some(field);
             value.write(field, out)?;
         }
-        end(last, out);
+        close_list(last, out);
         out.push('}');
         Some(())
     }
 }
 
 /// Closes the list of a field, if the field is a list.
-fn end(field: Option<&Field>, out: &mut String) {
+fn close_list(field: Option<&Field>, out: &mut String) {
     if field.is_some_and(|field| field.is_list) {
         out.push(']');
     }
@@ -58,13 +58,13 @@ fn end(field: Option<&Field>, out: &mut String) {
 enum Value<'a> {
     Number(u64),
     Bytes(&'a [u8]),
-    /// A value of eight or four bytes, which no field of etcd has.
+    /// A fixed64 or fixed32 value. etcd uses neither, so it is only skipped.
     Fixed,
 }
 
 impl<'a> Value<'a> {
-    fn take(form: u64, bytes: &mut &'a [u8]) -> Option<Self> {
-        Some(match form {
+    fn decode(wire_type: u64, bytes: &mut &'a [u8]) -> Option<Self> {
+        Some(match wire_type {
             0 => Self::Number(varint(bytes)?),
             2 => {
                 let length = usize::try_from(varint(bytes)?).ok()?;
@@ -116,10 +116,10 @@ impl<'a> Value<'a> {
     }
 }
 
-/// Writes a quoted text, as Go does.
-pub fn text(text: &str, out: &mut String) {
+/// Writes a JSON string, escaped as Go does.
+pub fn text(value: &str, out: &mut String) {
     out.push('"');
-    for c in text.chars() {
+    for c in value.chars() {
         match c {
             '"' => out.push_str("\\\""),
             '\\' => out.push_str("\\\\"),

@@ -13,7 +13,7 @@ use protox::prost_reflect::{
 
 const PROTO: &str = "../etcdpb/proto";
 
-/// The path of every call in etcd's gateway.
+/// The gateway path and the gRPC method of every call.
 const PATHS: &[(&str, &str)] = &[
     ("/v3/kv/range", "etcdserverpb.KV/Range"),
     ("/v3/kv/put", "etcdserverpb.KV/Put"),
@@ -82,12 +82,12 @@ fn the_table_matches_etcds_definitions() -> Result<(), Box<dyn Error>> {
     let mut files = files?;
     files.sort();
     let pool = DescriptorPool::from_file_descriptor_set(protox::compile(files, [PROTO])?)?;
-    let table = Table::new(&pool).text(&pool)?;
+    let table = Table::new(&pool).generate(&pool)?;
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         std::fs::write(TABLE, &table)?;
     }
-    let kept = std::fs::read_to_string(TABLE)?;
-    assert!(kept == table, "{TABLE} is another one: UPDATE_GOLDENFILES=1 writes it anew");
+    let saved = std::fs::read_to_string(TABLE)?;
+    assert!(saved == table, "{TABLE} is out of date: UPDATE_GOLDENFILES=1 regenerates it");
     Ok(())
 }
 
@@ -123,7 +123,7 @@ impl Table {
         }
     }
 
-    fn text(&self, pool: &DescriptorPool) -> Result<String, Box<dyn Error>> {
+    fn generate(&self, pool: &DescriptorPool) -> Result<String, Box<dyn Error>> {
         let mut text = String::new();
         for (name, enumeration) in &self.enumerations {
             let values: Vec<_> =
@@ -135,13 +135,13 @@ impl Table {
             let fields: Vec<_> = message.fields().collect();
             fields
                 .iter()
-                .try_for_each(|field| writeln!(text, "    {},", of_field(field, &fields)))?;
+                .try_for_each(|field| writeln!(text, "    {},", field_literal(field, &fields)))?;
             writeln!(text, "] }};")?;
         }
         writeln!(text, "static CALLS: &[Call] = &[")?;
-        let mut open: BTreeMap<_, _> = methods(pool).map(|m| (name_of(&m), m)).collect();
+        let mut unmapped: BTreeMap<_, _> = methods(pool).map(|m| (name_of(&m), m)).collect();
         for (path, name) in PATHS {
-            let method = open.get(*name).ok_or_else(|| format!("there is no {name}"))?;
+            let method = unmapped.get(*name).ok_or_else(|| format!("there is no {name}"))?;
             writeln!(
                 text,
                 "    Call {{ path: {path:?}, method: {:?}, request: &{}, response: &{}, \
@@ -154,10 +154,10 @@ impl Table {
             )?;
         }
         writeln!(text, "];")?;
-        open.retain(|name, _| {
+        unmapped.retain(|name, _| {
             !WITHOUT_PATH.contains(&name.as_str()) && !PATHS.iter().any(|(_, path)| path == name)
         });
-        match open.keys().next() {
+        match unmapped.keys().next() {
             Some(name) => Err(format!("{name} has no path").into()),
             None => Ok(text),
         }
@@ -178,7 +178,7 @@ fn constant(name: &str) -> String {
     name.replace('.', "_").to_uppercase()
 }
 
-fn of_field(field: &FieldDescriptor, all: &[FieldDescriptor]) -> String {
+fn field_literal(field: &FieldDescriptor, all: &[FieldDescriptor]) -> String {
     let kind = match field.kind() {
         Kind::Message(message) => format!("Message(&{})", constant(message.full_name())),
         Kind::Enum(enumeration) => format!("Enum({})", constant(enumeration.full_name())),
@@ -188,19 +188,18 @@ fn of_field(field: &FieldDescriptor, all: &[FieldDescriptor]) -> String {
         Kind::Uint64 => "Uint64".into(),
         Kind::String => "String".into(),
         Kind::Bytes => "Bytes".into(),
-        other => {
-            panic!("{} is {other:?}, which nothing here reads or writes yet", field.full_name())
-        }
+        other => panic!("{} has the unsupported type {other:?}", field.full_name()),
     };
-    // A message can have only one of these fields.
-    let is_rival = |other: &FieldDescriptor| {
+    // The field conflicts with itself, and with the other fields of its `oneof`.
+    let is_conflicting = |other: &FieldDescriptor| {
         other == field
             || field.containing_oneof().is_some_and(|of| other.containing_oneof() == Some(of))
     };
-    let rivals = all.iter().rev().fold(0_u32, |bits, other| bits << 1 | u32::from(is_rival(other)));
+    let conflicts =
+        all.iter().rev().fold(0_u32, |bits, other| bits << 1 | u32::from(is_conflicting(other)));
     assert!(all.len() <= 32, "more fields than bits: {}", field.full_name());
     format!(
-        "Field {{ number: {}, name: {:?}, kind: Kind::{kind}, is_list: {}, rivals: {rivals} }}",
+        "Field {{ number: {}, name: {:?}, kind: Kind::{kind}, is_list: {}, conflicts: {conflicts} }}",
         field.number(),
         field.name(),
         field.cardinality() == Cardinality::Repeated,

@@ -10,10 +10,10 @@ fn nested(depth: usize) -> String {
 
 #[test]
 fn requests_decode_as_messages_of_api() {
-    let call = gateway::call("/v3/kv/txn").expect("a call");
+    let call = gateway::call("/v3/kv/txn").expect("the path is known");
     assert_eq!(call.method, "/etcdserverpb.KV/Txn");
     let json = r#"{"failure":[{"request_put":{"key":"a2V5","value":"dmFsdWU=","lease":"7"}}]}"#;
-    let bytes = call.request.protobuf(json.as_bytes()).expect("a request");
+    let bytes = call.request.protobuf(json.as_bytes()).expect("parse the JSON");
     let put =
         PutRequest { key: "key".into(), value: "value".into(), lease: 7, ..Default::default() };
     let txn = TxnRequest { failure: vec![RequestOp::Put(put)], ..Default::default() };
@@ -22,12 +22,12 @@ fn requests_decode_as_messages_of_api() {
 
 #[test]
 fn the_deepest_transaction_that_can_be_read_can_be_decoded() {
-    let call = gateway::call("/v3/kv/txn").expect("a call");
+    let call = gateway::call("/v3/kv/txn").expect("the path is known");
     let deepest = (0..).take_while(|&n| call.request.protobuf(nested(n).as_bytes()).is_ok());
-    let deepest = deepest.last().expect("one at least");
+    let deepest = deepest.last().expect("depth 0 is accepted");
     assert!(deepest > api::limits::TXN_DEPTH, "{deepest}");
-    let bytes = call.request.protobuf(nested(deepest).as_bytes()).expect("it was read");
-    TxnRequest::decode(&*bytes).expect("prost reads it");
+    let bytes = call.request.protobuf(nested(deepest).as_bytes()).expect("parse the JSON");
+    TxnRequest::decode(&*bytes).expect("decode the protobuf");
     let error = call.request.protobuf(nested(deepest + 1).as_bytes()).expect_err("too deep");
     assert!(error.0.contains("exceeded max depth"), "{}", error.0);
     let unknown = r#"{"x":"#.repeat(100_000);
@@ -35,26 +35,26 @@ fn the_deepest_transaction_that_can_be_read_can_be_decoded() {
 }
 
 #[test]
-fn invalid_answers_are_noticed() {
-    let range = gateway::call("/v3beta/kv/range").expect("an old name").response;
-    let whole = RangeResponse { count: 300, more: true, ..Default::default() }.encode_to_vec();
-    assert_eq!(range.json(&whole).as_deref(), Some(r#"{"header":{},"more":true,"count":"300"}"#));
-    assert_eq!(range.json(&whole[..whole.len() - 1]), None);
+fn invalid_responses_are_rejected() {
+    let range = gateway::call("/v3beta/kv/range").expect("the old prefix is accepted").response;
+    let encoded = RangeResponse { count: 300, more: true, ..Default::default() }.encode_to_vec();
+    assert_eq!(range.json(&encoded).as_deref(), Some(r#"{"header":{},"more":true,"count":"300"}"#));
+    assert_eq!(range.json(&encoded[..encoded.len() - 1]), None);
     assert_eq!(range.json(&[0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01]), None);
 }
 
 #[test]
-fn values_are_found_however_they_are_cut() {
+fn values_are_split_at_any_chunk_size() {
     let text = "{\"a\":\"}\\\"{\"}\n[1] {\"b\":{}} oops\n{\"c\"";
     for size in 1..text.len() {
         let (mut values, mut found) = (gateway::Values::default(), Vec::new());
         for piece in text.as_bytes().chunks(size) {
             values.add(piece);
             while let Some(value) = values.next_whole() {
-                found.push(String::from_utf8(value).expect("a text"));
+                found.push(String::from_utf8(value).expect("valid UTF-8"));
             }
         }
-        found.extend(values.rest().map(|rest| String::from_utf8(rest).expect("a text")));
+        found.extend(values.rest().map(|rest| String::from_utf8(rest).expect("valid UTF-8")));
         let found: Vec<_> = found.iter().map(|value| value.trim()).collect();
         assert_eq!(found, ["{\"a\":\"}\\\"{\"}", "[1]", "{\"b\":{}}", "oops", "{\"c\""], "{size}");
     }

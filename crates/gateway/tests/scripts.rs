@@ -26,20 +26,20 @@ impl Runner for Calls {
         };
         let mut out = String::new();
         bytes.iter().try_for_each(|byte| write!(out, "{byte:02x}"))?;
-        Ok(format!("{out}\n{}\n", message.json(&bytes).ok_or("it cannot be read")?))
+        Ok(format!("{out}\n{}\n", message.json(&bytes).ok_or("invalid protobuf")?))
     }
 }
 
 #[test]
 fn golden_scripts() {
     let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scripts");
-    for entry in fs::read_dir(dir).expect("a directory") {
-        let path = entry.expect("an entry").path();
-        let script = fs::read_to_string(&path).expect("a script");
+    for entry in fs::read_dir(dir).expect("list the scripts") {
+        let path = entry.expect("read a directory entry").path();
+        let script = fs::read_to_string(&path).expect("read the script");
         let output = goldenscript::generate(&mut Calls, &script);
         let output = output.unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         if env::var_os("UPDATE_GOLDENFILES").is_some() {
-            fs::write(&path, output).expect("writes");
+            fs::write(&path, output).expect("write the script");
         } else {
             assert_eq!(script, output, "{}", path.display());
         }
