@@ -140,7 +140,7 @@ impl Keys {
         Effect::new(move |before: Option<()>| {
             let (text, in_values) = (self.search.get(), self.in_values.get());
             if before.is_some() {
-                self.table.update(|table| table.find(&text, in_values));
+                self.table.update(|table| table.set_search(&text, in_values));
                 self.search_values();
             }
         });
@@ -264,7 +264,7 @@ impl Keys {
             {
                 self.table.update(|table| {
                     if let Some(listing) = table.listing_mut() {
-                        listing.found(&page.kvs);
+                        listing.add_value_matches(&page.kvs);
                     }
                 });
             }

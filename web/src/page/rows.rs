@@ -58,8 +58,8 @@ impl Keys {
 
     /// Reads the remaining keys, part by part.
     pub(super) fn read_next(self) {
-        let wanted = self.table.with_untracked(KeyTable::wanted);
-        let Some((scope, from, revision)) = wanted else { return };
+        let next_part = self.table.with_untracked(KeyTable::next_read);
+        let Some((scope, from, revision)) = next_part else { return };
         let range = RangeRequest { key: from, revision, ..scope.range(0) };
         let shown = self.work.with_value(|work| work.shown);
         let part = Request::RangePart(RangePartRequest { range });
@@ -70,7 +70,7 @@ impl Keys {
             match answer.result {
                 Ok(Response::RangePart(part)) => {
                     let next = Some(part.next).filter(|next| !next.is_empty());
-                    self.table.update_untracked(|table| table.more(part.kvs, next));
+                    self.table.update_untracked(|table| table.add_part(part.kvs, next));
                     self.draw();
                     self.read_next();
                 }
@@ -88,7 +88,7 @@ impl Keys {
         if self.sight.get_untracked() != sight {
             self.table.update_untracked(|table| {
                 if let Some(listing) = table.listing_mut() {
-                    listing.calm();
+                    listing.clear_highlights();
                 }
             });
             self.sight.set(sight);
@@ -111,16 +111,16 @@ impl Keys {
     /// keys also has their values, and need not ask the leader.
     fn read_visible_values(self) {
         let (from, count) = self.sight.get_untracked();
-        let lacking = self.table.try_update_untracked(|table| {
+        let missing = self.table.try_update_untracked(|table| {
             let listing = table.listing_mut()?;
             let rows = listing.tree().window(from, count);
-            Some(listing.lacking(&rows))
+            Some(listing.keys_without_values(&rows))
         });
         let revision = self
             .table
             .with_untracked(|table| table.scope().and_then(|scope| scope.revision))
             .unwrap_or(0);
-        for key in lacking.flatten().unwrap_or_default() {
+        for key in missing.flatten().unwrap_or_default() {
             let is_new = self.work.try_update_value(|work| work.values.insert(key.clone()));
             if is_new == Some(true) {
                 self.read_value(key, revision);
@@ -146,7 +146,7 @@ impl Keys {
             if let Ok(Response::Range(RangeResponse { kvs, .. })) = answer.result {
                 self.table.update_untracked(|table| {
                     if let (Some(listing), Some(kv)) = (table.listing_mut(), kvs.first()) {
-                        listing.see(kv, false);
+                        listing.set_value(kv, false);
                     }
                 });
                 self.draw();

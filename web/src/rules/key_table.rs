@@ -16,7 +16,7 @@ use api::Bytes;
 use api::kv::{KeyValue, RangeResponse};
 use api::watch::Event;
 
-use crate::rules::listing::{KEYS, Listing, Value};
+use crate::rules::listing::{KEYS_MAX, Listing, Value};
 use crate::rules::outcome::Answered;
 use crate::rules::scope::Scope;
 use crate::rules::text;
@@ -123,7 +123,7 @@ impl KeyTable {
     /// Shows the first keys of the requested scope.
     pub fn show(&mut self, scope: Scope, page: RangeResponse, answered: Answered) {
         let mut listing = Listing::first(page, scope.revision);
-        listing.find(&self.search, self.in_values);
+        listing.set_search(&self.search, self.in_values);
         self.shown = Some(Shown { scope, listing, answered });
         self.error = None;
     }
@@ -141,18 +141,18 @@ impl KeyTable {
     }
 
     /// Adds more keys. `next` is the first key that was not read yet.
-    pub fn more(&mut self, kvs: Vec<KeyValue>, next: Option<Bytes>) {
+    pub fn add_part(&mut self, kvs: Vec<KeyValue>, next: Option<Bytes>) {
         if let Some(shown) = &mut self.shown {
-            shown.listing.more(kvs, next);
+            shown.listing.add_part(kvs, next);
             self.error = None;
         }
     }
 
     /// Filters the keys by a text, and optionally by their values.
-    pub fn find(&mut self, text: &str, in_values: bool) {
+    pub fn set_search(&mut self, text: &str, in_values: bool) {
         (self.search, self.in_values) = (text.into(), in_values);
         if let Some(shown) = &mut self.shown {
-            shown.listing.find(text, in_values);
+            shown.listing.set_search(text, in_values);
         }
     }
 
@@ -205,9 +205,9 @@ impl KeyTable {
     }
 
     /// The scope, start key and revision of the next part to read.
-    pub fn wanted(&self) -> Option<(Scope, Bytes, i64)> {
+    pub fn next_read(&self) -> Option<(Scope, Bytes, i64)> {
         let shown = self.shown.as_ref()?;
-        let (from, revision) = shown.listing.wanted()?;
+        let (from, revision) = shown.listing.next_read()?;
         Some((shown.scope.clone(), from, revision))
     }
 
@@ -286,7 +286,9 @@ impl KeyTable {
         Some(match listing.tree().keys() {
             _ if all == 0 => return None,
             found if listing.is_search() => format!("{} of {keys}", text::number(found as u64)),
-            _ if read >= KEYS => format!("The first {read_count} of {keys}: a prefix shows others"),
+            _ if read >= KEYS_MAX => {
+                format!("The first {read_count} of {keys}: a prefix shows others")
+            }
             _ if read < all => format!("{read_count} of {keys}"),
             _ => keys,
         })
@@ -427,9 +429,9 @@ mod tests {
         assert_eq!(empty.empty_text(), Some("There are no keys yet. Put the first one."));
         empty.show(scope("", ""), page(&["a"], true), answered());
         assert_eq!((empty.empty_text(), empty.count().as_deref()), (None, Some("1 of 2 keys")));
-        empty.find("b", false);
+        empty.set_search("b", false);
         assert_eq!(empty.empty_text(), Some("No key contains this."));
-        empty.more(page(&["b"], false).kvs, None);
+        empty.add_part(page(&["b"], false).kvs, None);
         assert_eq!((empty.empty_text(), empty.count().as_deref()), (None, Some("1 of 2 keys")));
     }
 }

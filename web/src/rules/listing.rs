@@ -20,7 +20,7 @@ use crate::rules::bytes::{self, Readable};
 use crate::rules::tree::{Meta, Row, RowKind, Tree};
 
 /// The most keys in the list. They take about 100 MB of memory.
-pub const KEYS: usize = 1_000_000;
+pub const KEYS_MAX: usize = 1_000_000;
 
 /// The number of keys up to which all folders are initially open.
 const OPEN_FOLDERS_UP_TO: i64 = 200;
@@ -84,13 +84,13 @@ impl Listing {
             Self { tree: Tree::new(open_folders), revision, newest: revision, ..Self::default() };
         let next = page.kvs.last().filter(|_| page.more).map(|kv| super::scope::key_after(&kv.key));
         listing.unread_count = page.count;
-        listing.more(page.kvs, next);
+        listing.add_part(page.kvs, next);
         listing.tree.unfold();
         listing
     }
 
     /// Adds the next part. `next` is the first key after it.
-    pub fn more(&mut self, kvs: Vec<KeyValue>, next: Option<Bytes>) {
+    pub fn add_part(&mut self, kvs: Vec<KeyValue>, next: Option<Bytes>) {
         self.unread_count = (self.unread_count - kvs.len() as i64).max(0);
         for kv in kvs {
             let meta = Meta { mod_revision: kv.mod_revision, version: kv.version };
@@ -108,8 +108,8 @@ impl Listing {
     }
 
     /// The first key of the next part, and the revision at which to read it.
-    pub fn wanted(&self) -> Option<(Bytes, i64)> {
-        let next = self.next.clone().filter(|_| self.tree.keys() < KEYS)?;
+    pub fn next_read(&self) -> Option<(Bytes, i64)> {
+        let next = self.next.clone().filter(|_| self.tree.keys() < KEYS_MAX)?;
         Some((next, self.revision))
     }
 
@@ -119,7 +119,7 @@ impl Listing {
         let kv = event.kv;
         self.newest = self.newest.max(kv.mod_revision);
         let unread = self.next.as_ref().is_some_and(|next| kv.key >= *next);
-        if unread && self.tree.keys() >= KEYS {
+        if unread && self.tree.keys() >= KEYS_MAX {
             return;
         }
         match kind {
@@ -133,7 +133,7 @@ impl Listing {
                         false => search.found.remove(&kv.key),
                     }
                 }
-                self.see(&kv, true);
+                self.set_value(&kv, true);
             }
             EventType::Delete => {
                 self.tree.remove(&kv.key);
@@ -158,7 +158,7 @@ impl Listing {
     }
 
     /// Stores a value from a watch, or from a read for a visible row.
-    pub fn see(&mut self, kv: &KeyValue, changed: bool) {
+    pub fn set_value(&mut self, kv: &KeyValue, changed: bool) {
         let before = self.values.get(&kv.key);
         if before.is_some_and(|before| before.mod_revision > kv.mod_revision) {
             return;
@@ -176,7 +176,7 @@ impl Listing {
 
     /// The keys of `rows` whose values are missing or outdated. Also evicts values if the cache is
     /// full.
-    pub fn lacking(&mut self, rows: &[Row]) -> Vec<Bytes> {
+    pub fn keys_without_values(&mut self, rows: &[Row]) -> Vec<Bytes> {
         if self.values.len() > CACHED_VALUES_MAX {
             let visible: BTreeSet<&Bytes> = rows.iter().map(|row| &row.key).collect();
             self.values.retain(|key, _| visible.contains(key));
@@ -191,13 +191,13 @@ impl Listing {
     }
 
     /// Resets the change counters, so that no row is highlighted.
-    pub fn calm(&mut self) {
+    pub fn clear_highlights(&mut self) {
         self.values.iter_mut().for_each(|(_, value)| value.changes = 0);
     }
 
     /// Filters the keys by a text, ignoring case; an empty text shows all keys. With `in_values`,
     /// [`add_value_matches`](Self::add_value_matches) adds the keys whose values contain the text.
-    pub fn find(&mut self, text: &str, in_values: bool) {
+    pub fn set_search(&mut self, text: &str, in_values: bool) {
         let text = text.to_ascii_lowercase();
         self.search = None;
         if !text.is_empty() {
@@ -212,7 +212,7 @@ impl Listing {
     }
 
     /// Adds the pairs whose values contain the search text to the results.
-    pub fn found(&mut self, kvs: &[KeyValue]) {
+    pub fn add_value_matches(&mut self, kvs: &[KeyValue]) {
         let Some(search) = &mut self.search else { return };
         for kv in kvs.iter().filter(|kv| contains(&kv.value, &search.text)) {
             let meta = Meta { mod_revision: kv.mod_revision, version: kv.version };
@@ -312,13 +312,13 @@ mod tests {
     #[test]
     fn a_search_finds_keys_that_arrive_later() {
         let mut listing = first(&["app/Name", "app/port", "x"], 3, 3);
-        listing.find("NAM", false);
+        listing.set_search("NAM", false);
         assert_eq!(keys(&listing), ["app/Name"]);
         listing.apply(put("surname", 4, 1));
         listing.apply(put("other", 5, 1));
         listing.apply(delete("app/Name", 6));
         assert_eq!((keys(&listing), listing.count()), (vec!["surname".into()], (4, 4)));
-        listing.find("", false);
+        listing.set_search("", false);
         assert_eq!(keys(&listing), ["app/port", "other", "surname", "x"]);
     }
 
@@ -329,9 +329,13 @@ mod tests {
             value: Bytes::from_static(value.as_bytes()),
             ..kv(key, revision, 1)
         };
-        listing.find("red", true);
+        listing.set_search("red", true);
         // The last key was changed after its value was read.
-        listing.found(&[with("a", 2, "a Red one"), with("b", 2, "blue"), with("c", 1, "red")]);
+        listing.add_value_matches(&[
+            with("a", 2, "a Red one"),
+            with("b", 2, "blue"),
+            with("c", 1, "red"),
+        ]);
         assert_eq!(keys(&listing), ["a"]);
         let change = |kv| Event { kind: EventType::Put.into(), kv, prev_kv: None };
         listing.apply(change(with("b", 4, "red")));
@@ -342,10 +346,10 @@ mod tests {
     #[test]
     fn a_value_is_found_before_its_key_is_listed() {
         let mut listing = first(&["a"], 3, 3);
-        listing.find("red", true);
+        listing.set_search("red", true);
         listing.apply(delete("c", 4));
         let red = |key| KeyValue { value: Bytes::from_static(b"red"), ..kv(key, 2, 1) };
-        listing.found(&[red("b"), red("c")]);
+        listing.add_value_matches(&[red("b"), red("c")]);
         assert_eq!(keys(&listing), ["b"]);
     }
 
@@ -353,15 +357,15 @@ mod tests {
     fn values_are_requested_once_and_again_when_they_are_old() {
         let mut listing = first(&["a", "b"], 3, 2);
         let rows = listing.tree().window(0, 10);
-        assert_eq!(listing.lacking(&rows).len(), 2);
-        listing.see(&kv("a", 2, 1), false);
+        assert_eq!(listing.keys_without_values(&rows).len(), 2);
+        listing.set_value(&kv("a", 2, 1), false);
         listing.apply(put("b", 4, 2));
         let rows = listing.tree().window(0, 10);
-        assert!(listing.lacking(&rows).is_empty());
+        assert!(listing.keys_without_values(&rows).is_empty());
         // This answer is older than the last event of the watch.
-        listing.see(&kv("b", 2, 1), false);
+        listing.set_value(&kv("b", 2, 1), false);
         assert_eq!(listing.value(b"b").map(|v| (v.mod_revision, v.changes)), Some((4, 1)));
-        listing.calm();
+        listing.clear_highlights();
         assert_eq!(listing.value(b"b").map(|v| v.changes), Some(0));
     }
 
@@ -392,12 +396,12 @@ mod tests {
             let mut read = 10;
             while read < 100 || !events.is_empty() {
                 if random(10) == 0 && read < 100 {
-                    let (next, at) = listing.wanted().expect("unread keys remain");
+                    let (next, at) = listing.next_read().expect("unread keys remain");
                     assert_eq!((&next[..2], at), (names[read - 1].as_bytes(), 2));
                     let kvs = names[read..read + 10].iter().map(|k| kv(k, 2, 1)).collect();
                     read += 10;
                     let last = Bytes::copy_from_slice(&[names[read - 1].as_bytes(), &[0]].concat());
-                    listing.more(kvs, (read < 100).then_some(last));
+                    listing.add_part(kvs, (read < 100).then_some(last));
                 } else if let Some(event) = events.pop_front() {
                     listing.apply(event);
                 }
