@@ -54,7 +54,7 @@ pub struct Line {
 }
 
 fn id(row: &Row) -> Bytes {
-    match row.what {
+    match row.kind {
         RowKind::Key(_) => super::scope::key_after(&row.key),
         RowKind::Folder { .. } => row.key.clone(),
     }
@@ -221,7 +221,7 @@ impl KeyTable {
     pub fn lines(&self, from: usize, count: usize) -> LiteMap<Bytes, Line> {
         let Some(listing) = self.listing() else { return LiteMap::new() };
         let line = |row: Row| {
-            let value = listing.value(&row.key).filter(|_| matches!(row.what, RowKind::Key(_)));
+            let value = listing.value(&row.key).filter(|_| matches!(row.kind, RowKind::Key(_)));
             Line { id: id(&row), value: value.cloned(), row }
         };
         let lines = listing.tree().window(from, count).into_iter().map(line);

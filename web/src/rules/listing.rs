@@ -181,7 +181,7 @@ impl Listing {
             let visible: BTreeSet<&Bytes> = rows.iter().map(|row| &row.key).collect();
             self.values.retain(|key, _| visible.contains(key));
         }
-        let lacks = |row: &&Row| match row.what {
+        let lacks = |row: &&Row| match row.kind {
             RowKind::Key(meta) => {
                 self.values.get(&row.key).is_none_or(|v| v.mod_revision < meta.mod_revision)
             }

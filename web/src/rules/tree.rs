@@ -29,11 +29,11 @@ pub struct Row {
     /// The key, or the prefix of all keys in the folder.
     pub key: Bytes,
     /// The position in `key` at which the row's own name begins, after its folders.
-    pub name: usize,
+    pub name_offset: usize,
     /// The number of folders that contain the row.
     pub depth: usize,
     /// Whether the row is a key or a folder.
-    pub what: RowKind,
+    pub kind: RowKind,
 }
 
 /// A key or a folder.
@@ -363,21 +363,26 @@ impl Window {
         if self.rows.len() == self.count || self.skip_rows(entry.rows()) {
             return;
         }
-        let name = self.path.len();
+        let name_offset = self.path.len();
         self.path.extend_from_slice(&entry.name);
         if !self.skip_rows(1) {
-            let what = match &entry.node {
+            let kind = match &entry.node {
                 Node::Key(meta) => RowKind::Key(*meta),
                 Node::Folder(folder) => RowKind::Folder { open: folder.open, keys: folder.keys },
             };
-            self.rows.push(Row { key: Bytes::copy_from_slice(&self.path), name, depth, what });
+            self.rows.push(Row {
+                key: Bytes::copy_from_slice(&self.path),
+                name_offset,
+                depth,
+                kind,
+            });
         }
         if let Node::Folder(folder) = &entry.node
             && folder.open
         {
             self.folder(folder, depth + 1);
         }
-        self.path.truncate(name);
+        self.path.truncate(name_offset);
     }
 }
 
@@ -400,8 +405,8 @@ mod tests {
     /// The names of all rows, indented, with the number of keys in folders.
     fn drawn(tree: &Tree) -> Vec<String> {
         let draw = |row: &Row| {
-            let name = String::from_utf8_lossy(&row.key[row.name..]).into_owned();
-            let keys = match row.what {
+            let name = String::from_utf8_lossy(&row.key[row.name_offset..]).into_owned();
+            let keys = match row.kind {
                 RowKind::Folder { keys, .. } => format!(" {keys}"),
                 RowKind::Key(_) => String::new(),
             };
@@ -467,7 +472,7 @@ mod tests {
                 continue;
             }
             let all = tree.window(0, usize::MAX);
-            let shown = all.iter().filter_map(|row| match row.what {
+            let shown = all.iter().filter_map(|row| match row.kind {
                 RowKind::Key(meta) => Some((row.key.to_vec(), meta.mod_revision)),
                 RowKind::Folder { .. } => None,
             });
@@ -479,7 +484,7 @@ mod tests {
             let from = random(all.len() as u64 + 1) as usize;
             assert_eq!(tree.window(from, 9), all[from..all.len().min(from + 9)]);
             assert!(all.iter().enumerate().all(|(n, row)| {
-                let is_key = matches!(row.what, RowKind::Key(_));
+                let is_key = matches!(row.kind, RowKind::Key(_));
                 tree.root.position(&row.key, is_key) == Some(n)
             }));
         }

@@ -112,7 +112,7 @@ impl List {
     /// Opens or closes a folder, or opens a key.
     fn choose(self, line: &Line) {
         self.cursor.set(Some(line.id.clone()));
-        match line.row.what {
+        match line.row.kind {
             RowKind::Key(_) => self.editor.open(line.row.key.clone()),
             RowKind::Folder { open, .. } => self.fold(line, !open),
         }
@@ -138,7 +138,7 @@ impl List {
             lines.into_iter().next().map(|(_, line)| line)
         };
         let current = at.and_then(line);
-        let folder = current.as_ref().and_then(|line| match line.row.what {
+        let folder = current.as_ref().and_then(|line| match line.row.kind {
             RowKind::Folder { open, .. } => Some(open),
             RowKind::Key(_) => None,
         });
@@ -156,7 +156,8 @@ impl List {
             ("ArrowRight", Some(at), Some(true)) => at + 1,
             // The cursor moves to the folder that contains the row.
             ("ArrowLeft", Some(_), _) => {
-                let parent = current.as_ref().map(|line| line.row.key.slice(..line.row.name));
+                let parent =
+                    current.as_ref().map(|line| line.row.key.slice(..line.row.name_offset));
                 let position = parent.and_then(|p| table.with_untracked(|s| s.position(&p)));
                 position.unwrap_or(0)
             }
@@ -195,11 +196,11 @@ fn Row(id: Bytes, list: List) -> impl IntoView {
     let row = first.row;
     let cursor_id = move || on_cursor.get().then_some("cursor");
     let depth = format!("--depth: {}", row.depth);
-    let name = shown(&row.key[row.name..]);
+    let name = shown(&row.key[row.name_offset..]);
     let level = (row.depth + 1).to_string();
-    if let RowKind::Folder { .. } = row.what {
+    if let RowKind::Folder { .. } = row.kind {
         let folder_state = move || {
-            line.with(|line| match line.as_ref()?.row.what {
+            line.with(|line| match line.as_ref()?.row.kind {
                 RowKind::Folder { open, keys } => Some((open, keys)),
                 RowKind::Key(_) => None,
             })
@@ -224,7 +225,7 @@ fn Row(id: Bytes, list: List) -> impl IntoView {
     let empty = move || value().is_some_and(|value| value.is_empty());
     let flash = move || line.with(|line| flash(line.as_ref()));
     let revision = move || {
-        line.with(|line| match line.as_ref()?.row.what {
+        line.with(|line| match line.as_ref()?.row.kind {
             RowKind::Key(meta) => Some(meta.mod_revision),
             RowKind::Folder { .. } => None,
         })
