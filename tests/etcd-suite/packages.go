@@ -1,6 +1,6 @@
 //go:build e2e
 
-// Package suite names the packages whose tests are built, so that Go keeps what they need.
+// Package suite imports the packages under test, so that go.mod keeps their dependencies.
 package suite
 
 import (

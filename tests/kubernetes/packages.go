@@ -1,6 +1,6 @@
 //go:build kubernetes
 
-// Package kubernetes names the package whose tests are built, so that Go keeps what they need.
+// Package kubernetes imports the package under test, so that go.mod keeps its dependencies.
 package kubernetes
 
 import _ "k8s.io/apiserver/pkg/storage/etcd3"

@@ -1,4 +1,4 @@
-// Package robustness names what etcd's robustness tests import, so that Go keeps what they need.
+// Package robustness has the imports of etcd's robustness tests, so that go.mod keeps them.
 package robustness
 
 import (

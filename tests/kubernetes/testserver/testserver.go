@@ -1,5 +1,5 @@
-// Package testserver takes the place of the one in k8s.io/apiserver/pkg/storage/etcd3, by Go's
-// overlays: each test gets a server of Kvorum, where that one starts etcd. KVORUM is its program.
+// Package testserver replaces k8s.io/apiserver/pkg/storage/etcd3/testserver through a Go overlay,
+// so that each test starts Kvorum instead of etcd. $KVORUM is the path of the binary.
 package testserver
 
 import (
@@ -18,12 +18,12 @@ import (
 
 const patience = 30 * time.Second
 
-// NewTestConfig gives what tests may change before they start a server.
+// NewTestConfig returns a configuration that tests may change before they start a server.
 func NewTestConfig(testing.TB) *embed.Config {
 	return embed.NewConfig()
 }
 
-// RunEtcd starts a server that ends with the test, and gives a client of it.
+// RunEtcd starts a server that stops with the test, and returns a client for it.
 func RunEtcd(t testing.TB, config *embed.Config) *kubernetes.Client {
 	t.Helper()
 	if config == nil {
@@ -56,7 +56,7 @@ func RunEtcd(t testing.TB, config *embed.Config) *kubernetes.Client {
 			t.Fatal(err)
 		}
 	}
-	// Tests count what is asked.
+	// The tests assert on the recorded requests.
 	recorder := storagetesting.NewKubernetesRecorder(client.Kubernetes)
 	client.KV = storagetesting.NewKVRecorder(client.KV, recorder)
 	client.Kubernetes = recorder

@@ -1,6 +1,6 @@
-// What befalls Kvorum's members in etcd's robustness tests. Most of etcd's own failures need a
-// build of etcd that has them inside; all of these come from outside. This file joins etcd's
-// package of the same name.
+// Failpoints for running etcd's robustness tests against Kvorum. Most of etcd's failpoints are
+// compiled into etcd; these are all injected from outside the process. This file is added to etcd's
+// failpoint package.
 
 package failpoint
 
@@ -23,14 +23,14 @@ import (
 )
 
 const (
-	// pauseTime is longer than a leader may be silent.
+	// pauseTime exceeds the election timeout.
 	pauseTime = 3 * time.Second
-	// apartTime is how long a member stays cut off once the others have a leader.
+	// apartTime is how long a member stays partitioned once the others have a leader.
 	apartTime = time.Second
-	// portCount is what three members and one that replaces another use.
+	// portCount is the number of ports for three members and one replacement.
 	portCount = 20
-	// minimalQPS is what a history needs to say anything; etcd asks for more than a debug build
-	// on a busy machine has.
+	// minimalQPS is the lowest throughput at which a history is meaningful. etcd's default is too
+	// high for a debug build on a busy machine.
 	minimalQPS = 10
 )
 
@@ -46,7 +46,7 @@ var kvorumFailures = []Failpoint{
 	MemberReplace,
 }
 
-// FAILURE names the only one to come; without it each history draws one.
+// $FAILURE selects a failpoint by name. Without it, each run picks a failpoint at random.
 func init() {
 	for _, load := range []*traffic.KeyValue{&traffic.KeyValueMedium, &traffic.KeyValueHigh} {
 		load.MinimalQPS = minimalQPS
@@ -65,7 +65,7 @@ func init() {
 	panic("there is no failure " + name)
 }
 
-// fromOutside is a failure that does something to a cluster of several members.
+// fromOutside is a failpoint that acts on the processes or the network of a multi-member cluster.
 type fromOutside struct {
 	name string
 	do   func(context.Context, *testing.T, *e2e.EtcdProcessCluster) error
@@ -95,7 +95,7 @@ func killAll(ctx context.Context, _ *testing.T, cluster *e2e.EtcdProcessCluster)
 	return killAndStart(ctx, cluster.Procs)
 }
 
-// killAndStart has all of these members dead at the same time.
+// killAndStart kills all the given members, and then restarts them.
 func killAndStart(ctx context.Context, members []e2e.EtcdProcess) error {
 	for _, member := range members {
 		if err := member.Kill(); err != nil {
@@ -107,7 +107,7 @@ func killAndStart(ctx context.Context, members []e2e.EtcdProcess) error {
 			return err
 		}
 	}
-	// A member is ready once it has a leader, so none can be waited for alone.
+	// Start blocks until the member has a leader, so the members must start concurrently.
 	started := make(chan error, len(members))
 	for _, member := range members {
 		go func() { started <- member.Start(ctx) }()
@@ -119,7 +119,7 @@ func killAndStart(ctx context.Context, members []e2e.EtcdProcess) error {
 	return failed
 }
 
-// pause freezes a member, which then does not know that time has passed.
+// pause suspends the process of a random member for pauseTime.
 func pause(_ context.Context, _ *testing.T, cluster *e2e.EtcdProcessCluster) error {
 	member := cluster.Procs[rand.Intn(len(cluster.Procs))]
 	if err := member.Pause(); err != nil {
@@ -136,8 +136,8 @@ func cutOffLeader(ctx context.Context, t *testing.T, cluster *e2e.EtcdProcessClu
 	return cutOff(ctx, t, cluster)
 }
 
-// cutOff parts the last member from the others, its clients stay with it. Of two members of Kvorum
-// the one with the smaller name dials, so all the last one's connections go through its own proxy.
+// cutOff partitions the last member from its peers, but not from its clients. In Kvorum the member
+// with the smaller name dials, so all peer connections of the last member go through its own proxy.
 func cutOff(ctx context.Context, t *testing.T, cluster *e2e.EtcdProcessCluster) error {
 	last := len(cluster.Procs) - 1
 	proxy := cluster.Procs[last].PeerProxy()
@@ -160,7 +160,7 @@ func cutOff(ctx context.Context, t *testing.T, cluster *e2e.EtcdProcessCluster) 
 	return nil
 }
 
-// leads says whether one of these members is the leader.
+// leads reports whether one of these members is the leader.
 func leads(ctx context.Context, members []e2e.EtcdProcess) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -173,8 +173,7 @@ func leads(ctx context.Context, members []e2e.EtcdProcess) bool {
 	return false
 }
 
-// FreePorts is the first of so many free ports in a row that a cluster has enough. They are below
-// those that systems give to outgoing connections.
+// FreePorts returns the first of portCount consecutive free ports, below the ephemeral range.
 func FreePorts() int {
 	for range 100 {
 		first := 20000 + portCount*rand.Intn(500)

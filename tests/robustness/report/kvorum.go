@@ -1,6 +1,6 @@
-// Reads the log of a member of Kvorum, which docs/format.md describes, for etcd's robustness tests.
-// They compare what clients saw with what members hold. This file joins etcd's package of the same
-// name, where ReadWAL, which reads etcd's own log, is renamed.
+// Reads a Kvorum member's log (see docs/format.md) for etcd's robustness tests, which compare the
+// clients' histories with the members' logs. This file is added to etcd's report package, and
+// replaces its ReadWAL.
 
 package report
 
@@ -35,15 +35,15 @@ var (
 	errMalformed = errors.New("a record of the log is malformed")
 )
 
-// kvorumLog is what the records read so far come to.
+// kvorumLog is the state after replaying the records read so far.
 type kvorumLog struct {
 	state   *raftpb.HardState
 	entries map[uint64]*raftpb.Entry
 }
 
-// ReadWAL gives the hard state and the entries of a member's log, their data in etcd's form.
+// ReadWAL returns the hard state and the entries of a member's log, with requests in etcd's format.
 func ReadWAL(lg *zap.Logger, dir string) (*raftpb.HardState, []*raftpb.Entry, error) {
-	// Their numbers have eight digits, so they come in order.
+	// Segment numbers are zero-padded, so Glob returns them in order.
 	segments, err := filepath.Glob(filepath.Join(dir, "log-*"))
 	if err != nil {
 		return nil, nil, err
@@ -66,10 +66,10 @@ func ReadWAL(lg *zap.Logger, dir string) (*raftpb.HardState, []*raftpb.Entry, er
 	return log.state, entries, nil
 }
 
-// readSegment reads whole batches up to the first that is not: the member may be writing it.
+// readSegment stops at the first incomplete batch, because the member may still be writing it.
 func (log *kvorumLog) readSegment(data []byte) error {
 	if len(data) < segmentHeader {
-		return nil // opened ahead
+		return nil // created in advance, and still empty
 	}
 	for data = data[segmentHeader:]; len(data) >= batchHeader && string(data[:4]) == "KvBt"; {
 		size := int(binary.LittleEndian.Uint32(data[4:]))
@@ -120,9 +120,9 @@ func (log *kvorumLog) apply(kind byte, value []byte) error {
 		entry := &raftpb.Entry{}
 		log.entries[index] = entry
 		return proto.Unmarshal(value[8:], entry)
-	case 3: // A cut: what is still there below it is good for comparing.
+	case 3: // Cut: the log was compacted. Keep the older entries for the comparison.
 		return nil
-	case 4: // A reset: it goes on behind a snapshot.
+	case 4: // Reset: the log continues after a snapshot.
 		log.dropFrom(index)
 		return nil
 	}
@@ -147,7 +147,7 @@ func (log *kvorumLog) dropFrom(index uint64) {
 	}
 }
 
-// inEtcdsForm gives the entries in order. A request that is there twice was executed twice.
+// inEtcdsForm returns the translated entries in order. It fails if a request was logged twice.
 func (log *kvorumLog) inEtcdsForm() ([]*raftpb.Entry, error) {
 	entries := make([]*raftpb.Entry, 0, len(log.entries))
 	seen := map[string]uint64{}
@@ -173,8 +173,8 @@ func (log *kvorumLog) inEtcdsForm() ([]*raftpb.Entry, error) {
 	return entries, nil
 }
 
-// translate takes a Command (crates/node/src/command.rs) and gives its id and its request in
-// etcd's form: nothing if it is none that the tests compare.
+// translate returns the id of a Command (crates/node/src/command.rs) and its request in etcd's
+// format. The request is nil if the tests do not compare its type.
 func translate(command []byte) (string, []byte, error) {
 	fields, err := messages(command)
 	if err != nil {
@@ -198,7 +198,7 @@ func translate(command []byte) (string, []byte, error) {
 	return id, nil, nil
 }
 
-// messages gives a message's fields that are messages themselves, by their numbers.
+// messages returns the length-delimited fields of a protobuf message, by field number.
 func messages(data []byte) (map[protowire.Number][]byte, error) {
 	fields := map[protowire.Number][]byte{}
 	for len(data) > 0 {
@@ -218,7 +218,7 @@ func messages(data []byte) (map[protowire.Number][]byte, error) {
 	return fields, nil
 }
 
-// etcdsField makes room for the request of a call, by its number in crates/api/src/session.rs.
+// etcdsField allocates the field of request that matches a call's tag in crates/api/src/session.rs.
 func etcdsField(request *pb.InternalRaftRequest, call protowire.Number) proto.Message {
 	switch call {
 	case 2:
