@@ -42,7 +42,7 @@ impl Page {
             return;
         }
         if let Ok(Response::Status(status)) =
-            self.ask(&Request::Status(StatusRequest {})).await.result
+            self.request(&Request::Status(StatusRequest {})).await.result
         {
             let raised = alarm::raised(&status.errors);
             if self.alarms.get_untracked() != raised {
@@ -91,7 +91,7 @@ impl Disarm {
             if alarm == AlarmType::NoSpace as i32 {
                 let action = AlarmAction::Deactivate.into();
                 let request = AlarmRequest { action, member_id, alarm };
-                let answer = self.page.ask(&Request::Alarm(request)).await;
+                let answer = self.page.request(&Request::Alarm(request)).await;
                 answer.result.map_err(|error| outcome::of_failed_write("Disarm", &error))?;
             }
         }

@@ -169,7 +169,7 @@ impl Branch {
     pub(crate) fn revert(self, change: &Change) {
         let request = change.revert().into();
         self.run("", async move {
-            let result = self.page.ask(&request).await.result;
+            let result = self.page.request(&request).await.result;
             result.map(|_| String::new()).map_err(|error| format!("Not reverted: {error}"))
         });
     }
@@ -187,7 +187,7 @@ impl Branch {
             if cluster.0 != self.record.get_untracked().cluster {
                 return Err("Nothing was sent: the server has another cluster by now.".into());
             }
-            let answer = self.origin.ask(&txn.clone().into()).await.result;
+            let answer = self.origin.request(&txn.clone().into()).await.result;
             let Response::Txn(answer) = answer.map_err(|error| send_error_text(&error))? else {
                 return Err("The answer is of another kind than the request.".into());
             };
@@ -232,7 +232,7 @@ impl Branch {
     async fn history(self) -> Result<Vec<u8>, Error> {
         let (mut backup, mut next) = (Vec::new(), Some(HistoryPartRequest::default()));
         while let Some(request) = next {
-            let answer = self.page.ask(&request.into()).await.result?;
+            let answer = self.page.request(&request.into()).await.result?;
             let part = HistoryPartResponse::try_from(answer).map_err(|_| Error::Stopped)?;
             // Protobuf reads consecutive messages as one, with the rows of all of them.
             backup.extend(part.encode_to_vec());

@@ -76,7 +76,8 @@ impl KeyCopy {
             let after = self.pairs.last().map(|pair| pair.key.clone()).unwrap_or_default();
             let request =
                 ArchiveRangeRequest { at, prefix: folder.to_owned().into(), after }.into();
-            let answer = self.origin.ask_within(&request, ARCHIVE_TIMEOUTS).await.result?;
+            let answer =
+                self.origin.request_with_timeouts(&request, ARCHIVE_TIMEOUTS).await.result?;
             let Response::ArchiveRange(page) = answer else {
                 return Err(Error::Unavailable("the answer is of another kind".into()));
             };
@@ -110,7 +111,7 @@ impl KeyCopy {
         let mut leases: Vec<GrantedLease> = ids.into_iter().filter_map(lease).collect();
         for lease in leases.iter_mut().take(TTL_READS_MAX) {
             let request = LeaseTimeToLiveRequest { id: lease.id, keys: false }.into();
-            match self.origin.ask(&request).await.result {
+            match self.origin.request(&request).await.result {
                 Ok(Response::LeaseTimeToLive(left)) if left.ttl > 0 => lease.ttl = left.ttl,
                 Ok(_) => {}
                 Err(_) => break,

@@ -160,7 +160,7 @@ impl BulkUndo {
     }
 
     async fn txn(self, txn: TxnRequest) -> Result<(bool, Vec<ResponseOp>), Error> {
-        match self.page.ask(&Request::Txn(txn)).await.result? {
+        match self.page.request(&Request::Txn(txn)).await.result? {
             Response::Txn(txn) => Ok((txn.succeeded, txn.responses)),
             _ => Err(Error::Unavailable("the answer is of another kind".into())),
         }

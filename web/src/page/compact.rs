@@ -29,7 +29,7 @@ impl Compact {
     async fn run(self) -> Result<String, String> {
         // This key does not exist. Only the revision in the response header is needed.
         let probe = RangeRequest { key: [0].as_slice().into(), ..RangeRequest::default() };
-        let newest = self.page.ask(&Request::Range(probe)).await.result;
+        let newest = self.page.request(&Request::Range(probe)).await.result;
         let revision = newest.map_err(|error| format!("Compact: {}", error.text()))?;
         let revision = revision.header().revision;
         let mut result = self.compact(revision).await;
@@ -44,6 +44,6 @@ impl Compact {
     /// `etcdctl compact --physical` does.
     async fn compact(self, revision: i64) -> Result<(), Error> {
         let request = CompactionRequest { revision, physical: true };
-        self.page.ask(&Request::Compact(request)).await.result.map(drop)
+        self.page.request(&Request::Compact(request)).await.result.map(drop)
     }
 }

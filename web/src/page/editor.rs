@@ -115,7 +115,7 @@ impl Editor {
     ) -> Result<(KeyValue, i64), Error> {
         let range =
             RangeRequest { key: key.clone(), revision, serializable, ..RangeRequest::default() };
-        match self.page.ask(&Request::Range(range)).await.result? {
+        match self.page.request(&Request::Range(range)).await.result? {
             Response::Range(RangeResponse { header, mut kvs, .. }) => {
                 let absent = || basis::absent(key, header.revision);
                 Ok((kvs.pop().unwrap_or_else(absent), header.revision))

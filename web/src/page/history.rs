@@ -68,7 +68,7 @@ impl History {
         }
         let (key, revision) = (kv.key.clone(), kv.mod_revision - 1);
         let range = RangeRequest { key, revision, ..RangeRequest::default() };
-        match self.page.ask(&Request::Range(range)).await.result {
+        match self.page.request(&Request::Range(range)).await.result {
             Ok(Response::Range(mut found)) => {
                 found.kvs.pop().ok_or("It was not there then.".into())
             }

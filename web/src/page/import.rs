@@ -137,7 +137,7 @@ impl Import {
     async fn request_with_retries(self, request: &Request) -> Result<Response, String> {
         let mut attempts = 1;
         loop {
-            match self.page.ask(request).await.result {
+            match self.page.request(request).await.result {
                 Ok(response) => return Ok(response),
                 Err(error) if attempts < ATTEMPTS && is_transient(&error) => {
                     attempts += 1;

@@ -91,7 +91,7 @@ impl Page {
     /// Removes a member from the cluster.
     pub(crate) async fn remove_member(self, name: &str) -> Result<(), String> {
         let Some(id) = self.lookup_raft_id(name).await? else { return Ok(()) };
-        match self.ask(&MemberRemoveRequest { id }.into()).await.result {
+        match self.request(&MemberRemoveRequest { id }.into()).await.result {
             Ok(_) | Err(Error::MemberNotFound) => Ok(()),
             Err(error) => Err(error.text().to_string()),
         }
@@ -132,7 +132,7 @@ impl Page {
     }
 
     async fn response(self, request: impl Into<Request>) -> Result<Response, String> {
-        self.ask(&request.into()).await.result.map_err(|error| error.text().to_string())
+        self.request(&request.into()).await.result.map_err(|error| error.text().to_string())
     }
 }
 

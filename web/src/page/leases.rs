@@ -51,13 +51,13 @@ impl Leases {
 
     /// Reads the leases, then sleeps for the interval. Returns `None` once the list is unmounted.
     async fn poll(self) -> Option<()> {
-        let list = self.page.ask(&Request::LeaseLeases(LeaseLeasesRequest {})).await.result;
+        let list = self.page.request(&Request::LeaseLeases(LeaseLeasesRequest {})).await.result;
         let mut all = Vec::new();
         if let Ok(Response::LeaseLeases(list)) = list {
             self.count.try_set(list.leases.len());
             for lease in list.leases.into_iter().take(SHOWN_MAX) {
                 let request = LeaseTimeToLiveRequest { id: lease.id, keys: true };
-                let answer = self.page.ask(&Request::LeaseTimeToLive(request)).await.result;
+                let answer = self.page.request(&Request::LeaseTimeToLive(request)).await.result;
                 if let Ok(Response::LeaseTimeToLive(answer)) = answer
                     && answer.ttl >= 0
                 {
@@ -86,7 +86,7 @@ impl Leases {
 
     fn send(self, request: Request) {
         spawn_local(async move {
-            let result = self.page.ask(&request).await.result;
+            let result = self.page.request(&request).await.result;
             let why = result.err().map(|error| error.text().to_string());
             self.error.try_set(why);
         });

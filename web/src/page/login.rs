@@ -48,9 +48,9 @@ impl Page {
     pub(crate) async fn log_in(self, user: String, password: String) -> Result<(), String> {
         let (name, secret) = (user.clone(), password.clone());
         let request = AuthenticateRequest { name, password: secret, ..<_>::default() };
-        match self.ask(&request.into()).await.result {
+        match self.request(&request.into()).await.result {
             Ok(Response::Authenticate(answer)) => {
-                self.ask_as(Some(Credentials::token(answer.token)));
+                self.set_credentials(Some(Credentials::token(answer.token)));
                 self.login.password.set_value(Some(password));
                 self.login.user.set(Some(user));
                 self.login.wanted.set(false);
@@ -76,7 +76,7 @@ impl Page {
         if let Some((token, user)) = login.split_once(' ') {
             storage::set_session(STORAGE_KEY, None);
             self.login.user.set(Some(user.into()));
-            self.ask_as(Some(Credentials::token(token.into())));
+            self.set_credentials(Some(Credentials::token(token.into())));
         }
     }
 
@@ -84,6 +84,6 @@ impl Page {
     pub(crate) fn log_out(self) {
         self.login.password.set_value(None);
         self.login.user.set(None);
-        self.ask_as(None);
+        self.set_credentials(None);
     }
 }

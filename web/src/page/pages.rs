@@ -25,7 +25,7 @@ impl Pages {
     pub(super) async fn next(&mut self) -> Result<Option<RangeResponse>, Error> {
         let Some(mut range) = self.rest.take() else { return Ok(None) };
         let read = loop {
-            match self.page.ask(&Request::Range(range.clone())).await.result {
+            match self.page.request(&Request::Range(range.clone())).await.result {
                 Ok(Response::Range(read)) => break read,
                 Ok(_) => return Err(Error::Unavailable("the answer is of another kind".into())),
                 // The response exceeds the size limit of a link.

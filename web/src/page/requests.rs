@@ -82,12 +82,16 @@ impl Page {
     }
 
     /// Sends a request, and waits for the answer.
-    pub(crate) async fn ask(self, request: &Request) -> Answer {
-        self.ask_within(request, TIMEOUTS).await
+    pub(crate) async fn request(self, request: &Request) -> Answer {
+        self.request_with_timeouts(request, TIMEOUTS).await
     }
 
     /// Like [`request`](Self::request), with explicit timeouts.
-    pub(super) async fn ask_within(self, request: &Request, timeouts: Timeouts) -> Answer {
+    pub(super) async fn request_with_timeouts(
+        self,
+        request: &Request,
+        timeouts: Timeouts,
+    ) -> Answer {
         let slot = Rc::new(Cell::new(None));
         let answered = Promise::new(&mut |resolve, _| {
             let slot = slot.clone();
@@ -176,7 +180,7 @@ impl Page {
     }
 
     /// Makes later requests as this user. Everything that is shown is read again.
-    pub(super) fn ask_as(self, user: Option<Credentials>) {
+    pub(super) fn set_credentials(self, user: Option<Credentials>) {
         self.requests.update_value(|r| r.client.set_user(user));
         self.reroutes.update(|n| *n = n.wrapping_add(1));
     }

@@ -28,7 +28,7 @@ pub(super) fn DeleteMany() -> impl IntoView {
         preview.set(None);
         let requested = prefix.get_untracked();
         spawn_local(async move {
-            match page.ask(&Request::Range(bulk::look(&requested))).await.result {
+            match page.request(&Request::Range(bulk::look(&requested))).await.result {
                 Ok(Response::Range(page)) if page.count == 0 => {
                     show(Ok("No key starts with this.".into()));
                 }
@@ -44,7 +44,7 @@ pub(super) fn DeleteMany() -> impl IntoView {
         page.command.set(command::delete(prefix.as_bytes(), true));
         let request = Request::Txn(bulk::delete(&prefix, found.header.revision));
         spawn_local(async move {
-            show(match page.ask(&request).await.result {
+            show(match page.request(&request).await.result {
                 Ok(Response::Txn(txn)) if txn.succeeded => {
                     let change = BulkChange::Deleted(prefix, txn.header.revision);
                     undo.remember(Some(change));

@@ -70,7 +70,7 @@ pub(super) fn FirstSteps() -> impl IntoView {
 async fn put(page: Page, key: String, value: String) -> Step {
     let request =
         PutRequest { key: key.clone().into(), value: value.into(), ..PutRequest::default() };
-    match page.ask(&request.into()).await.result {
+    match page.request(&request.into()).await.result {
         Ok(_) => Step::Stored { key, in_memory: untrack(|| page.in_memory()).is_some() },
         Err(error) => Step::Failed(format!("Not put: {}", error.text())),
     }
@@ -108,7 +108,7 @@ async fn crash_leader(page: Page, key: String, step: RwSignal<Step>) {
     }
     let ms = (time::now_ms() - crashed_ms) as u64;
     let range = RangeRequest { key: key.clone().into(), ..RangeRequest::default() };
-    let value = match page.ask(&range.into()).await.result {
+    let value = match page.request(&range.into()).await.result {
         Ok(Response::Range(range)) => {
             range.kvs.first().map(|pair| String::from_utf8_lossy(&pair.value).into_owned())
         }
