@@ -20,9 +20,9 @@ use super::{Link, Page};
 use crate::browser::time;
 use crate::browser::worker::ToWorker;
 use crate::rules::alarm;
-use crate::rules::deed;
 use crate::rules::lifecycle::Lifecycle;
 use crate::rules::outcome::Answered;
+use crate::rules::request_kind;
 use crate::rules::route::{self, Route};
 use crate::rules::source::Source;
 
@@ -74,7 +74,8 @@ impl Page {
     ) -> CallId {
         let call = self.requests.try_update_value(|r| {
             let call = r.client.call_as(now(), user, request, timeouts);
-            r.calls.insert(call, (time::now_ms(), deed::name(request), Box::new(on_answer)));
+            r.calls
+                .insert(call, (time::now_ms(), request_kind::name(request), Box::new(on_answer)));
             call
         });
         self.drive();
@@ -277,7 +278,7 @@ impl Page {
                     self.check_login(error);
                 }
                 if let Some((sent_ms, kind, on_answer)) = call {
-                    self.taught.count(deed::count(kind, &result));
+                    self.taught.count(request_kind::counter(kind, &result));
                     on_answer(Answer { result, millis: time::now_ms() - sent_ms });
                     // A better route may have waited for this answer.
                     self.reroute();

@@ -25,7 +25,7 @@ pub fn question(rebind: Rebind) -> &'static str {
 }
 
 /// The label of the button that confirms.
-pub fn deed(rebind: Rebind) -> &'static str {
+pub fn button_label(rebind: Rebind) -> &'static str {
     match rebind {
         Rebind::New => "Start a new cluster",
         Rebind::Restore => "Restore it",

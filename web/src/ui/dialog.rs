@@ -78,7 +78,7 @@ pub(super) fn QuestionDialog() -> impl IntoView {
             <div class="actions">
                 <button type="button" autofocus on:click=move |_| close()>"Cancel"</button>
                 <button type="button" class="danger" disabled=move || busy.get() on:click=start>
-                    {move || rebind::deed(action.get())}
+                    {move || rebind::button_label(action.get())}
                 </button>
             </div>
         </dialog>

@@ -21,7 +21,7 @@ pub fn name(request: &Request) -> &'static str {
 }
 
 /// The counter to increment for an answered request. `name` is the request's kind.
-pub fn count(name: &'static str, result: &Result<Response, Error>) -> &'static str {
+pub fn counter(name: &'static str, result: &Result<Response, Error>) -> &'static str {
     match result {
         Ok(Response::Txn(txn)) if !txn.succeeded => "refused transactions",
         Ok(_) => name,
