@@ -29,6 +29,7 @@ mod import;
 mod joining;
 mod keys;
 mod leases;
+mod lesson_facts;
 mod locks;
 mod login;
 mod members;
@@ -41,7 +42,6 @@ mod rows;
 mod sessions;
 mod stage;
 mod tabs;
-mod taught;
 
 use std::collections::BTreeSet;
 
@@ -153,7 +153,7 @@ pub(crate) struct Page {
     /// The login of the page's user.
     pub(crate) login: login::Login,
     /// The keys and request counts that lessons check.
-    pub(crate) taught: taught::LessonFacts,
+    pub(crate) lesson_facts: lesson_facts::LessonFacts,
     hub: StoredValue<hub::Hub, LocalStorage>,
     hosts: StoredValue<LiteMap<String, members::Host>, LocalStorage>,
     /// The number of member locks that this page is waiting for.
@@ -214,7 +214,7 @@ impl Page {
             ended: StoredValue::default(),
             stage: stage::Stage::default(),
             login: login::Login::default(),
-            taught: taught::LessonFacts::default(),
+            lesson_facts: lesson_facts::LessonFacts::default(),
             hub: StoredValue::new_local(hub::Hub::default()),
             hosts: StoredValue::new_local(LiteMap::new()),
             taking: StoredValue::default(),

@@ -278,7 +278,7 @@ impl Page {
                     self.check_login(error);
                 }
                 if let Some((sent_ms, kind, on_answer)) = call {
-                    self.taught.count(request_kind::counter(kind, &result));
+                    self.lesson_facts.count(request_kind::counter(kind, &result));
                     on_answer(Answer { result, millis: time::now_ms() - sent_ms });
                     // A better route may have waited for this answer.
                     self.reroute();

@@ -80,7 +80,7 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
 fn lessons(page: Page, live: Live) -> Lessons {
     let facts = Signal::derive(move || {
         let mut facts = live.still.with(live::facts);
-        page.taught.add_to(&mut facts);
+        page.lesson_facts.add_to(&mut facts);
         facts
     });
     let lessons = Lessons::new(Stage::Live, facts);
@@ -89,7 +89,7 @@ fn lessons(page: Page, live: Live) -> Lessons {
     Effect::new(move |_| {
         // A new cluster starts with revision 1 again.
         cluster.track();
-        page.follow_keys(keys.get());
+        page.watch_lesson_keys(keys.get());
     });
     // A lesson begins with all members running.
     Effect::new(move |_| {

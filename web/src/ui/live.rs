@@ -126,7 +126,7 @@ impl Live {
 
     fn play(self) {
         if let Some(election) = self.election.get_untracked() {
-            self.page.taught.count("replays");
+            self.page.lesson_facts.count("replays");
             self.replay.set(Some((election, time::epoch_ms())));
             self.animate();
         }

@@ -45,28 +45,29 @@ impl LessonFacts {
 
 impl Page {
     /// Replaces the set of watched keys.
-    pub(crate) fn follow_keys(self, keys: Vec<String>) {
-        for watch in self.taught.watches.try_update_value(std::mem::take).unwrap_or_default() {
+    pub(crate) fn watch_lesson_keys(self, keys: Vec<String>) {
+        for watch in self.lesson_facts.watches.try_update_value(std::mem::take).unwrap_or_default()
+        {
             self.unwatch(watch);
         }
-        self.taught.keys.update(LiteMap::clear);
-        self.taught.lesson.update_value(|lesson| *lesson += 1);
+        self.lesson_facts.keys.update(LiteMap::clear);
+        self.lesson_facts.lesson.update_value(|lesson| *lesson += 1);
         for key in keys {
-            self.watch_key(key.into_bytes(), self.taught.lesson.get_value());
+            self.watch_key(key.into_bytes(), self.lesson_facts.lesson.get_value());
         }
     }
 
     fn watch_key(self, key: Vec<u8>, lesson: u64) {
         let range = RangeRequest { key: key.clone().into(), ..RangeRequest::default() };
         self.call(&Request::Range(range), TIMEOUTS, move |answer| {
-            if self.taught.lesson.get_value() != lesson {
+            if self.lesson_facts.lesson.get_value() != lesson {
                 return;
             }
             let Ok(Response::Range(found)) = answer.result else {
                 return set_timeout(move || self.watch_key(key, lesson), RETRY_DELAY);
             };
             let start_revision = found.header.revision + 1;
-            self.taught.keys.update(|keys| {
+            self.lesson_facts.keys.update(|keys| {
                 keys.extend(found.kvs.into_iter().map(|kv| (kv.key.to_vec(), kv)));
             });
             let create = WatchCreateRequest {
@@ -75,12 +76,12 @@ impl Page {
                 ..WatchCreateRequest::default()
             };
             let watch = self.watch(create, move |response| self.key_changed(response));
-            self.taught.watches.update_value(|watches| watches.push(watch));
+            self.lesson_facts.watches.update_value(|watches| watches.push(watch));
         });
     }
 
     fn key_changed(self, response: WatchResponse) {
-        self.taught.keys.update(|keys| {
+        self.lesson_facts.keys.update(|keys| {
             for event in response.events {
                 match event.kind() {
                     EventType::Put => drop(keys.insert(event.kv.key.to_vec(), event.kv)),
