@@ -65,7 +65,7 @@ pub(crate) enum ToWorker {
     Watch(bool),
     /// Sets the faults of the member's links. Each link is identified by the names that its peer
     /// has in frames.
-    Trouble(Vec<(Vec<String>, FaultKind)>),
+    SetFaults(Vec<(Vec<String>, FaultKind)>),
     Freeze,
     Thaw,
 }
@@ -197,7 +197,7 @@ fn encode(message: &ToWorker) -> JsValue {
         ToWorker::Crash => js::object(&[("type", "crash".into())]),
         ToWorker::Resume => js::object(&[("type", "resume".into())]),
         ToWorker::Watch(on) => js::object(&[("type", "watch".into()), ("on", (*on).into())]),
-        ToWorker::Trouble(faults) => {
+        ToWorker::SetFaults(faults) => {
             // Names and kinds of faults can always be converted.
             let faults = serde_wasm_bindgen::to_value(faults).unwrap_or_default();
             js::object(&[("type", "trouble".into()), ("faults", faults)])

@@ -262,7 +262,7 @@ impl Page {
         if started.flatten().is_some() {
             self.give_ports(name);
             self.apply_event(name, MemberEvent::Started);
-            self.set_stage(name);
+            self.apply_experiments(name);
         }
     }
 
@@ -315,7 +315,7 @@ impl Page {
                 }
                 self.apply_event(name, MemberEvent::Stores(storage));
             }
-            FromWorker::RecordedMessage(messages) => self.saw(name, messages),
+            FromWorker::RecordedMessage(messages) => self.handle_recorded_messages(name, messages),
             FromWorker::Left => self.apply_event(name, MemberEvent::Left),
             FromWorker::Paused => {
                 self.local.update(|reports| drop(reports.remove(name)));
@@ -418,7 +418,7 @@ impl Page {
             self.give_ports(name);
             self.send_to_worker(name, &ToWorker::Resume);
             self.apply_event(name, MemberEvent::Resumed);
-            self.set_stage(name);
+            self.apply_experiments(name);
         } else {
             self.start_worker(name);
         }

@@ -22,6 +22,7 @@ mod compact;
 mod deleted;
 mod editor;
 mod ended;
+mod experiments;
 mod export;
 mod history;
 mod hub;
@@ -40,7 +41,6 @@ mod rebind;
 mod requests;
 mod rows;
 mod sessions;
-mod stage;
 mod tabs;
 
 use std::collections::BTreeSet;
@@ -149,7 +149,7 @@ pub(crate) struct Page {
     /// The in-memory cluster of the previous page in this tab, which was lost with that page.
     ended: StoredValue<Option<ClusterId>>,
     /// The members that the user has frozen, and the faults of links.
-    pub(crate) stage: stage::Stage,
+    pub(crate) experiments: experiments::Experiments,
     /// The login of the page's user.
     pub(crate) login: login::Login,
     /// The keys and request counts that lessons check.
@@ -212,7 +212,7 @@ impl Page {
             led: Memo::new(move |_| local.with(knows_leader) || remote.with(knows_leader)),
             command: RwSignal::default(),
             ended: StoredValue::default(),
-            stage: stage::Stage::default(),
+            experiments: experiments::Experiments::default(),
             login: login::Login::default(),
             lesson_facts: lesson_facts::LessonFacts::default(),
             hub: StoredValue::new_local(hub::Hub::default()),

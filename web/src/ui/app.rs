@@ -94,7 +94,7 @@ fn lessons(page: Page, live: Live) -> Lessons {
     // A lesson begins with all members running.
     Effect::new(move |_| {
         if lessons.open.get().is_some() {
-            untrack(|| page.mend());
+            untrack(|| page.heal_all());
         }
     });
     lessons.show_asked();

@@ -50,7 +50,7 @@ impl Live {
         let members = Memo::new(move |before: Option<&Vec<Member>>| live.members(before));
         Effect::new(move |_| live.changed(members.get()));
         Effect::new(move |_| {
-            let faults = page.stage.faults.get();
+            let faults = page.experiments.faults.get();
             live.still.update(|scene| scene.faults = faults);
         });
         live.set_recording(true);
@@ -61,7 +61,7 @@ impl Live {
     }
 
     fn members(self, before: Option<&Vec<Member>>) -> Vec<Member> {
-        let frozen = self.page.stage.frozen.get();
+        let frozen = self.page.experiments.frozen.get();
         let member = |name: String| {
             let before = before.and_then(|all| all.iter().find(|member| member.name == name));
             let (state, report) = (self.page.card(&name).state, self.page.report(&name));
@@ -193,7 +193,8 @@ fn MemberControls(name: String) -> impl IntoView {
     let can_crash = move || {
         page.lifecycle(&stored_name.read_value()).is_some_and(|lifecycle| lifecycle.can_crash())
     };
-    let frozen = move || page.stage.frozen.with(|all| all.contains(&*stored_name.read_value()));
+    let frozen =
+        move || page.experiments.frozen.with(|all| all.contains(&*stored_name.read_value()));
     let is_here = move || page.lifecycle(&stored_name.read_value()).is_some();
     let can_restart = move || card.with(|card| card.restart);
     // While the member changes its state, the button keeps its text.
@@ -249,14 +250,14 @@ fn LinkControls(a: String, b: String) -> impl IntoView {
     let ends = StoredValue::new((a.clone(), b.clone()));
     let fault = Memo::new(move |_| {
         let ends = ends.read_value();
-        page.stage.faults.with(|faults| {
+        page.experiments.faults.with(|faults| {
             faults.iter().find(|fault| fault.between == *ends).map(|fault| fault.kind)
         })
     });
     let choice = move |(text, kind): (&'static str, Option<FaultKind>)| {
         let choose = move |_| {
             let ends = ends.read_value();
-            page.trouble(&ends.0, &ends.1, kind);
+            page.set_fault(&ends.0, &ends.1, kind);
         };
         let pressed = move || (fault.get() == kind).to_string();
         view! { <button type="button" aria-pressed=pressed on:click=choose>{text}</button> }

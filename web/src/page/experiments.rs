@@ -15,14 +15,14 @@ type OnMessage = Box<dyn Fn(RecordedMessage)>;
 
 /// The frozen members of this page, and the faults of links. Copies share the same state.
 #[derive(Clone, Copy)]
-pub(crate) struct Stage {
+pub(crate) struct Experiments {
     pub(crate) frozen: RwSignal<BTreeSet<String>>,
     pub(crate) faults: RwSignal<Vec<Fault>>,
     /// Receives the messages of this page's members. Without a listener, Workers report none.
     listener: StoredValue<Option<OnMessage>, LocalStorage>,
 }
 
-impl Default for Stage {
+impl Default for Experiments {
     fn default() -> Self {
         Self {
             frozen: RwSignal::default(),
@@ -36,7 +36,7 @@ impl Page {
     /// Sets or removes the listener for messages that this page's members send or receive.
     pub(crate) fn watch_messages(self, on_message: Option<OnMessage>) {
         let on = on_message.is_some();
-        self.stage.listener.set_value(on_message);
+        self.experiments.listener.set_value(on_message);
         for name in self.hosted() {
             self.send_to_worker(&name, &ToWorker::Watch(on));
         }
@@ -45,7 +45,7 @@ impl Page {
     /// Freezes or thaws a member.
     pub(crate) fn freeze(self, name: &str, frozen: bool) {
         self.send_to_worker(name, if frozen { &ToWorker::Freeze } else { &ToWorker::Thaw });
-        self.stage.frozen.update(|all| {
+        self.experiments.frozen.update(|all| {
             if frozen {
                 all.insert(name.into());
             } else {
@@ -57,12 +57,12 @@ impl Page {
 
     /// Whether a member is frozen, so that it would not answer.
     pub(super) fn is_frozen(self, name: &str) -> bool {
-        self.stage.frozen.with_untracked(|frozen| frozen.contains(name))
+        self.experiments.frozen.with_untracked(|frozen| frozen.contains(name))
     }
 
     /// Sets the fault of the link between two members, or removes it.
-    pub(crate) fn trouble(self, a: &str, b: &str, kind: Option<FaultKind>) {
-        self.stage.faults.update(|faults| {
+    pub(crate) fn set_fault(self, a: &str, b: &str, kind: Option<FaultKind>) {
+        self.experiments.faults.update(|faults| {
             let is_same_link = |fault: &Fault| {
                 let (x, y) = &fault.between;
                 (x == a && y == b) || (x == b && y == a)
@@ -76,11 +76,11 @@ impl Page {
     }
 
     /// Removes all faults of links, and thaws and restarts all members of this page.
-    pub(crate) fn mend(self) {
-        for fault in self.stage.faults.get_untracked() {
-            self.trouble(&fault.between.0, &fault.between.1, None);
+    pub(crate) fn heal_all(self) {
+        for fault in self.experiments.faults.get_untracked() {
+            self.set_fault(&fault.between.0, &fault.between.1, None);
         }
-        for name in self.stage.frozen.get_untracked() {
+        for name in self.experiments.frozen.get_untracked() {
             self.freeze(&name, false);
         }
         for name in self.hosted() {
@@ -96,12 +96,12 @@ impl Page {
     }
 
     /// Prepares a new Worker. It is not frozen, and gets the settings that the others have.
-    pub(super) fn set_stage(self, name: &str) {
-        self.stage.frozen.update(|frozen| frozen.retain(|other| other != name));
-        if self.stage.listener.with_value(Option::is_some) {
+    pub(super) fn apply_experiments(self, name: &str) {
+        self.experiments.frozen.update(|frozen| frozen.retain(|other| other != name));
+        if self.experiments.listener.with_value(Option::is_some) {
             self.send_to_worker(name, &ToWorker::Watch(true));
         }
-        if self.stage.faults.with_untracked(|faults| !faults.is_empty()) {
+        if self.experiments.faults.with_untracked(|faults| !faults.is_empty()) {
             self.send_faults(name);
         }
     }
@@ -113,14 +113,15 @@ impl Page {
         let own = |fault: &Fault| {
             let (a, b) = &fault.between;
             let (first, other) = if hosted.contains(a) { (a, b) } else { (b, a) };
-            (first == name).then(|| (self.called_in_frames(other), fault.kind))
+            (first == name).then(|| (self.frame_names(other), fault.kind))
         };
-        let faults = self.stage.faults.with_untracked(|all| all.iter().filter_map(own).collect());
-        self.send_to_worker(name, &ToWorker::Trouble(faults));
+        let faults =
+            self.experiments.faults.with_untracked(|all| all.iter().filter_map(own).collect());
+        self.send_to_worker(name, &ToWorker::SetFaults(faults));
     }
 
     /// A member's names in frames: its name before the handshake, and its raft id afterwards.
-    fn called_in_frames(self, name: &str) -> Vec<String> {
+    fn frame_names(self, name: &str) -> Vec<String> {
         let mut names = vec![name.to_owned()];
         names.extend(self.raft_id_of(name).map(|id| format!("#{id}")));
         names
@@ -131,7 +132,11 @@ impl Page {
     }
 
     /// Passes the messages that `reporter` has recorded to the listener.
-    pub(super) fn saw(self, reporter: &str, messages: Vec<(String, String, MessageKind, f64)>) {
+    pub(super) fn handle_recorded_messages(
+        self,
+        reporter: &str,
+        messages: Vec<(String, String, MessageKind, f64)>,
+    ) {
         let hosted = self.hosted();
         let name = |frame_name: &str| match frame_name.strip_prefix('#') {
             Some(id) => id.parse().ok().and_then(|id| self.name_of(id)),
@@ -143,7 +148,7 @@ impl Page {
             // counts.
             if from == reporter || !hosted.contains(&from) {
                 let recorded = RecordedMessage { from, to, kind, at };
-                self.stage.listener.with_value(|on_message| {
+                self.experiments.listener.with_value(|on_message| {
                     if let Some(on_message) = on_message {
                         on_message(recorded);
                     }
