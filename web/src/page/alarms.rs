@@ -24,7 +24,7 @@ impl Page {
     pub(super) fn watch_alarms(self) {
         Effect::new(move |_| {
             self.reroutes.track();
-            self.led.track();
+            self.has_leader.track();
             spawn_local(self.refresh_alarms());
         });
         spawn_local(async move {
@@ -38,7 +38,7 @@ impl Page {
     /// Reads the alarms, if a member is reachable. They are taken from a Status request, because
     /// etcd's Alarm request is written to the log of every member, even for a read.
     pub(super) async fn refresh_alarms(self) {
-        if !self.led.get_untracked() || !self.has_route() {
+        if !self.has_leader.get_untracked() || !self.has_route() {
             return;
         }
         if let Ok(Response::Status(status)) =

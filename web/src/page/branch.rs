@@ -132,7 +132,7 @@ impl Branch {
     async fn start(self, backup: Option<&[u8]>, in_files: bool) -> Result<(), String> {
         let page = self.page;
         page.start_branch(MEMBER, backup, !in_files);
-        while !page.led.get_untracked() {
+        while !page.has_leader.get_untracked() {
             let (lifecycle, card) = untrack(|| (page.lifecycle(MEMBER), page.card(MEMBER)));
             if !lifecycle
                 .as_ref()

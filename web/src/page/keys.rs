@@ -109,8 +109,11 @@ impl Keys {
     }
 
     /// Whether the page reaches a member, and whether there is a leader.
-    pub(crate) fn touch(self) -> Connectivity {
-        Connectivity { reached: self.page.reached.get(), led: self.page.led.get() }
+    pub(crate) fn connectivity(self) -> Connectivity {
+        Connectivity {
+            is_reachable: self.page.is_reachable.get(),
+            has_leader: self.page.has_leader.get(),
+        }
     }
 
     /// The scope in the filter fields.
@@ -159,7 +162,7 @@ impl Keys {
         });
         Effect::new(move |_| {
             self.page.reroutes.track();
-            self.page.led.track();
+            self.page.has_leader.track();
             let is_reading = self.work.with_value(|work| work.call.is_some());
             let needs_read = self.table.with_untracked(|table| {
                 // A serializable read shows one member's copy, and a new route changes the member.
@@ -284,7 +287,7 @@ impl Keys {
             self.unwatch();
         }
         // Without a leader this would fail again. The keys are read once there is a leader.
-        if is_transient(error) && self.page.led.get_untracked() {
+        if is_transient(error) && self.page.has_leader.get_untracked() {
             self.read_after(RETRY_DELAY);
         }
     }

@@ -141,9 +141,9 @@ pub(crate) struct Page {
     /// Incremented whenever the route or the user of requests changes.
     pub(crate) reroutes: RwSignal<u32>,
     /// Whether a member is reachable, judging by the last request.
-    pub(crate) reached: RwSignal<bool>,
+    pub(crate) is_reachable: RwSignal<bool>,
     /// Whether any member reports a leader.
-    pub(crate) led: Memo<bool>,
+    pub(crate) has_leader: Memo<bool>,
     /// The etcdctl command that is equivalent to the user's last action, without `etcdctl`.
     pub(crate) command: RwSignal<String>,
     /// The in-memory cluster of the previous page in this tab, which was lost with that page.
@@ -208,8 +208,8 @@ impl Page {
             folder: RwSignal::default(),
             wants_memory: StoredValue::default(),
             reroutes: RwSignal::default(),
-            reached: RwSignal::default(),
-            led: Memo::new(move |_| local.with(knows_leader) || remote.with(knows_leader)),
+            is_reachable: RwSignal::default(),
+            has_leader: Memo::new(move |_| local.with(knows_leader) || remote.with(knows_leader)),
             command: RwSignal::default(),
             ended: StoredValue::default(),
             experiments: experiments::Experiments::default(),

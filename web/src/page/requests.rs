@@ -259,9 +259,9 @@ impl Page {
         while let Some(output) = self.requests.try_update_value(|r| r.client.poll()).flatten() {
             self.handle_output(output);
         }
-        let reached = self.requests.with_value(|r| r.client.trouble().is_none());
-        if self.reached.get_untracked() != reached {
-            self.reached.set(reached);
+        let is_reachable = self.requests.with_value(|r| r.client.trouble().is_none());
+        if self.is_reachable.get_untracked() != is_reachable {
+            self.is_reachable.set(is_reachable);
         }
         self.set_timer();
     }

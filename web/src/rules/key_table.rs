@@ -64,9 +64,9 @@ fn id(row: &Row) -> Bytes {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Connectivity {
     /// Whether the page can reach a member.
-    pub reached: bool,
+    pub is_reachable: bool,
     /// Whether any member reports a leader.
-    pub led: bool,
+    pub has_leader: bool,
 }
 
 /// Whether the rows are current.
@@ -264,10 +264,10 @@ impl KeyTable {
                     format!("{keys} as they were at revision {revision}. They do not change.");
                 (Freshness::Past, text)
             }
-            None if !connectivity.reached => {
+            None if !connectivity.is_reachable => {
                 behind("No member is reached, so changes are not seen.")
             }
-            None if !connectivity.led => {
+            None if !connectivity.has_leader => {
                 behind("There is no leader, so newer changes may be missing.")
             }
             None => {
@@ -318,7 +318,7 @@ mod tests {
     use api::kv::{KeyValue, ResponseHeader};
     use api::watch::EventType;
 
-    const CONNECTED: Connectivity = Connectivity { reached: true, led: true };
+    const CONNECTED: Connectivity = Connectivity { is_reachable: true, has_leader: true };
 
     fn scope(prefix: &str, revision: &str) -> Scope {
         Scope::parse(prefix, revision, false).expect("the scope is valid")
@@ -405,9 +405,10 @@ mod tests {
         let mut table = table(scope("", ""));
         let kv = KeyValue { key: "b".into(), mod_revision: 12, version: 1, ..KeyValue::default() };
         table.apply(vec![Event { kind: EventType::Put.into(), kv, prev_kv: None }]);
-        for connectivity in
-            [Connectivity { reached: false, led: true }, Connectivity { reached: true, led: false }]
-        {
+        for connectivity in [
+            Connectivity { is_reachable: false, has_leader: true },
+            Connectivity { is_reachable: true, has_leader: false },
+        ] {
             let caption = table.caption(connectivity).expect("there are rows");
             assert_eq!(caption.kind, Freshness::Behind);
             assert!(caption.text.starts_with("All keys as of revision 12."), "{}", caption.text);

@@ -143,7 +143,7 @@ pub fn fate(
 }
 
 /// Describes what pending requests are waiting for.
-pub fn awaited(notices: &[Notice], reached: bool, led: bool) -> String {
+pub fn awaited(notices: &[Notice], is_reachable: bool, has_leader: bool) -> String {
     for notice in notices {
         match notice {
             Notice::NoMajority { missing, .. } => {
@@ -156,7 +156,7 @@ pub fn awaited(notices: &[Notice], reached: bool, led: bool) -> String {
             _ => {}
         }
     }
-    let target = match (reached, led) {
+    let target = match (is_reachable, has_leader) {
         (false, _) => "a member that can be reached",
         (true, false) => "a leader",
         (true, true) => "the answer",

@@ -86,7 +86,8 @@ pub(super) fn BackupOffer() -> impl IntoView {
         // The status is refreshed every few seconds, so tracking it also repeats this check.
         let is_archived =
             backups.page.status_line("archived until").is_some_and(|line| !line.contains(';'));
-        let revision = backups.page.revision().filter(|_| backups.page.led.get() && !is_archived);
+        let revision =
+            backups.page.revision().filter(|_| backups.page.has_leader.get() && !is_archived);
         revision.is_some_and(|current| {
             archive::is_offer_due(&backups.last_offer(), Date::now(), current)
         })

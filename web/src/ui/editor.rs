@@ -19,7 +19,9 @@ use crate::rules::{json, kube, link, yaml};
 /// Clears a failure that was caused by unavailability, once the cluster has a leader again.
 fn clear_transient_failure(page: Page, outcome: RwSignal<Option<Outcome>>) {
     Effect::new(move |_| {
-        if page.led.get() && outcome.with_untracked(|o| o.as_ref().is_some_and(Outcome::passes)) {
+        if page.has_leader.get()
+            && outcome.with_untracked(|o| o.as_ref().is_some_and(Outcome::passes))
+        {
             outcome.set(None);
         }
     });

@@ -146,7 +146,7 @@ fn Filters() -> impl IntoView {
 #[component]
 fn ListHeader() -> impl IntoView {
     let keys = expect_context::<Keys>();
-    let caption = Memo::new(move |_| keys.table.with(|table| table.caption(keys.touch())));
+    let caption = Memo::new(move |_| keys.table.with(|table| table.caption(keys.connectivity())));
     let error = Memo::new(move |_| keys.table.with(|table| table.error().map(ToOwned::to_owned)));
     view! {
         <div class="above">

@@ -32,7 +32,8 @@ pub(super) fn Waiting(#[prop(into)] waits: Signal<Option<PendingRequest>>) -> im
     });
     on_cleanup(stop);
     let text = Memo::new(move |_| {
-        let awaited = || outcome::awaited(&page.notices(), page.reached.get(), page.led.get());
+        let awaited =
+            || outcome::awaited(&page.notices(), page.is_reachable.get(), page.has_leader.get());
         waits.with(|waits| waits.as_ref()?.text(now.get(), &awaited()))
     });
     let description =
