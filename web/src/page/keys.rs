@@ -21,7 +21,7 @@ use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
 use super::pages::Pages;
-use super::rows::DRAW_MS;
+use super::rows::DRAW_INTERVAL_MS;
 use super::{Page, TIMEOUTS};
 use crate::browser::time;
 use crate::rules::command;
@@ -31,7 +31,7 @@ use crate::rules::scope::Scope;
 use crate::rules::throttle::Throttle;
 
 /// The debounce delay between the last keystroke in a field and the request.
-pub(super) const TYPING: Duration = Duration::from_millis(120);
+pub(super) const DEBOUNCE: Duration = Duration::from_millis(120);
 
 /// The delay before a failed read is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
@@ -54,26 +54,26 @@ pub(crate) struct Keys {
     /// Whether values are searched, too.
     pub(crate) in_values: RwSignal<bool>,
     /// The visible rows: the index of the first one, and their number.
-    pub(crate) sight: RwSignal<(usize, usize)>,
+    pub(crate) viewport: RwSignal<(usize, usize)>,
     /// The contents of the list.
     pub(crate) table: RwSignal<KeyTable>,
     /// The read in flight.
     pub(crate) waits: RwSignal<Option<PendingRequest>>,
-    pub(super) work: StoredValue<Work, LocalStorage>,
+    pub(super) tasks: StoredValue<Tasks, LocalStorage>,
 }
 
 /// The requests in flight, and the running timers.
-pub(super) struct Work {
+pub(super) struct Tasks {
     /// Incremented for each search, so that results of an older one are ignored.
     search_number: u64,
     /// Incremented when new rows are shown, so that answers for older rows are ignored.
-    pub(super) shown: u64,
+    pub(super) listing_number: u64,
     call: Option<CallId>,
     pub(super) watch: Option<WatchId>,
     /// Keys whose values were requested.
     pub(super) values: BTreeSet<Bytes>,
     read_timer: Option<TimeoutHandle>,
-    pub(super) see_timer: Option<TimeoutHandle>,
+    pub(super) value_timer: Option<TimeoutHandle>,
     pub(super) draw_timer: Option<TimeoutHandle>,
     pub(super) draws: Throttle,
 }
@@ -81,16 +81,16 @@ pub(super) struct Work {
 impl Keys {
     /// Reads all keys, and reads again whenever the filters change.
     pub(crate) fn open(page: Page) -> Self {
-        let work = Work {
+        let tasks = Tasks {
             search_number: 0,
-            shown: 0,
+            listing_number: 0,
             call: None,
             watch: None,
             values: BTreeSet::new(),
             read_timer: None,
-            see_timer: None,
+            value_timer: None,
             draw_timer: None,
-            draws: Throttle::new(DRAW_MS),
+            draws: Throttle::new(DRAW_INTERVAL_MS),
         };
         let keys = Self {
             page,
@@ -99,10 +99,10 @@ impl Keys {
             serializable: RwSignal::default(),
             search: RwSignal::default(),
             in_values: RwSignal::default(),
-            sight: RwSignal::default(),
+            viewport: RwSignal::default(),
             table: RwSignal::default(),
             waits: RwSignal::default(),
-            work: StoredValue::new_local(work),
+            tasks: StoredValue::new_local(tasks),
         };
         keys.register_effects();
         keys
@@ -135,7 +135,7 @@ impl Keys {
                 if let Ok(scope) = self.scope() {
                     self.page.command.set(command::list(&scope));
                 }
-                self.read_after(TYPING);
+                self.read_after(DEBOUNCE);
             } else {
                 self.read();
             }
@@ -149,8 +149,8 @@ impl Keys {
         });
         Effect::new(move |_| {
             self.table.track();
-            self.sight.track();
-            self.see_soon();
+            self.viewport.track();
+            self.schedule_value_reads();
         });
         let cluster = Memo::new(move |_| self.page.cluster_id());
         Effect::new(move |before: Option<Option<ClusterId>>| {
@@ -163,7 +163,7 @@ impl Keys {
         Effect::new(move |_| {
             self.page.reroutes.track();
             self.page.has_leader.track();
-            let is_reading = self.work.with_value(|work| work.call.is_some());
+            let is_reading = self.tasks.with_value(|tasks| tasks.call.is_some());
             let needs_read = self.table.with_untracked(|table| {
                 // A serializable read shows one member's copy, and a new route changes the member.
                 let own_copy = table.scope().is_some_and(|scope| scope.serializable);
@@ -185,16 +185,16 @@ impl Keys {
     }
 
     pub(super) fn read_after(self, pause: Duration) {
-        self.work.update_value(|work| {
-            clear(&mut work.read_timer);
-            work.read_timer = set_timeout_with_handle(move || self.read(), pause).ok();
+        self.tasks.update_value(|tasks| {
+            clear(&mut tasks.read_timer);
+            tasks.read_timer = set_timeout_with_handle(move || self.read(), pause).ok();
         });
     }
 
     /// Reads the keys that the filters select. Until the answer arrives, the watch keeps the old
     /// list up to date.
     pub(crate) fn read(self) {
-        self.work.update_value(|work| clear(&mut work.read_timer));
+        self.tasks.update_value(|tasks| clear(&mut tasks.read_timer));
         self.cancel_read();
         let requested = self.scope();
         self.table.update(|table| {
@@ -204,7 +204,7 @@ impl Keys {
         self.waits.set(Some(PendingRequest { description: scope.read(), since: time::now_ms() }));
         let request = Request::Range(scope.range(FIRST_KEYS));
         let call = self.page.call(&request, TIMEOUTS, move |answer| {
-            self.work.update_value(|work| work.call = None);
+            self.tasks.update_value(|tasks| tasks.call = None);
             self.waits.set(None);
             match answer.result {
                 Ok(response) => {
@@ -216,11 +216,11 @@ impl Keys {
                 Err(error) => self.failed(&error),
             }
         });
-        self.work.update_value(|work| work.call = Some(call));
+        self.tasks.update_value(|tasks| tasks.call = Some(call));
     }
 
     fn cancel_read(self) {
-        if let Some(call) = self.work.try_update_value(|work| work.call.take()).flatten() {
+        if let Some(call) = self.tasks.try_update_value(|tasks| tasks.call.take()).flatten() {
             self.page.abandon(call);
         }
         if self.waits.with_untracked(Option::is_some) {
@@ -230,15 +230,17 @@ impl Keys {
 
     fn show(self, scope: Scope, page: RangeResponse, answered: Answered) {
         self.unwatch();
-        self.work.update_value(|work| {
-            work.shown += 1;
-            work.values.clear();
+        self.tasks.update_value(|tasks| {
+            tasks.listing_number += 1;
+            tasks.values.clear();
         });
         let next = page.header.revision + 1;
         self.table.update(|table| table.show(scope.clone(), page, answered));
         if scope.revision.is_none() {
-            let watch = self.page.watch(scope.watch(next), move |response| self.changed(response));
-            self.work.update_value(|work| work.watch = Some(watch));
+            let watch = self
+                .page
+                .watch(scope.watch(next), move |response| self.handle_watch_response(response));
+            self.tasks.update_value(|tasks| tasks.watch = Some(watch));
         }
         self.read_next();
         self.search_values();
@@ -247,16 +249,16 @@ impl Keys {
     /// Reads all values of the range once, and also shows the keys whose values contain the text.
     fn search_values(self) {
         let text = self.search.get_untracked();
-        let search = self.work.try_update_value(|work| {
-            work.search_number += 1;
-            work.search_number
+        let search = self.tasks.try_update_value(|tasks| {
+            tasks.search_number += 1;
+            tasks.search_number
         });
         if text.is_empty() || !self.in_values.get_untracked() {
             return;
         }
-        let is_latest = move || self.work.with_value(|work| Some(work.search_number) == search);
+        let is_latest = move || self.tasks.with_value(|tasks| Some(tasks.search_number) == search);
         spawn_local(async move {
-            time::sleep(TYPING.as_millis() as u32).await;
+            time::sleep(DEBOUNCE.as_millis() as u32).await;
             let scope = self.table.with_untracked(|table| table.scope().cloned());
             let Some(scope) = scope.filter(|_| is_latest()) else { return };
             let range = RangeRequest { keys_only: false, ..scope.range(0) };
@@ -275,7 +277,7 @@ impl Keys {
     }
 
     fn unwatch(self) {
-        if let Some(watch) = self.work.try_update_value(|work| work.watch.take()).flatten() {
+        if let Some(watch) = self.tasks.try_update_value(|tasks| tasks.watch.take()).flatten() {
             self.page.unwatch(watch);
         }
     }

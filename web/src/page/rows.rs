@@ -10,23 +10,23 @@ use api::{Bytes, Error};
 use leptos::prelude::*;
 
 use super::TIMEOUTS;
-use super::keys::{Keys, TYPING, clear, now};
+use super::keys::{DEBOUNCE, Keys, clear, now};
 use crate::rules::key_table::KeyTable;
 
 /// The minimum interval between two redraws of the list.
-pub(super) const DRAW_MS: u64 = 100;
+pub(super) const DRAW_INTERVAL_MS: u64 = 100;
 
 /// The delay before values are read, so that rows that only scroll past cause no reads.
 const VALUE_READ_DELAY: Duration = Duration::from_millis(40);
 
 impl Keys {
     /// Handles a response of the watch.
-    pub(super) fn changed(self, response: WatchResponse) {
+    pub(super) fn handle_watch_response(self, response: WatchResponse) {
         if response.canceled {
             // The revisions that the watch needs were compacted, so the keys have to be read again.
-            self.work.update_value(|work| work.watch = None);
+            self.tasks.update_value(|tasks| tasks.watch = None);
             self.table.update(KeyTable::clear);
-            self.read_after(TYPING);
+            self.read_after(DEBOUNCE);
         } else if !response.events.is_empty() {
             self.table.update_untracked(|table| table.apply(response.events));
             self.draw();
@@ -35,24 +35,24 @@ impl Keys {
 
     /// Draws the changes, now or soon.
     fn draw(self) {
-        let wait = self.work.with_value(|work| work.draws.wait(now()));
+        let wait = self.tasks.with_value(|tasks| tasks.draws.wait(now()));
         if wait == 0 {
-            self.work.update_value(|work| {
-                work.draws.done(now());
-                clear(&mut work.draw_timer);
+            self.tasks.update_value(|tasks| {
+                tasks.draws.done(now());
+                clear(&mut tasks.draw_timer);
             });
             self.table.notify();
         } else {
-            self.work.update_value(|work| {
+            self.tasks.update_value(|tasks| {
                 let pause = Duration::from_millis(wait);
                 let timer = || set_timeout_with_handle(move || self.draw_on_timer(), pause).ok();
-                work.draw_timer = work.draw_timer.take().or_else(timer);
+                tasks.draw_timer = tasks.draw_timer.take().or_else(timer);
             });
         }
     }
 
     fn draw_on_timer(self) {
-        self.work.update_value(|work| work.draw_timer = None);
+        self.tasks.update_value(|tasks| tasks.draw_timer = None);
         self.draw();
     }
 
@@ -61,10 +61,10 @@ impl Keys {
         let next_part = self.table.with_untracked(KeyTable::next_read);
         let Some((scope, from, revision)) = next_part else { return };
         let range = RangeRequest { key: from, revision, ..scope.range(0) };
-        let shown = self.work.with_value(|work| work.shown);
+        let listing_number = self.tasks.with_value(|tasks| tasks.listing_number);
         let part = Request::RangePart(RangePartRequest { range });
         self.page.call(&part, TIMEOUTS, move |answer| {
-            if self.work.with_value(|work| work.shown) != shown {
+            if self.tasks.with_value(|tasks| tasks.listing_number) != listing_number {
                 return;
             }
             match answer.result {
@@ -76,7 +76,7 @@ impl Keys {
                 }
                 // The revision of the parts was compacted, so all keys are read again at a newer
                 // one.
-                Err(Error::Compacted) if scope.revision.is_none() => self.read_after(TYPING),
+                Err(Error::Compacted) if scope.revision.is_none() => self.read_after(DEBOUNCE),
                 Err(error) => self.failed(&error),
                 Ok(_) => {}
             }
@@ -84,25 +84,25 @@ impl Keys {
     }
 
     /// Records which rows are visible after the user has scrolled.
-    pub(crate) fn scrolled(self, sight: (usize, usize)) {
-        if self.sight.get_untracked() != sight {
+    pub(crate) fn scrolled(self, viewport: (usize, usize)) {
+        if self.viewport.get_untracked() != viewport {
             self.table.update_untracked(|table| {
                 if let Some(listing) = table.listing_mut() {
                     listing.clear_highlights();
                 }
             });
-            self.sight.set(sight);
+            self.viewport.set(viewport);
         }
     }
 
-    pub(super) fn see_soon(self) {
-        self.work.update_value(|work| {
+    pub(super) fn schedule_value_reads(self) {
+        self.tasks.update_value(|tasks| {
             let on_timer = move || {
-                self.work.update_value(|work| work.see_timer = None);
+                self.tasks.update_value(|tasks| tasks.value_timer = None);
                 self.read_visible_values();
             };
             let timer = || set_timeout_with_handle(on_timer, VALUE_READ_DELAY).ok();
-            work.see_timer = work.see_timer.take().or_else(timer);
+            tasks.value_timer = tasks.value_timer.take().or_else(timer);
         });
     }
 
@@ -110,7 +110,7 @@ impl Keys {
     /// than an answer can hold. The reads are serializable, because the member that has listed the
     /// keys also has their values, and need not ask the leader.
     fn read_visible_values(self) {
-        let (from, count) = self.sight.get_untracked();
+        let (from, count) = self.viewport.get_untracked();
         let missing = self.table.try_update_untracked(|table| {
             let listing = table.listing_mut()?;
             let rows = listing.tree().window(from, count);
@@ -121,7 +121,7 @@ impl Keys {
             .with_untracked(|table| table.scope().and_then(|scope| scope.revision))
             .unwrap_or(0);
         for key in missing.flatten().unwrap_or_default() {
-            let is_new = self.work.try_update_value(|work| work.values.insert(key.clone()));
+            let is_new = self.tasks.try_update_value(|tasks| tasks.values.insert(key.clone()));
             if is_new == Some(true) {
                 self.read_value(key, revision);
             }
@@ -135,13 +135,13 @@ impl Keys {
             serializable: true,
             ..RangeRequest::default()
         };
-        let shown = self.work.with_value(|work| work.shown);
+        let listing_number = self.tasks.with_value(|tasks| tasks.listing_number);
         self.page.call(&Request::Range(request), TIMEOUTS, move |answer| {
-            if self.work.with_value(|work| work.shown) != shown {
+            if self.tasks.with_value(|tasks| tasks.listing_number) != listing_number {
                 return;
             }
-            self.work.update_value(|work| {
-                work.values.remove(&key);
+            self.tasks.update_value(|tasks| {
+                tasks.values.remove(&key);
             });
             if let Ok(Response::Range(RangeResponse { kvs, .. })) = answer.result {
                 self.table.update_untracked(|table| {

@@ -47,9 +47,9 @@ pub(super) fn KeyList() -> impl IntoView {
     let keys = expect_context::<Keys>();
     let editor = expect_context::<Editor>();
     let table = keys.table;
-    keys.sight.set((0, DRAWN_ROWS));
+    keys.viewport.set((0, DRAWN_ROWS));
     let lines = Memo::new(move |_| {
-        let (from, count) = keys.sight.get();
+        let (from, count) = keys.viewport.get();
         table.with(|table| table.lines(from, count))
     });
     let list = List {
@@ -69,7 +69,7 @@ pub(super) fn KeyList() -> impl IntoView {
     sorted(parent, ids, move |id| view! { <Row id list/> }.into_any());
     let is_outdated = Memo::new(move |_| table.with(KeyTable::is_outdated));
     let rows = Memo::new(move |_| table.with(KeyTable::rows));
-    let first = Memo::new(move |_| keys.sight.get().0);
+    let first = Memo::new(move |_| keys.viewport.get().0);
     let cursor = move || {
         let cursor = list.cursor.get()?;
         lines.with(|lines| lines.contains_key(&cursor)).then_some("cursor")
