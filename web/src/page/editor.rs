@@ -60,7 +60,7 @@ impl Editor {
     pub(crate) fn clear(self) {
         self.begin_action();
         self.unwatch_key();
-        self.spell(Draft::default());
+        self.set_draft(Draft::default());
         self.basis.set(None);
         self.wrong.set(None);
         self.outcome.set(None);
@@ -94,7 +94,7 @@ impl Editor {
             match (now, shown) {
                 (Ok((now, newest)), Ok((shown, _))) => {
                     self.outcome.set(None);
-                    self.spell(Draft::of(&shown));
+                    self.set_draft(Draft::of(&shown));
                     self.watch_key(&now.key, newest + 1);
                     self.basis.set(Some(Basis::of(now)));
                 }
@@ -170,7 +170,7 @@ impl Editor {
                 .try_update(|basis| basis.as_mut()?.merge(kv.clone(), &fields).then_some(()));
             // While a put is in flight, its answer decides what is shown.
             if shows.flatten().is_some() && !self.is_busy() {
-                self.spell(Draft::of(&kv));
+                self.set_draft(Draft::of(&kv));
             }
         }
     }
@@ -187,14 +187,14 @@ impl Editor {
         }
     }
 
-    pub(crate) fn spell(self, draft: Draft) {
+    pub(crate) fn set_draft(self, draft: Draft) {
         self.key.set(draft.key);
         self.value.set(draft.value);
         self.escapes.set(draft.escapes);
     }
 
     /// Clears the messages about the old content of the fields, unless a put is in flight.
-    pub(crate) fn edited(self) {
+    pub(crate) fn clear_messages(self) {
         if self.wrong.with_untracked(Option::is_some) {
             self.wrong.set(None);
         }
@@ -204,10 +204,10 @@ impl Editor {
     }
 
     /// Switches the fields to escapes, or back to plain text.
-    pub(crate) fn respell(self, escapes: bool) {
-        self.edited();
-        match self.draft().respelled(escapes) {
-            Ok(draft) => self.spell(draft),
+    pub(crate) fn set_escapes(self, escapes: bool) {
+        self.clear_messages();
+        match self.draft().with_escapes(escapes) {
+            Ok(draft) => self.set_draft(draft),
             Err(wrong) => {
                 self.wrong.set(Some(wrong));
                 // The checkbox shows its old state again.
@@ -232,7 +232,7 @@ impl Editor {
     /// Puts the key in the fields, unless another client has changed it. The error is the invalid
     /// field.
     pub(crate) fn put(self) -> Result<(), Field> {
-        self.edited();
+        self.clear_messages();
         let (key, value) = match self.draft().pair() {
             Ok(pair) => pair,
             Err((field, why)) => {
@@ -278,10 +278,10 @@ impl Editor {
 
     /// Resolves a conflict by loading the other client's value into the fields.
     pub(crate) fn take_theirs(self) {
-        self.edited();
+        self.clear_messages();
         if let Some(basis) = self.basis.get_untracked() {
             if !basis.is_gone() {
-                self.spell(Draft::of(&basis.now));
+                self.set_draft(Draft::of(&basis.now));
             }
             self.basis.set(Some(Basis::of(basis.now)));
         }

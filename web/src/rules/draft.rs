@@ -63,7 +63,7 @@ impl Draft {
     }
 
     /// Converts both fields to text with or without escapes.
-    pub fn respelled(&self, escapes: bool) -> Result<Self, DraftError> {
+    pub fn with_escapes(&self, escapes: bool) -> Result<Self, DraftError> {
         let key = self.bytes(Field::Key, &self.key)?;
         let value = self.bytes(Field::Value, &self.value)?;
         if escapes {
@@ -99,9 +99,9 @@ mod tests {
             assert_eq!(draft.pair(), Ok(pair.clone()));
             // A single-line field would lose the line end, and any field the carriage return.
             assert!(!draft.key.contains(['\n', '\r']) && !draft.value.contains('\r'));
-            let escaped = draft.respelled(true).expect("all bytes have escapes");
+            let escaped = draft.with_escapes(true).expect("all bytes have escapes");
             assert_eq!(escaped.pair(), Ok(pair.clone()));
-            if let Ok(text) = escaped.respelled(false) {
+            if let Ok(text) = escaped.with_escapes(false) {
                 assert_eq!(text.pair(), Ok(pair));
             }
         }
@@ -112,7 +112,7 @@ mod tests {
         assert_eq!(draft(b"json", br"a\x41").value, r"a\x41");
         let binary = draft(b"bin", b"\\\xff");
         assert_eq!((binary.value.as_str(), binary.escapes), (r"\\\xff", true));
-        let (field, _) = binary.respelled(false).expect_err("the value is not text");
+        let (field, _) = binary.with_escapes(false).expect_err("the value is not text");
         assert_eq!(field, Field::Escapes);
     }
 

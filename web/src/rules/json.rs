@@ -3,7 +3,7 @@
 use serde::de::IgnoredAny;
 
 /// The error in a text that looks like JSON. `None` if it is valid, or not JSON at all.
-pub fn wrong(text: &str) -> Option<String> {
+pub fn syntax_error(text: &str) -> Option<String> {
     let error = looks_like_json(text).then(|| serde_json::from_str::<IgnoredAny>(text).err())??;
     Some(format!("No valid JSON: {error}."))
 }
@@ -14,7 +14,7 @@ fn looks_like_json(text: &str) -> bool {
 
 /// Pretty-prints an object or an array. `None` for any other text.
 pub fn pretty(text: &str) -> Option<String> {
-    if !looks_like_json(text) || wrong(text).is_some() {
+    if !looks_like_json(text) || syntax_error(text).is_some() {
         return None;
     }
     let mut out = String::with_capacity(text.len() * 2);
@@ -96,8 +96,8 @@ mod tests {
 
     #[test]
     fn invalid_json_is_reported() {
-        assert_eq!((wrong("value1"), pretty("value1"), pretty("12")), (None, None, None));
-        let why = wrong("{\"a\": 1,}").expect("the trailing comma is an error");
+        assert_eq!((syntax_error("value1"), pretty("value1"), pretty("12")), (None, None, None));
+        let why = syntax_error("{\"a\": 1,}").expect("the trailing comma is an error");
         assert!(why.contains("line 1 column 9"), "{why}");
         assert_eq!(pretty("{\"a\": 1,}"), None);
     }

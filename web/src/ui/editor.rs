@@ -90,7 +90,7 @@ fn Fields() -> impl IntoView {
                     aria-invalid=move || is_invalid(Field::Key).to_string() prop:value=editor.key
                     on:input=move |event| {
                         editor.key.set(event_target_value(&event));
-                        editor.edited();
+                        editor.clear_messages();
                     }/>
             </div>
             <div class="field">
@@ -100,7 +100,7 @@ fn Fields() -> impl IntoView {
                     aria-invalid=move || is_invalid(Field::Value).to_string() prop:value=editor.value
                     on:input=move |event| {
                         editor.value.set(event_target_value(&event));
-                        editor.edited();
+                        editor.clear_messages();
                     }
                     on:keydown=enter></textarea>
             </div>
@@ -118,7 +118,7 @@ fn Fields() -> impl IntoView {
                 <Delete/>
                 <label class="check">
                     <input type="checkbox" prop:checked=editor.escapes
-                        on:change=move |event| editor.respell(event_target_checked(&event))/>
+                        on:change=move |event| editor.set_escapes(event_target_checked(&event))/>
                     <span title=r"\xff is a byte">"Escapes"</span>
                 </label>
             </div>
@@ -131,7 +131,7 @@ fn Fields() -> impl IntoView {
 #[component]
 fn Json() -> impl IntoView {
     let editor = expect_context::<Editor>();
-    let wrong = Memo::new(move |_| editor.value.with(|value| json::wrong(value)));
+    let wrong = Memo::new(move |_| editor.value.with(|value| json::syntax_error(value)));
     let pretty = Memo::new(move |_| {
         editor.value.with(|value| json::pretty(value).filter(|pretty| pretty != value))
     });
@@ -143,7 +143,7 @@ fn Json() -> impl IntoView {
             <button type="button" class="format" on:click=move |_| {
                 if let Some(pretty) = pretty.get_untracked() {
                     editor.value.set(pretty);
-                    editor.edited();
+                    editor.clear_messages();
                 }
             }>"Format JSON"</button>
         </Show>
@@ -171,7 +171,7 @@ fn Yaml() -> impl IntoView {
                 Ok(formatted) => {
                     if formatted != value {
                         editor.value.set(formatted.clone());
-                        editor.edited();
+                        editor.clear_messages();
                     }
                     checked.set((formatted, "Valid YAML.".into()));
                 }

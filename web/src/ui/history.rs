@@ -41,7 +41,7 @@ pub(super) fn KeyHistory() -> impl IntoView {
     let lines = Signal::derive(move || Some((chosen.get()?.value, now.get()?.value)));
     let restore = move |_| {
         if let Some(old) = chosen.get_untracked() {
-            editor.spell(Draft::of(&old));
+            editor.set_draft(Draft::of(&old));
             // This cannot fail: the key existed, so it is valid.
             let _ = editor.put();
         }
