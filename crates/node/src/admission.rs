@@ -22,10 +22,10 @@ const OVERHEAD_BYTES: usize = 256;
 
 /// The largest command that may wait for disk space if it frees space itself. Larger ones are
 /// refused, because the NOSPACE alarm would have to wait behind them.
-const SMALL_BYTES: usize = 16 * 1024;
+const SMALL_COMMAND_BYTES: usize = 16 * 1024;
 
-/// The most forwarded writes that wait to be proposed, whatever their size.
-pub(crate) const FORWARDED: usize = api::limits::VOTERS * api::limits::PROPOSALS_IN_FLIGHT;
+/// The maximum number of forwarded writes in each queue, whatever their size.
+pub(crate) const MAX_FORWARDED: usize = api::limits::VOTERS * api::limits::PROPOSALS_IN_FLIGHT;
 
 /// Whether a leader may append a command to its log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,14 +63,14 @@ pub(crate) struct Admission {
     /// Invariant: the bytes of all `uncommitted`.
     bytes: usize,
     /// Invariant: the bytes of those `uncommitted` that need space.
-    puts_bytes: usize,
+    put_bytes: usize,
     /// Free bytes for this member's log, from the host's last report. Batches that the host has
     /// received since may not be subtracted yet.
     free_bytes: u64,
     /// Free bytes for the log of the peer whose disk is the fullest.
     min_peer_free_bytes: u64,
     /// Whether the store worker is behind, so that too many applied changes are only in memory.
-    behind: bool,
+    store_behind: bool,
     /// Forwarded writes that are not proposed yet. The first queue has those that need no space.
     forwarded: [VecDeque<Forwarded>; 2],
     /// Invariant: the bytes of all `forwarded`.
@@ -84,10 +84,10 @@ impl Admission {
             term: 0,
             uncommitted: VecDeque::new(),
             bytes: 0,
-            puts_bytes: 0,
+            put_bytes: 0,
             free_bytes,
             min_peer_free_bytes: u64::MAX,
-            behind: false,
+            store_behind: false,
             forwarded: Default::default(),
             forwarded_bytes: 0,
         }
@@ -106,12 +106,12 @@ impl Admission {
         } else {
             self.free_bytes
         };
-        if needed > free_bytes && (needs_space || bytes > SMALL_BYTES) {
+        if needed > free_bytes && (needs_space || bytes > SMALL_COMMAND_BYTES) {
             return Admit::Never;
         }
-        let full = needs_space && self.puts_bytes.max(unsynced) >= self.limits.log_bytes;
-        let waits = (unsynced + self.bytes) as u64;
-        match full || self.behind || waits.saturating_add(needed) > free_bytes {
+        let full = needs_space && self.put_bytes.max(unsynced) >= self.limits.log_bytes;
+        let pending = (unsynced + self.bytes) as u64;
+        match full || self.store_behind || pending.saturating_add(needed) > free_bytes {
             true => Admit::Later,
             false => Admit::Now,
         }
@@ -121,14 +121,14 @@ impl Admission {
     /// the network had lost it, and the leader sends it again.
     pub(crate) fn takes_append(&self, bytes: usize, unsynced: usize) -> bool {
         let needed = (unsynced + bytes + self.limits.kept_bytes(false)) as u64;
-        !self.behind && needed <= self.free_bytes
+        !self.store_behind && needed <= self.free_bytes
     }
 
     /// Records that a command was appended to the log.
     pub(crate) fn taken(&mut self, index: u64, bytes: usize, needs_space: bool) {
         self.uncommitted.push_back(Uncommitted { index, bytes, needs_space });
         self.bytes += bytes;
-        self.puts_bytes += if needs_space { bytes } else { 0 };
+        self.put_bytes += if needs_space { bytes } else { 0 };
     }
 
     /// Whether this member has led in this term before.
@@ -148,7 +148,7 @@ impl Admission {
     pub(crate) fn committed(&mut self, commit: u64) {
         while let Some(first) = self.uncommitted.pop_front_if(|first| first.index <= commit) {
             self.bytes -= first.bytes;
-            self.puts_bytes -= if first.needs_space { first.bytes } else { 0 };
+            self.put_bytes -= if first.needs_space { first.bytes } else { 0 };
         }
     }
 
@@ -158,7 +158,7 @@ impl Admission {
         self.term = 0;
         self.uncommitted.clear();
         self.forwarded.iter_mut().for_each(VecDeque::clear);
-        (self.bytes, self.puts_bytes, self.forwarded_bytes) = (0, 0, 0);
+        (self.bytes, self.put_bytes, self.forwarded_bytes) = (0, 0, 0);
     }
 
     /// Sets the free bytes for the log, which the host has reported.
@@ -172,15 +172,15 @@ impl Admission {
     }
 
     /// Sets whether the store worker is behind.
-    pub(crate) fn set_behind(&mut self, behind: bool) {
-        self.behind = behind;
+    pub(crate) fn set_behind(&mut self, store_behind: bool) {
+        self.store_behind = store_behind;
     }
 
     /// Queues a forwarded write until it is proposed, or drops it if too many wait already.
     pub(crate) fn queue(&mut self, forwarded: Forwarded) {
         let bytes = self.forwarded_bytes + forwarded.command.len();
         let queue = &mut self.forwarded[usize::from(forwarded.needs_space)];
-        if queue.len() < FORWARDED && bytes <= self.limits.forwarded_bytes() {
+        if queue.len() < MAX_FORWARDED && bytes <= self.limits.forwarded_bytes() {
             self.forwarded_bytes = bytes;
             queue.push_back(forwarded);
         }

@@ -1,4 +1,4 @@
-//! Alarms: problems of members that all members know. They are part of the replicated state.
+//! Alarms, such as NOSPACE and CORRUPT. They are part of the replicated state.
 
 use api::kv::{RequestOp, ResponseHeader, TxnRequest};
 use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest, AlarmResponse, AlarmType};
@@ -6,7 +6,7 @@ use api::session::Request;
 use api::{Error, Result};
 use prost::Message;
 
-/// All alarms that are raised, in order.
+/// The raised alarms, sorted.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Alarms(#[prost(message, repeated, tag = "1")] Vec<AlarmMember>);
 
@@ -22,7 +22,7 @@ impl Alarms {
         let alarm = AlarmMember { member_id: request.member_id, alarm: request.alarm };
         let alarms = match request.action() {
             AlarmAction::Get => self.matching(request),
-            // As in etcd, this kind is accepted without an effect.
+            // As in etcd, the type NONE is accepted and has no effect.
             _ if request.alarm() == AlarmType::None => Vec::new(),
             AlarmAction::Activate => {
                 if let Err(at) = self.0.binary_search(&alarm) {
@@ -38,20 +38,20 @@ impl Alarms {
     fn matching(&self, request: &AlarmRequest) -> Vec<AlarmMember> {
         let member =
             |alarm: &AlarmMember| request.member_id == 0 || request.member_id == alarm.member_id;
-        let every = request.alarm() == AlarmType::None;
-        let kind = |alarm: &AlarmMember| every || request.alarm == alarm.alarm;
+        let any_type = request.alarm() == AlarmType::None;
+        let kind = |alarm: &AlarmMember| any_type || request.alarm == alarm.alarm;
         self.0.iter().filter(|alarm| member(alarm) && kind(alarm)).copied().collect()
     }
 
     /// Refuses an operation that the raised alarms forbid. The result is the same on every member
     /// of a cluster of this level.
     pub(crate) fn check(&self, request: &Request, level: u32) -> Result<()> {
-        let is_stopped = match request {
+        let is_blocked = match request {
             // Alarms can always be cleared.
             Request::Alarm(_) => false,
-            _ => level < LEVEL_OF_ETCDS_CORRUPT || changes_data(request),
+            _ => level < LEVEL_AUTH_WHILE_CORRUPT || changes_data(request),
         };
-        if is_stopped && self.has(AlarmType::Corrupt) {
+        if is_blocked && self.has(AlarmType::Corrupt) {
             return Err(Error::Corrupt);
         }
         match self.has(AlarmType::NoSpace) && needs_space(request) {
@@ -60,7 +60,6 @@ impl Alarms {
         }
     }
 
-    /// Whether no alarm is raised.
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -75,7 +74,7 @@ impl Alarms {
         self.0.binary_search(&alarm).is_ok()
     }
 
-    /// All alarms, as etcd's text for the status.
+    /// One line for each alarm, in the format of etcd's `StatusResponse.errors`.
     pub(crate) fn errors(&self) -> impl Iterator<Item = String> {
         self.0
             .iter()
@@ -83,9 +82,9 @@ impl Alarms {
     }
 }
 
-/// The level from which on CORRUPT no longer forbids logins and changes of users and roles, as in
+/// The first cluster level at which CORRUPT allows logins and changes of users and roles, as in
 /// etcd.
-const LEVEL_OF_ETCDS_CORRUPT: u32 = 4;
+const LEVEL_AUTH_WHILE_CORRUPT: u32 = 4;
 
 /// Whether an operation changes keys or leases.
 fn changes_data(request: &Request) -> bool {
@@ -100,21 +99,21 @@ fn changes_data(request: &Request) -> bool {
     )
 }
 
-/// Whether an operation makes the store larger for good. A deletion does not, because a compaction
-/// can free its space.
+/// Whether an operation grows the store permanently. A deletion does not, because a compaction can
+/// free its space.
 pub(crate) fn needs_space(request: &Request) -> bool {
     match request {
         Request::Put(_) | Request::LeaseGrant(_) => true,
-        Request::Txn(txn) => puts(txn),
+        Request::Txn(txn) => has_put(txn),
         Request::Follow(part) => !part.rows.is_empty(),
         _ => false,
     }
 }
 
-fn puts(txn: &TxnRequest) -> bool {
+fn has_put(txn: &TxnRequest) -> bool {
     txn.success.iter().chain(&txn.failure).any(|op| match op {
         RequestOp::Put(_) => true,
-        RequestOp::Txn(txn) => puts(txn),
+        RequestOp::Txn(txn) => has_put(txn),
         RequestOp::Range(_) | RequestOp::DeleteRange(_) | RequestOp::Nothing => false,
     })
 }
@@ -133,10 +132,10 @@ mod tests {
         alarms.apply(&raise);
         let put = Request::Put(PutRequest::default());
         let users = Request::UserDelete(AuthUserDeleteRequest::default());
-        let before = LEVEL_OF_ETCDS_CORRUPT - 1;
+        let before = LEVEL_AUTH_WHILE_CORRUPT - 1;
         for (request, level, result) in [
-            (&put, LEVEL_OF_ETCDS_CORRUPT, Err(Error::Corrupt)),
-            (&users, LEVEL_OF_ETCDS_CORRUPT, Ok(())),
+            (&put, LEVEL_AUTH_WHILE_CORRUPT, Err(Error::Corrupt)),
+            (&users, LEVEL_AUTH_WHILE_CORRUPT, Ok(())),
             // At this level some members may run older builds.
             (&users, before, Err(Error::Corrupt)),
             (&Request::Alarm(raise), before, Ok(())),

@@ -1,4 +1,4 @@
-//! The applied state of a member besides the store's rows.
+//! The replicated state besides the store's rows: alarms, users, members and the cluster's level.
 
 use api::Result;
 use mvcc::base::Summary;
@@ -11,7 +11,7 @@ use crate::followed::Followed;
 use crate::log::LogPosition;
 use crate::membership::Members;
 
-/// The node's own state, which is saved with the base.
+/// The part of the replicated state that the node encodes itself, and saves with each base.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct AppliedState {
     /// The last entry whose changes are in the base.
@@ -25,10 +25,10 @@ pub(crate) struct AppliedState {
     /// The cluster's level.
     #[prost(uint32, tag = "4")]
     pub(crate) level: u32,
-    /// The members; `None` while they are the initial ones.
+    /// The members; `None` until the first membership change.
     #[prost(message, optional, tag = "5")]
     pub(crate) members: Option<Members>,
-    /// The cluster that this one follows or has followed, if there is one.
+    /// The cluster that this cluster follows or has followed as a replica, if any.
     #[prost(message, optional, tag = "6")]
     pub(crate) followed: Option<Followed>,
 }

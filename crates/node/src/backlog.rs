@@ -1,7 +1,7 @@
-//! Queues of answers for clients behind links. A large answer is split into pieces, and each turn
-//! of the node sends one piece while the link is not full. So frames between members never wait
-//! long behind an answer. Besides the watch events of one turn, only one large answer at a time
-//! takes memory for a link.
+//! Queues the answers for clients that are connected through a link. A large answer is split into
+//! pieces, and each turn of the node sends one piece unless the link's queue is full. So frames
+//! between members never wait long behind an answer. Besides the watch events of one turn, each
+//! link buffers at most one large answer.
 //!
 //! ```text
 //!  large answer ──► pieces ──► one per turn, while the link is not full ──► host
@@ -20,7 +20,7 @@ use crate::caller::Origin;
 use crate::config::LinkId;
 use crate::io::Output;
 
-/// The bytes after which the clients of an origin wait for the next turn.
+/// The budget of bytes for each origin in one turn.
 const TURN_BYTES: usize = PIECE_BYTES;
 
 /// The frames that wait to be sent to clients.
@@ -30,12 +30,12 @@ pub(crate) struct Backlog {
     full: LiteMap<LinkId, ()>,
     /// Bytes sent in this turn.
     sent: LiteMap<Origin, usize>,
-    /// Frames that wait, each with its session. Invariant: no link has an empty queue.
+    /// Queued frames, each with its session. Invariant: no link has an empty queue.
     waiting: LiteMap<LinkId, VecDeque<(u64, Vec<u8>)>>,
 }
 
 impl Backlog {
-    /// The host reports that the queue of a link is full, or can take more again.
+    /// Records whether the host's queue for a link is full.
     pub(crate) fn hold(&mut self, link: LinkId, full: bool) {
         match full {
             true => self.full.insert(link, ()),
@@ -43,7 +43,6 @@ impl Backlog {
         };
     }
 
-    /// Whether the clients' link is full.
     pub(crate) fn is_held(&self, origin: Origin) -> bool {
         matches!(origin, Origin::Link(link) if self.full.contains_key(&link))
     }
@@ -55,9 +54,9 @@ impl Backlog {
 
     /// Whether clients of this origin may be sent one more answer in this turn, of any size.
     pub(crate) fn accepts(&self, origin: Origin) -> bool {
-        let waits = matches!(origin, Origin::Link(link) if self.waiting.contains_key(&link));
+        let is_queued = matches!(origin, Origin::Link(link) if self.waiting.contains_key(&link));
         let sent = self.sent.get(&origin).copied().unwrap_or(0);
-        !self.is_held(origin) && !waits && sent < TURN_BYTES
+        !self.is_held(origin) && !is_queued && sent < TURN_BYTES
     }
 
     /// Sends a message to a client in the host's own process. Such a client accepts any size.
@@ -71,26 +70,26 @@ impl Backlog {
 
     /// Queues a message for a link. Returns the frames that can be sent at once.
     pub(crate) fn send(&mut self, link: LinkId, session: u64, body: Vec<u8>) -> Vec<Output> {
-        let waits = self.waiting.get(&link);
-        let follows = waits.is_some_and(|waits| waits.iter().any(|(other, _)| *other == session));
-        if body.len() <= PIECE_BYTES && !follows {
+        let queue = self.waiting.get(&link);
+        let session_has_queue =
+            queue.is_some_and(|queue| queue.iter().any(|(other, _)| *other == session));
+        if body.len() <= PIECE_BYTES && !session_has_queue {
             self.count(Origin::Link(link), body.len());
             return vec![Output::Send { link, frame: server(session, &body) }];
         }
         let frames = frames(session, &body).map(|frame| (session, frame));
         self.waiting.entry(link).or_default().extend(frames);
-        self.release_some(link)
+        self.release_link(link)
     }
 
-    /// Begins a new turn: the host has taken the outputs of the last one. Returns the frames that
-    /// can be sent now.
+    /// Begins a new turn, and resets the budgets. Returns the frames that can be sent now.
     pub(crate) fn release(&mut self) -> Vec<Output> {
         self.sent.clear();
         let links: Vec<LinkId> = self.waiting.keys().copied().collect();
-        links.into_iter().flat_map(|link| self.release_some(link)).collect()
+        links.into_iter().flat_map(|link| self.release_link(link)).collect()
     }
 
-    fn release_some(&mut self, link: LinkId) -> Vec<Output> {
+    fn release_link(&mut self, link: LinkId) -> Vec<Output> {
         let mut out = Vec::new();
         while !self.full.contains_key(&link)
             && self.sent.get(&Origin::Link(link)).is_none_or(|sent| *sent < TURN_BYTES)
@@ -103,9 +102,9 @@ impl Backlog {
     }
 
     fn next(&mut self, link: LinkId) -> Option<Vec<u8>> {
-        let waits = self.waiting.get_mut(&link)?;
-        let next = waits.pop_front();
-        if waits.is_empty() {
+        let queue = self.waiting.get_mut(&link)?;
+        let next = queue.pop_front();
+        if queue.is_empty() {
             self.waiting.remove(&link);
         }
         next.map(|(_, frame)| frame)
@@ -118,9 +117,9 @@ impl Backlog {
     /// Drops the frames of a session that has ended.
     pub(crate) fn end(&mut self, origin: Origin, session: u64) {
         let Origin::Link(link) = origin else { return };
-        let Some(waits) = self.waiting.get_mut(&link) else { return };
-        waits.retain(|(other, _)| *other != session);
-        if waits.is_empty() {
+        let Some(queue) = self.waiting.get_mut(&link) else { return };
+        queue.retain(|(other, _)| *other != session);
+        if queue.is_empty() {
             self.waiting.remove(&link);
         }
     }
@@ -132,15 +131,15 @@ impl Backlog {
     }
 }
 
-/// Puts a message into one frame.
+/// Encodes a message for a client as one frame.
 pub(crate) fn server(session: u64, body: &[u8]) -> Vec<u8> {
     Frame::Server { session, body }.encode()
 }
 
-/// Puts a message into one frame, or into pieces if it is large.
+/// Encodes a message as one frame, or as several pieces if it is large.
 fn frames(session: u64, body: &[u8]) -> impl Iterator<Item = Vec<u8>> {
-    let (count, whole) = (body.len().div_ceil(PIECE_BYTES), body.len() <= PIECE_BYTES);
-    body.chunks(PIECE_BYTES).enumerate().map(move |(at, piece)| match whole {
+    let (count, fits) = (body.len().div_ceil(PIECE_BYTES), body.len() <= PIECE_BYTES);
+    body.chunks(PIECE_BYTES).enumerate().map(move |(at, piece)| match fits {
         true => server(session, piece),
         false => Frame::Piece { session, last: at + 1 == count, body: piece }.encode(),
     })

@@ -1,27 +1,27 @@
 //! Forms a new cluster: a majority of the initial members agrees on the list of members by a
-//! ballot, which [`api::bootstrap`] describes. An initial member that was absent gets its place
-//! when it comes.
+//! Paxos-style ballot, which [`api::bootstrap`] describes. An initial member that was absent joins
+//! later.
 
 use api::bootstrap::{Ballot, Proposal, Vote};
 use api::identity::Formation;
 use litemap::LiteMap;
 
-/// The level of the first builds with ballots.
+/// The first [level](crate::level) whose builds support ballots.
 pub(crate) const LEVEL: u32 = 4;
 
-/// The pause after a first attempt without a majority. It doubles with each attempt …
+/// The delay before a ballot without a majority is retried.
 const RETRY_MS: u64 = 500;
 
-/// … up to this number of times, because disks may be slow.
+/// The number of times that the retry delay doubles, because disks may be slow.
 const RETRY_BACKOFF_STEPS: u32 = 4;
 
-/// The attendance of the initial members, as a proposer sees it.
+/// Which initial members a proposer is connected to.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Attendance {
     /// The number of initial members.
     pub(crate) initial: usize,
-    /// The number of initial members that are here and have not formed a cluster, this one
-    /// included.
+    /// The number of connected initial members that have not formed a cluster, including this
+    /// member.
     pub(crate) here: usize,
     /// Whether this member is the first of them by name, and therefore proposes the list.
     pub(crate) is_first: bool,
@@ -47,12 +47,12 @@ pub(crate) enum Outcome {
 /// The state of this member as a proposer.
 #[derive(Default)]
 pub(crate) struct Bootstrap {
-    /// The time since which a majority is here.
+    /// The time since which a majority is connected.
     majority_since: Option<u64>,
     attempt: Option<Attempt>,
     /// The highest known round.
     round: u64,
-    tries: u32,
+    retries: u32,
 }
 
 struct Attempt {
@@ -63,12 +63,12 @@ struct Attempt {
 }
 
 impl Bootstrap {
-    /// Returns a proposal if this member should make one now: either all initial members are here,
-    /// or a majority is, and the others have had `patience` milliseconds to come. `list` is the
-    /// current list, `vote` this directory's own vote.
+    /// Returns a proposal if this member should make one now: all initial members are connected, or
+    /// a majority has waited `timeout` milliseconds for the others. `list` builds the current list
+    /// of members, and `vote` is this member's own vote.
     pub(crate) fn propose(
         &mut self,
-        (now, patience): (u64, u64),
+        (now, timeout): (u64, u64),
         attendance: Attendance,
         (name, vote): (&str, &Vote),
         list: impl FnOnce() -> Formation,
@@ -78,16 +78,17 @@ impl Bootstrap {
             return None;
         }
         let since = *self.majority_since.get_or_insert(now);
-        let all_here = attendance.here == attendance.initial;
-        let pause = RETRY_MS << self.tries.min(RETRY_BACKOFF_STEPS);
-        let is_open = self.attempt.as_ref().is_some_and(|attempt| now < attempt.started_at + pause);
-        if !attendance.is_first || is_open || !(all_here || now >= since + patience) {
+        let all_connected = attendance.here == attendance.initial;
+        let backoff = RETRY_MS << self.retries.min(RETRY_BACKOFF_STEPS);
+        let is_in_flight =
+            self.attempt.as_ref().is_some_and(|attempt| now < attempt.started_at + backoff);
+        if !attendance.is_first || is_in_flight || !(all_connected || now >= since + timeout) {
             return None;
         }
-        self.tries += u32::from(self.attempt.is_some());
+        self.retries += u32::from(self.attempt.is_some());
         let proposer = name.to_owned();
-        // The first member by name has a round of its own before all others. It needs no promises.
-        let proposal = match all_here && *vote == Vote::default() && self.round == 0 {
+        // Round 0 is reserved for the first member by name, so it needs no promises.
+        let proposal = match all_connected && *vote == Vote::default() && self.round == 0 {
             true => Proposal { ballot: Ballot { round: 0, proposer }, list: Some(list()) },
             false => {
                 self.round = self.round.max(vote.promised.round) + 1;
@@ -109,8 +110,8 @@ impl Bootstrap {
     ) -> Outcome {
         self.round = self.round.max(vote.promised.round);
         let Some(attempt) = &mut self.attempt else { return Outcome::Open };
-        let Proposal { ballot, list: asked } = &mut attempt.proposal;
-        let agrees = vote.promised == *ballot && (asked.is_none() || vote.accepts(ballot));
+        let Proposal { ballot, list: proposed } = &mut attempt.proposal;
+        let agrees = vote.promised == *ballot && (proposed.is_none() || vote.accepts(ballot));
         if !agrees {
             return Outcome::Open;
         }
@@ -118,14 +119,14 @@ impl Bootstrap {
         if attempt.votes.len() < attendance.majority() {
             return Outcome::Open;
         }
-        if let Some(list) = asked.clone() {
+        if let Some(list) = proposed.clone() {
             self.attempt = None;
             return Outcome::Decided(list);
         }
         // A majority may have accepted a list before, so the newest accepted one is proposed again.
         let accepted = attempt.votes.values().filter_map(|vote| vote.accepted.as_ref());
         let newest = accepted.max_by_key(|accepted| accepted.ballot.clone());
-        *asked = newest.map_or_else(|| Some(list()), |newest| newest.list.clone());
+        *proposed = newest.map_or_else(|| Some(list()), |newest| newest.list.clone());
         attempt.votes = LiteMap::new();
         Outcome::Propose(attempt.proposal.clone())
     }
@@ -148,7 +149,7 @@ mod tests {
         Formation { members: names.iter().enumerate().map(member).collect(), ..<_>::default() }
     }
 
-    /// Runs a ballot among these directories to its end. Returns the list that was decided, if any.
+    /// Runs a ballot among these voters to its end. Returns the decided list, if any.
     fn decide(
         bootstrap: &mut Bootstrap,
         mut proposal: Proposal,
@@ -173,8 +174,10 @@ mod tests {
     #[test]
     fn a_majority_waits_for_the_others_at_first() {
         let (mut bootstrap, vote) = (Bootstrap::default(), Vote::default());
-        let mut at = |now, who| {
-            bootstrap.propose((now, 1000), who, ("a", &vote), || list(&["a", "b"])).is_some()
+        let mut at = |now, connectivity| {
+            bootstrap
+                .propose((now, 1000), connectivity, ("a", &vote), || list(&["a", "b"]))
+                .is_some()
         };
         assert!(!at(0, Attendance { here: 1, ..TWO_OF_THREE }));
         assert!(!at(1, TWO_OF_THREE));
@@ -191,13 +194,13 @@ mod tests {
         let (first, second) = (list(&["a", "b"]), list(&["b", "c"]));
         let mut one = Bootstrap::default();
         let proposal =
-            one.propose((0, 0), TWO_OF_THREE, ("a", &a), || first.clone()).expect("its turn");
+            one.propose((0, 0), TWO_OF_THREE, ("a", &a), || first.clone()).expect("a proposal");
         let decided = decide(&mut one, proposal, &mut [("a", &mut a), ("b", &mut b)], &first);
         assert_eq!(decided.as_ref(), Some(&first));
         // No other member learns of this decision, and `a` fails.
         let mut other = Bootstrap::default();
         let proposal =
-            other.propose((0, 0), TWO_OF_THREE, ("b", &b), || second.clone()).expect("its turn");
+            other.propose((0, 0), TWO_OF_THREE, ("b", &b), || second.clone()).expect("a proposal");
         let decided = decide(&mut other, proposal, &mut [("b", &mut b), ("c", &mut c)], &second);
         assert_eq!(decided, Some(first));
     }
@@ -207,12 +210,13 @@ mod tests {
         let (mut a, mut b) = (Vote::default(), Vote::default());
         let (first, second) = (list(&["a", "b"]), list(&["b", "c"]));
         let mut one = Bootstrap::default();
-        let old = one.propose((0, 0), TWO_OF_THREE, ("a", &a), || first.clone()).expect("its turn");
+        let old =
+            one.propose((0, 0), TWO_OF_THREE, ("a", &a), || first.clone()).expect("a proposal");
         let newer = Proposal { ballot: Ballot { round: 9, proposer: "b".into() }, list: None };
         b.vote_on(&newer);
         let decided = decide(&mut one, old, &mut [("a", &mut a), ("b", &mut b)], &first);
         assert_eq!(decided, None);
         let next = one.propose((600, 0), TWO_OF_THREE, ("a", &a), || second);
-        assert!(next.is_some_and(|next| next.ballot.round == 10), "it knows of the newer ballot");
+        assert!(next.is_some_and(|next| next.ballot.round == 10), "the retry outbids round 9");
     }
 }

@@ -1,4 +1,4 @@
-//! The callers of requests: session, number of the request, and how the client is connected.
+//! Identifies where the answer to a request is sent: its session, its id, and its connection.
 
 use api::identity::RaftId;
 use api::sidecar::SessionAnswer;
@@ -8,7 +8,7 @@ use crate::config::LinkId;
 /// How a client is connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Origin {
-    /// In this member's process. Messages are not encoded for it.
+    /// In this member's process. Messages are passed without encoding.
     Host,
     /// Behind a relay.
     Link(LinkId),
@@ -17,7 +17,7 @@ pub(crate) enum Origin {
     Member(RaftId),
 }
 
-/// The caller of one request of a session, until it is answered.
+/// The session and the id of a pending request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Caller {
     pub(crate) session: u64,
@@ -25,7 +25,7 @@ pub(crate) struct Caller {
 }
 
 impl Caller {
-    /// The caller of a request to watch, which has no number.
+    /// The caller of a watch request, which has no id.
     pub(crate) fn watch(session: u64) -> Self {
         Self { session, id: SessionAnswer::WATCH }
     }

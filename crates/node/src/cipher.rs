@@ -1,6 +1,6 @@
 //! Encrypts the frames that members of a private cluster exchange through relays. The operator of a
-//! relay can neither read nor forge them. A repeated frame is recognized by the counter in its
-//! route, or by the challenge that it answers.
+//! relay can neither read nor forge them. A replayed frame is detected by the counter in its route,
+//! or by the challenge that it answers.
 //!
 //! ```text
 //!  0        24                              -16
@@ -39,7 +39,7 @@ impl Cipher {
         Self { aead, salt: derive(b"kvorum nonces 1") }
     }
 
-    /// A frame with this body, encrypted.
+    /// Encrypts a body, and encodes it as a frame.
     pub(crate) fn seal(&self, route: Route, body: &[u8]) -> Vec<u8> {
         let aad = route.encode_to_vec();
         let nonce = self.nonce(&route, &aad, body);
@@ -48,7 +48,7 @@ impl Cipher {
         Frame::Sealed { route, body: &[&nonce, &*sealed].concat() }.encode()
     }
 
-    /// Decrypts the body of a frame, if a member of the cluster has encrypted it.
+    /// Decrypts the body of a frame; `None` if it fails authentication.
     #[must_use]
     pub fn open(&self, route: &Route, sealed: &[u8]) -> Option<Vec<u8>> {
         let (nonce, sealed) = sealed.split_first_chunk::<NONCE_BYTES>()?;
@@ -56,8 +56,8 @@ impl Cipher {
         self.aead.decrypt(&XNonce::from(*nonce), payload).ok()
     }
 
-    /// The nonce of a frame, which is never the same for two different frames. Frames between two
-    /// runs differ by their counter. Hellos have none, and differ by their contents.
+    /// Derives the nonce of a frame, which is unique. Frames between two boots differ in their
+    /// counter. Hellos have no counter, so their body is hashed as well.
     fn nonce(&self, route: &Route, aad: &[u8], body: &[u8]) -> [u8; NONCE_BYTES] {
         let hash = Sha256::new().chain_update(self.salt).chain_update(aad);
         let hash = match route {
@@ -65,7 +65,7 @@ impl Cipher {
             Route::Members { .. } => hash,
         };
         let hash: [u8; 32] = hash.finalize().into();
-        *hash.first_chunk().expect("a hash is longer")
+        *hash.first_chunk().expect("a hash is longer than a nonce")
     }
 }
 
@@ -83,7 +83,7 @@ mod tests {
 
     fn sealed(cipher: &Cipher, route: Route, body: &[u8]) -> Vec<u8> {
         let frame = cipher.seal(route, body);
-        let Ok(Frame::Sealed { body, .. }) = Frame::decode(&frame) else { panic!("it is sealed") };
+        let Ok(Frame::Sealed { body, .. }) = Frame::decode(&frame) else { panic!("not sealed") };
         body.to_vec()
     }
 
@@ -95,7 +95,7 @@ mod tests {
             let body = sealed(&cipher, route.clone(), b"secret");
             assert!(!body.windows(6).any(|part| part == b"secret"));
             assert_eq!(cipher.open(&route, &body).as_deref(), Some(&b"secret"[..]));
-            assert_eq!(Cipher::new(6).open(&route, &body), None, "another cluster's");
+            assert_eq!(Cipher::new(6).open(&route, &body), None, "another key");
             assert_eq!(cipher.open(&self::route(2), &body), None, "another route");
             for at in 0..body.len() {
                 let mut changed = body.clone();

@@ -1,22 +1,21 @@
-//! The time of a member, and which work is due in the next turn.
+//! A member's monotonic time, its timers, and flags for work that is left for the next turn.
 
-/// The times of a member, in milliseconds. If the host's clock is set back, the member's time
-/// continues from its last value.
+/// All times are in milliseconds.
 pub(crate) struct Clock {
     pub(crate) now: u64,
     /// The sum of all steps back of the host's clock.
     pub(crate) stepped_back: u64,
-    /// The time up to which raft has had its ticks.
+    /// The time of raft's last tick.
     pub(crate) ticked: u64,
     /// The time at which to stand for election without waiting for raft's timeout.
     pub(crate) campaign_at: Option<u64>,
-    /// How often this member stood for election at such a time since a leader last committed an
-    /// entry.
+    /// The number of such early campaigns since a leader last committed an entry; it drives the
+    /// backoff.
     pub(crate) campaigns: u32,
     /// The term in which `campaign_at` was set.
     pub(crate) campaign_term: u64,
-    /// The milliseconds that a candidate of that term has to win, from when this member's vote is
-    /// durable.
+    /// The time that another candidate of that term gets to win, counted from when this member's
+    /// vote is durable.
     pub(crate) campaign_pause: u64,
     /// The time at which this member last transferred leadership to a server.
     pub(crate) transferred_at: Option<u64>,
@@ -28,8 +27,8 @@ pub(crate) struct Clock {
     pub(crate) entries_wait: bool,
     /// Whether more writes wait than one turn proposes.
     pub(crate) proposals_wait: bool,
-    /// Whether the last turn has left work for the next one. Then [`Node::poll`](crate::Node::poll)
-    /// returns `None` in between, so that the host can handle other events.
+    /// Whether the last turn has left work for the next one. [`Node::poll`](crate::Node::poll) then
+    /// returns `None` between the turns, so that the host can handle other events.
     pub(crate) rests: bool,
 }
 
@@ -52,10 +51,10 @@ impl Clock {
         }
     }
 
-    /// The member's time when the host's clock shows `shown`. If that steps back, the member's time
-    /// continues from where it was. Otherwise nothing would happen until the clock had caught up.
-    pub(crate) fn at(&mut self, shown: u64) -> u64 {
-        self.stepped_back = self.stepped_back.max(self.now.saturating_sub(shown));
-        shown + self.stepped_back
+    /// Converts the host's time to the member's. If the host's clock steps back, the member's time
+    /// continues from its last value. Otherwise no timer would fire until the clock had caught up.
+    pub(crate) fn at(&mut self, host_now: u64) -> u64 {
+        self.stepped_back = self.stepped_back.max(self.now.saturating_sub(host_now));
+        host_now + self.stepped_back
     }
 }

@@ -18,10 +18,10 @@ pub(crate) struct Command {
     /// The user of the request, if permissions were checked when it was proposed.
     #[prost(message, optional, tag = "3")]
     pub(crate) who: Option<AuthInfo>,
-    /// A directory that becomes a member; set instead of a request.
+    /// Binds a data directory to a member; set instead of a request.
     #[prost(message, optional, tag = "5")]
     pub(crate) claim: Option<Claim>,
-    /// A decision of the leader about a member; set instead of a request.
+    /// Changes a member's vote or guest status; set instead of a request.
     #[prost(message, optional, tag = "6")]
     pub(crate) standing: Option<Standing>,
 }

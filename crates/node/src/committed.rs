@@ -18,7 +18,7 @@ use crate::request_id::RequestId;
 pub(crate) struct Committed {
     /// The entries, in order.
     pub(crate) entries: VecDeque<Entry>,
-    /// The command before them, if it is partly applied.
+    /// The partly applied command that precedes `entries`, if any.
     pub(crate) under_way: Option<Applying>,
 }
 
@@ -26,7 +26,7 @@ pub(crate) struct Committed {
 pub(crate) struct Applying {
     pub(crate) position: LogPosition,
     pub(crate) id: RequestId,
-    /// The revision of a physical compaction, which is answered once everything is deleted.
+    /// The revision of a physical compaction, which is answered only after its purge.
     pub(crate) purges: Option<i64>,
     /// The lease that the command revokes.
     pub(crate) revokes: Option<i64>,
@@ -36,7 +36,7 @@ pub(crate) struct Applying {
 /// The progress of a command.
 pub(crate) enum Work {
     Done(Result<Response>),
-    /// The permissions for the keys of its leases are checked first.
+    /// The user's permissions for the keys of the request's leases are being checked.
     Check(LeaseKeys, Request),
     /// A write that may take several turns.
     Write(WriteTxn),
@@ -48,17 +48,17 @@ impl Committed {
     }
 }
 
-/// The command in a committed entry, if it has one.
+/// Decodes the command in a committed entry, if it has one.
 pub(crate) fn command_of(entry: &Entry) -> Result<Option<Command>, String> {
-    let unknown = || format!("entry {} holds what this version does not know", entry.index);
+    let unknown = || format!("entry {} has a command that is unknown to this version", entry.index);
     if entry.entry_type() == EntryType::EntryConfChange {
-        // raft's change holds the command that says what changes.
+        // The context of raft's `ConfChange` carries the command.
         let change = ConfChange::decode(&*entry.data).map_err(|error| error.to_string())?;
         let command = Command::decode(&*change.context).map_err(|error| error.to_string())?;
-        let known = command.claim.is_some()
+        let is_known = command.claim.is_some()
             || command.standing.is_some()
             || command.request.changes_members();
-        return if known { Ok(Some(command)) } else { Err(unknown()) };
+        return if is_known { Ok(Some(command)) } else { Err(unknown()) };
     }
     match (entry.entry_type(), entry.data.is_empty()) {
         (EntryType::EntryNormal, true) => Ok(None),

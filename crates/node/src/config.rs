@@ -18,7 +18,7 @@ pub type LinkId = u32;
 /// form one cluster.
 pub const DEFAULT_TOKEN: &str = "etcd-cluster";
 
-/// The kind of the other end of a link.
+/// What the other end of a link is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkKind {
     /// A relay, which reports the members that are reachable behind it.
@@ -39,7 +39,6 @@ pub struct Urls {
 }
 
 impl Urls {
-    /// No addresses.
     pub(crate) fn none() -> &'static Self {
         static NONE: Urls = Urls { peer: Vec::new(), client: Vec::new() };
         &NONE
@@ -54,22 +53,22 @@ pub struct Config {
     /// The token that distinguishes clusters with the same name and members.
     pub token: String,
     /// The key that makes a new cluster private: its members encrypt the frames that they exchange
-    /// behind relays, and answer no clients there. A member that joins such a cluster needs its
-    /// key.
+    /// through relays, and serve no clients through relays. A member that joins such a cluster
+    /// needs the key.
     pub cluster_key: Option<u128>,
     /// This member's name, one of `initial`.
     pub name: String,
-    /// The name that is shown to users, if it is another one; empty otherwise.
+    /// The display name, if it differs from `name`; empty otherwise.
     pub shown_name: String,
-    /// The names of the members that form the cluster. The first by order proposes the list.
+    /// The names of the initial members. The first in sort order proposes the list of members.
     pub initial: Vec<String>,
     /// The names in `initial` of the members that do not vote.
     pub learners: Vec<String>,
-    /// How this member takes part in changes of the members.
+    /// Settings for joining the cluster, and for membership changes.
     pub changes: Changes,
-    /// The number of this directory if it turns out to be empty. The host draws it at random.
+    /// The id for the data directory, used if it is empty. The host draws it at random.
     pub incarnation: Incarnation,
-    /// The number of this run. The host draws it at random.
+    /// The nonce of this boot. The host draws it at random.
     pub nonce: u64,
     /// The seed of all other random numbers. The same seed and inputs give the same outputs.
     pub seed: u64,
@@ -77,23 +76,23 @@ pub struct Config {
     pub level: u32,
     /// The build of the page that this member runs in; empty elsewhere.
     pub build: String,
-    /// The addresses of the members by name, as far as the host knows them. They are only shown.
+    /// The URLs of the members by name, as far as the host has them. They are only informational.
     pub urls: LiteMap<String, Urls>,
     /// Settings for the logins of users.
     pub logins: Logins,
-    /// Intervals of time.
+    /// Raft's timeouts, and the interval of progress notifications.
     pub timing: Timing,
     /// Limits for memory, log and store.
     pub limits: StorageLimits,
 }
 
-/// How a member takes part in changes of the members.
+/// Settings for joining the cluster, and for membership changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Changes {
-    /// Whether it joins a running cluster if its directory is empty, and never forms one
+    /// Whether a member with an empty directory joins a running cluster, and never forms one
     /// (`--initial-cluster-state existing`).
     pub joins: bool,
-    /// The key of the invitation by which it joins, if it has one.
+    /// The key of the invitation by which the member joins, if any.
     pub invitation: Option<u128>,
     /// Whether a member that joins by invitation is permanent, as a server is, or a guest, which
     /// may leave at any time.
@@ -101,11 +100,11 @@ pub struct Changes {
     /// Whether a guest is removed from the cluster when it leaves, because its data ends with its
     /// process.
     pub gives_up_place: bool,
-    /// Whether it refuses, as a leader, changes that could cost the cluster its majority
+    /// Whether the member, as the leader, rejects changes that could lose the quorum
     /// (`--strict-reconfig-check`).
     pub strict: bool,
-    /// Whether it begins a new cluster with the data in its directory: all other members are
-    /// removed (`--force-new-cluster`).
+    /// Whether the member starts a new cluster from its data directory, and removes all other
+    /// members (`--force-new-cluster`).
     pub alone: bool,
     /// Cap on learners when a client of this member adds one (`--max-learners`).
     pub max_learners: u32,
@@ -129,15 +128,15 @@ impl Default for Changes {
 /// Settings for the logins of users.
 #[derive(Clone)]
 pub struct Logins {
-    /// The secret from which tokens and the salt of passwords are derived. The host draws it at
-    /// random for this run, and tells it to nobody.
+    /// The seed for tokens and password salts. The host draws it at random for each boot, and keeps
+    /// it secret.
     pub secret: u128,
     /// The cost of bcrypt for a new password (`--bcrypt-cost`). Each step doubles the time.
     pub bcrypt_cost: u32,
-    /// The milliseconds without use after which a token is invalid (`--auth-token-ttl`).
+    /// The idle time after which a token expires, in milliseconds (`--auth-token-ttl`).
     pub token_ms: u64,
-    /// Makes tokens that contain their user (`--auth-token=jwt,…`), instead of those that members
-    /// remember.
+    /// Signs tokens that contain their user (`--auth-token=jwt,…`). Without it, members store
+    /// simple tokens.
     pub signed: Option<Arc<dyn SignedTokens>>,
 }
 
@@ -159,15 +158,15 @@ impl fmt::Debug for Logins {
 /// Limits for memory, log and store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StorageLimits {
-    /// A flush is due after this many changes in memory, …
+    /// The number of changes in memory that triggers a flush.
     pub flush_rows: usize,
-    /// … after this many bytes of changes, …
+    /// The bytes of changes in memory that trigger a flush.
     pub flush_bytes: usize,
-    /// … or after this many log entries (`--snapshot-count`).
+    /// The number of applied entries that triggers a flush (`--snapshot-count`).
     pub flush_entries: u64,
-    /// The log keeps at most this many entries for followers besides those that the base lacks, …
+    /// The number of entries that the log retains for slow followers, besides the unflushed ones.
     pub keep_entries: u64,
-    /// … and at most this many bytes of them.
+    /// The maximum bytes of those retained entries.
     pub keep_bytes: usize,
     /// The size above which the store's file is copied to a new one if most of it is free pages.
     pub rewrite_bytes: u64,
@@ -175,13 +174,13 @@ pub struct StorageLimits {
     pub quota_bytes: u64,
     /// The most keys that a large read visits in one turn.
     pub read_keys: usize,
-    /// The most entries that are applied, and keys that they visit, in one turn.
+    /// The most entries applied, and the most keys that they visit, in one turn.
     pub apply_entries: usize,
     /// The most rows that watches get, or read from history, in one turn.
     pub watch_rows: usize,
-    /// The most bytes of uncommitted writes that need space in a leader's log. Small puts that
-    /// share a sync stay far below. Large ones reach it, and the next ones wait for the next sync.
-    /// A follower forwards as many bytes before it waits for answers.
+    /// The most bytes of uncommitted writes that need space in a leader's log. Only large puts
+    /// reach it; later writes then wait for the next sync. It also limits the bytes that a follower
+    /// forwards before it waits for answers.
     pub log_bytes: usize,
     /// Bytes of a snapshot in one frame, approximately. A larger row is sent whole.
     pub piece_bytes: usize,
@@ -223,7 +222,7 @@ impl StorageLimits {
         apply_entries: 1000,
         watch_rows: 10_000,
         log_bytes: LOG_BYTES,
-        // A single call reads two pieces or writes one, and must not delay other work.
+        // One call reads two pieces or writes one, and blocks the Worker's only thread.
         piece_bytes: api::limits::SNAPSHOT_PIECE_BYTES / 4,
         requests: RequestLimits::DEFAULT,
     };
@@ -239,15 +238,15 @@ impl StorageLimits {
         api::limits::VOTERS * (self.log_bytes + REQUEST_BYTES_MAX + REQUEST_OVERHEAD_BYTES)
     }
 
-    /// The free bytes that a write must leave in the log. Writes that need space leave more, for
-    /// deletions, compactions and alarms. Those leave some for raft's own records.
+    /// The free bytes that a write must leave on the log's disk. Writes that need space leave a
+    /// margin for deletions, compactions and alarms, which leave a smaller one for raft's own
+    /// records.
     pub(crate) const fn kept_bytes(&self, needs_space: bool) -> usize {
         if needs_space { self.log_bytes / 6 } else { self.log_bytes / 24 }
     }
 
-    /// The bytes that the log keeps in reserve on disk. They hold the writes that may be in flight
-    /// when the disk gets full, the largest request after them, and twice the bytes that must then
-    /// be left.
+    /// The disk space that the log reserves: enough for the writes in flight when the disk gets
+    /// full, one request of the maximum size, and twice the margin that a put must leave.
     #[must_use]
     pub const fn log_reserve_bytes(&self) -> u64 {
         let largest = self.requests.bytes + REQUEST_OVERHEAD_BYTES;
@@ -288,8 +287,8 @@ impl Timing {
         usize::try_from(self.election_ms / self.heartbeat_ms.max(1)).unwrap_or(10).max(10)
     }
 
-    /// A random pause before this member stands for election, between `low` and `high` thousandths
-    /// of the election timeout. With a long timeout, votes take long as well.
+    /// A random delay before a campaign, between `low` and `high` thousandths of the election
+    /// timeout. It scales with the timeout, because a long timeout means that votes are slow.
     pub(crate) fn pause(&self, seed: &mut Seed, low: u64, high: u64) -> u64 {
         let part = |thousandths: u64| thousandths * self.election_ms / 1000;
         seed.between(part(low), part(high))
@@ -300,7 +299,7 @@ impl Timing {
         5000 + 2 * self.election_ms
     }
 
-    /// The time after which the leader is asked again for the index of a read, as in etcd.
+    /// The time after which a ReadIndex request is retried, as in etcd.
     pub(crate) fn read_retry_ms(&self) -> u64 {
         500
     }
@@ -328,7 +327,7 @@ pub enum StartError {
         /// The cluster in the configuration.
         wanted_cluster: String,
     },
-    /// The cluster has a level that this build does not know.
+    /// The cluster's level is above this build's.
     #[error(
         "this cluster has reached level {agreed}, and this version knows only what belongs to \
          level {known}: run the version that the other members run, or a newer one"
@@ -348,28 +347,28 @@ pub enum StartError {
     OldFormat,
     /// The log contradicts itself.
     #[error(
-        "the log cannot be right: {0}; restore this member's directory, or remove it and \
-             let the others tell what can be done"
+        "the log is inconsistent: {0}; restore this member's directory, or delete it and \
+             start the member again for further instructions"
     )]
     Corrupt(String),
 }
 
 /// Refuses an invalid configuration, and sorts the names.
 pub(crate) fn check_config(config: &mut Config) -> Result<(), StartError> {
-    let wrong = |text: String| Err(StartError::Config(text));
+    let invalid = |text: String| Err(StartError::Config(text));
     config.initial.sort();
     config.initial.dedup();
     config.nonce = config.nonce.max(1);
     if !config.initial.contains(&config.name) {
-        return wrong(format!("member {:?} is not one of the initial members", config.name));
+        return invalid(format!("member {:?} is not one of the initial members", config.name));
     }
     if config.initial.len() > api::limits::VOTERS {
-        return wrong(format!("a cluster begins with at most {} members", api::limits::VOTERS));
+        return invalid(format!("a cluster begins with at most {} members", api::limits::VOTERS));
     }
     let members = config.initial.iter().map(|name| (name, api::limits::MEMBER_NAME_CHARS));
     for (name, max) in members.chain([(&config.cluster, api::limits::NAME_CHARS)]) {
         if name.is_empty() || name.chars().count() > max {
-            return wrong(format!("the name {name:?} must have 1 to {max} characters"));
+            return invalid(format!("the name {name:?} must have 1 to {max} characters"));
         }
     }
     Ok(())

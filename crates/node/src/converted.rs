@@ -26,29 +26,28 @@ pub struct LogState {
     pub token: String,
     /// The member's name.
     pub name: String,
-    /// The number of the directory.
+    /// The id of the data directory.
     pub incarnation: Incarnation,
     /// The initial members, once the cluster has formed.
     pub formation: Option<Formation>,
-    /// The counter of the oldest run that is remembered.
+    /// The counter of the oldest recorded boot.
     pub first_boot: u64,
-    /// The nonces of the runs from that one on.
+    /// The nonces of all boots, starting with that oldest one.
     pub nonces: Vec<u64>,
     /// raft's hard state, in raft's own protobuf; none before the first term.
     pub hard_state: Option<Bytes>,
     /// The known peers.
     pub peers: Vec<KnownPeer>,
-    /// The store's generation and the last entry that is no longer in the log; `None` while the log
-    /// holds everything.
+    /// The store's generation and the last truncated entry; `None` if there is no store yet.
     pub store: Option<StorePosition>,
 }
 
-/// What a member remembers of a peer.
+/// The persisted record of a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KnownPeer {
     /// The peer's name.
     pub name: String,
-    /// The peer's highest run.
+    /// The peer's highest boot.
     pub boot: Boot,
     /// The last committed index that the peer has acknowledged.
     pub acknowledged: u64,
@@ -91,15 +90,14 @@ impl LogState {
     }
 }
 
-/// A request with its unique id: the member that received it, the nonce of that member's run, and
-/// the number of the request in that run.
+/// A request with its unique id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdentifiedRequest {
     /// The member that received the request.
     pub member: RaftId,
-    /// The nonce of that member's run.
+    /// The nonce of that member's boot.
     pub nonce: u64,
-    /// The request's number in that run.
+    /// The request's number in that boot.
     pub sequence: u64,
     /// A request that changes something.
     pub request: Request,
@@ -109,7 +107,7 @@ pub struct IdentifiedRequest {
 /// no command, and stays as it is.
 ///
 /// # Errors
-/// If `payload` is not an entry of raft, or `read` cannot decode its command.
+/// Fails if `payload` is not a raft entry, or if `read` cannot decode its command.
 pub fn entry(
     payload: &Bytes,
     read: impl FnOnce(&[u8]) -> Result<IdentifiedRequest, String>,

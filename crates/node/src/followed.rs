@@ -1,7 +1,7 @@
-//! The cluster that this cluster follows: a part of the replicated state.
+//! The state of a replica: which cluster it follows. This is part of the replicated state.
 //!
-//! While a cluster follows another one, its store changes only by [`Request::Follow`]. Writes of
-//! clients have to go to the followed cluster, and the server that follows sends them there.
+//! While a cluster follows another one, its store changes only by [`Request::Follow`]. The sidecar
+//! forwards the writes of clients to the followed cluster.
 
 use api::follow::FollowRequest;
 use api::session::Request;
@@ -10,7 +10,7 @@ use api::{Code, Error, Message, Result};
 /// The followed cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct Followed {
-    /// Its id; 0 if this cluster has never followed one.
+    /// The followed cluster's id; 0 if this cluster has never followed one.
     #[prost(uint64, tag = "1")]
     cluster: u64,
     /// Whether this cluster has stopped following it.
@@ -38,12 +38,11 @@ impl Followed {
         (self.cluster != 0).then_some(!self.finished)
     }
 
-    /// Whether a part of the followed cluster's history is missing here.
     pub(crate) fn is_incomplete(self) -> bool {
         self.incomplete
     }
 
-    /// Refuses to read while a part of history is missing.
+    /// Rejects reads while a part of the history is missing.
     pub(crate) fn check_read(self) -> Result<()> {
         match self.incomplete {
             true => Err(Error::Unavailable(format!(
@@ -83,11 +82,11 @@ impl Followed {
         }
     }
 
-    /// Takes note of a part of the followed cluster's history. `is_fresh` says whether this cluster
-    /// has no data yet: otherwise it cannot begin to follow another one.
+    /// Validates and records a part of the followed cluster's history. A cluster can start to
+    /// follow only while it has no data (`is_fresh`).
     pub(crate) fn take(&mut self, part: &FollowRequest, is_fresh: bool) -> Result<()> {
         if self.finished {
-            // The server that follows knows this code, and then takes no more.
+            // The sidecar stops following when it gets this code.
             return Err(Error::Other(
                 Code::Canceled,
                 "kvorum: this cluster has stopped following another one".into(),

@@ -1,5 +1,5 @@
-//! The directory of a new member that continues an etcd: etcd's store, and then etcd's log, entry
-//! by entry.
+//! Builds the data directory of a member that replaces an etcd member, from etcd's database and
+//! etcd's log.
 //!
 //! ```text
 //!  etcd's database     up to entry 120, term 3    ──► the base, and the log's anchor
@@ -35,22 +35,22 @@ use crate::membership::Members;
 use crate::request_id::RequestId;
 use crate::slot;
 
-/// The level with which such a cluster begins, which is the first that supports this. All members
+/// The initial level of a converted cluster: the first level that supports conversion. All members
 /// must use the same one, whatever their builds.
 const LEVEL: u32 = 4;
 
-/// The members of an etcd, and which of them this one was.
+/// The members of an etcd cluster, and which of them is being converted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EtcdCluster {
     /// The cluster's id.
     pub id: u64,
     /// The id of this member.
     pub me: u64,
-    /// All members that have started, including this one. Each name is there once.
+    /// All members that have started, including this one. Names are unique.
     pub members: Vec<EtcdMember>,
 }
 
-/// A member of an etcd.
+/// A member of an etcd cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EtcdMember {
     /// The member's id.
@@ -63,7 +63,7 @@ pub struct EtcdMember {
     pub is_learner: bool,
 }
 
-/// The state in which an etcd has stopped.
+/// The raft state of a stopped etcd member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EtcdState {
     /// Index and term of the last entry that its database holds.
@@ -74,7 +74,7 @@ pub struct EtcdState {
     pub term: u64,
 }
 
-/// An entry of an etcd's log.
+/// An entry of etcd's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EtcdEntry {
     /// The entry's index.
@@ -85,21 +85,21 @@ pub struct EtcdEntry {
     pub command: Option<EtcdCommand>,
 }
 
-/// An operation in an etcd's log.
+/// A command in etcd's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EtcdCommand {
     /// The operation. Passwords are as in etcd's log.
     pub request: Request,
-    /// The user who has sent it; empty without a login.
+    /// The user who sent the request; empty without a login.
     pub user: String,
-    /// The revision of users and roles at which the permissions of that user were checked.
+    /// The auth revision at which the user's permissions were checked.
     pub auth_revision: u64,
 }
 
 impl EtcdCluster {
-    /// The list by which the cluster has formed. The number of a member's directory is derived from
-    /// etcd's ids, so that each member makes the same list, and a copy of a directory is
-    /// distinguished from the original.
+    /// The list of initial members. Each directory's incarnation is derived from etcd's ids, so
+    /// that all members build the same list, and a copy of a directory is distinguished from the
+    /// original.
     fn formation(&self) -> Formation {
         let member = |member: &EtcdMember| InitialMember {
             name: member.name.clone(),
@@ -137,8 +137,8 @@ impl EtcdCluster {
         applied_state.encode_to_vec().into()
     }
 
-    /// The records for the log: etcd's entries after those in its database, and then, in one batch
-    /// with the last of them, the identity of the member.
+    /// The records for the log: etcd's entries that are not in its database, and then the member's
+    /// identity, in one batch with the last entry.
     #[must_use]
     pub fn records(&self, config: &Config, state: EtcdState, log: Vec<EtcdEntry>) -> Vec<Record> {
         let anchor = state.anchor();
@@ -171,7 +171,7 @@ impl EtcdCluster {
         begin.into_iter().chain(entries).chain(end).collect()
     }
 
-    /// An entry in the current format, the same on every member.
+    /// Converts an entry, with the same result on every member.
     fn entry(&self, entry: EtcdEntry, bcrypt_cost: u32) -> Record {
         let EtcdEntry { index, term, command } = entry;
         let data = command.map_or_else(Vec::new, |command| {
@@ -209,7 +209,7 @@ impl EtcdCluster {
         Record::Append { index, payload: entry.encode_to_vec().into() }
     }
 
-    /// The salt of a password, which no other password has.
+    /// Derives a unique salt for the password in an entry.
     fn salt(&self, index: u64, term: u64) -> [u8; 16] {
         let mut hash = Sha256::new();
         [self.id, index, term].iter().for_each(|part| hash.update(part.to_be_bytes()));
@@ -224,8 +224,8 @@ impl EtcdState {
     }
 }
 
-/// Decodes a password's hash, which etcd's log has in base64 once more. An invalid one becomes
-/// empty, which matches no password.
+/// Decodes a password hash, which etcd's log stores in base64. An invalid hash becomes empty, which
+/// matches no password.
 fn from_base64(hash: &str) -> String {
     let hash = STANDARD.decode(hash).ok().and_then(|hash| String::from_utf8(hash).ok());
     hash.unwrap_or_default()

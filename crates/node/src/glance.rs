@@ -37,7 +37,7 @@ pub fn glance(frame: &[u8]) -> Option<FrameSummary> {
 fn kind(message: &[u8]) -> MessageKind {
     let Ok(message) = Message::decode(message) else { return MessageKind::Other };
     match message.msg_type() {
-        // Without entries it only contains the leader's commit index.
+        // An append without entries only carries the leader's commit index.
         MessageType::MsgAppend if message.entries.is_empty() => MessageKind::Heartbeat,
         MessageType::MsgAppend => MessageKind::Append,
         MessageType::MsgAppendResponse => MessageKind::AppendAnswer,

@@ -1,5 +1,6 @@
-//! Handshakes between members, by messages called hellos. They form the cluster, and detect a
-//! member whose directory was wiped, copied or rolled back. [`Hello`] shows the exchange.
+//! Handshakes between members, which *greet* each other with [`Hello`] messages. Handshakes form
+//! the cluster, and detect a member whose data directory was wiped, copied or rolled back. A member
+//! is *formed* once its directory holds the *list* of initial members.
 //!
 //! ```text
 //!  peer \ me       │ unformed                       │ formed
@@ -9,9 +10,8 @@
 //!  formed          │ answer; it sends the list      │ check boots and log; accept
 //! ```
 //!
-//! An unformed peer that was added later, or that shows the key of an invitation, is not in the
-//! list. The leader proposes its directory as a member, and once that is committed the peer is
-//! admitted.
+//! An unformed peer that was added later, or that presents an invitation, is not in the list. The
+//! leader proposes a [`Claim`] for it, and the peer is admitted once that is committed.
 
 mod admission;
 
@@ -28,43 +28,31 @@ use crate::identity::Identity;
 use crate::membership::{Claim, ClusterMember, Members, Rules, full, relay_url};
 use crate::peers::{Handshake, Path, Peer, Peers};
 
-/// The time after which an unanswered hello is sent again. It doubles each time …
+/// The delay before an unanswered hello is retried.
 const RETRY_MS: u64 = 300;
 
-/// … up to this number of times. A peer that has refused this member never answers. With a longer
-/// pause the handshake would be late when a link works again.
+/// The number of times that the retry delay doubles. A peer that has refused this member never
+/// answers, but a longer delay would slow down the handshake when a link recovers.
 const RETRY_BACKOFF_STEPS: u32 = 3;
 
-/// The most addresses of one member that are kept. A longer list is ignored.
-const URLS: usize = 16;
+/// The most client URLs that are kept for a peer. A longer list is ignored.
+const MAX_URLS: usize = 16;
 
 /// An action for the node after a hello.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Action {
     /// Send this frame.
     Send(LinkId, Vec<u8>),
-    /// Sync this record, then accept the peer's run and greet it.
-    RecordBoot {
-        /// The peer.
-        name: String,
-        /// The peer's run.
-        boot: Boot,
-        /// The record to sync.
-        record: Record,
-    },
-    /// Accept a peer whose run is recorded already, and greet it.
-    Accept {
-        /// The peer.
-        name: String,
-        /// The peer's run.
-        boot: Boot,
-    },
+    /// Sync this record, then accept the peer's boot and greet it.
+    RecordBoot { name: String, boot: Boot, record: Record },
+    /// Accept a peer whose boot is recorded already, and greet it.
+    Accept { name: String, boot: Boot },
     /// Sync this list, then start raft. If this member has decided the list, it then sends it to
     /// the others.
     Form(Formation),
     /// Propose a peer's directory as a member, if this member leads.
     Claim(Claim),
-    /// Remove a guest that is not connected, because another member needs its place.
+    /// Remove a disconnected guest, because the cluster is full and another member wants to join.
     RemoveGuest(RaftId),
     /// This member is refused, for this reason.
     Refused(String),
@@ -76,21 +64,21 @@ pub(crate) struct Greeting<'a> {
     pub(crate) cluster: &'a str,
     pub(crate) token: &'a str,
     pub(crate) key: Option<u128>,
-    /// All initial names, in order.
+    /// The names of the initial members, sorted.
     pub(crate) initial: &'a [String],
     /// This member's URLs.
     pub(crate) urls: &'a Urls,
-    /// All members' peer URLs, as far as the host knows them.
+    /// The URLs of all members, from the configuration.
     pub(crate) known_urls: &'a LiteMap<String, Urls>,
     /// Whether this member leads.
     pub(crate) leads: bool,
     /// Whether this member joins a cluster, and never forms one.
     pub(crate) joins: bool,
-    /// The key of the invitation that this member follows.
+    /// The key of the invitation by which this member joins.
     pub(crate) invitation: Option<u128>,
-    /// Whether this member is permanent, and no guest.
+    /// Whether this member is permanent, and not a guest.
     pub(crate) is_permanent: bool,
-    /// The name that is shown to users, if it is another one.
+    /// The display name, if it differs from the member's name.
     pub(crate) shown_name: &'a str,
     pub(crate) members: &'a Members,
     pub(crate) rules: Rules,
@@ -102,8 +90,8 @@ pub(crate) struct Greeting<'a> {
 }
 
 impl Greeting<'_> {
-    /// Handles a run of a peer that is reachable by this link. A member that was refused greets
-    /// nobody.
+    /// Starts a handshake with a peer that has become reachable by this link. A refused member
+    /// starts none.
     pub(crate) fn present(
         &mut self,
         link: LinkId,
@@ -123,7 +111,7 @@ impl Greeting<'_> {
             .flatten()
     }
 
-    /// Sends a hello to one run of a peer, by one link.
+    /// Sends a hello to one boot of a peer, by one link.
     pub(crate) fn greet(&mut self, name: &str, (boot, link): Path) -> Option<Action> {
         let answer = |asked: Option<(u64, u64)>, identity: &Identity| {
             asked
@@ -138,12 +126,12 @@ impl Greeting<'_> {
         handshake.greeted_at = self.now;
         let seen = self.identity.known_boot(name, handshake.identity.formed.map(|(_, id)| id)).boot;
         let (asked, incarnation) = (handshake.asked, self.identity.incarnation());
-        let shown = |key: u128| {
+        let invitation_proof = |key: u128| {
             let proof = |(challenge, _)| {
                 Invitation::proof(&key.to_be_bytes(), challenge, incarnation).to_vec()
             };
-            // Without a challenge it cannot prove anything yet, and only reports that it has an
-            // invitation.
+            // Before the peer has sent a challenge there is no proof. A zero byte only signals that
+            // this member has an invitation.
             asked.map_or_else(|| vec![0], proof)
         };
         let hello = Hello {
@@ -154,7 +142,7 @@ impl Greeting<'_> {
             client_urls: self.urls.client.clone(),
             peer_urls: self.urls.peer.clone(),
             joins,
-            invitation: invitation.map_or_else(Vec::new, shown),
+            invitation: invitation.map_or_else(Vec::new, invitation_proof),
             is_permanent: self.is_permanent,
             shown_name: self.shown_name.to_owned(),
             last_index: self.last_index,
@@ -169,21 +157,22 @@ impl Greeting<'_> {
         Some(self.send(link, name, &PeerBody::Hello(hello)))
     }
 
-    /// Repeats the hellos that were not answered for a while.
+    /// Retries the hellos whose answer is overdue.
     pub(crate) fn retry(&mut self) -> Vec<Action> {
-        let pause = |handshake: &Handshake| RETRY_MS << handshake.tries.min(RETRY_BACKOFF_STEPS);
-        let late = |handshake: &Handshake| handshake.greeted_at + pause(handshake) <= self.now;
+        let backoff =
+            |handshake: &Handshake| RETRY_MS << handshake.retries.min(RETRY_BACKOFF_STEPS);
+        let is_due = |handshake: &Handshake| handshake.greeted_at + backoff(handshake) <= self.now;
         let mut due = Vec::new();
         for (name, peer) in &self.peers.by_name {
             let active = peer.active.as_ref().filter(|p| p.accepts_us).map(|p| p.boot);
-            let is_done = |(boot, _): &Path, m: &Handshake| Some(*boot) == active && m.answered;
-            let open = peer.handshakes.iter().filter(|(path, m)| !is_done(path, m) && late(m));
+            let is_done = |(boot, _): &Path, h: &Handshake| Some(*boot) == active && h.answered;
+            let open = peer.handshakes.iter().filter(|(path, h)| !is_done(path, h) && is_due(h));
             due.extend(open.map(|(path, _)| (name.clone(), *path)));
         }
         for (name, path) in &due {
             let peer = self.peers.by_name.get_mut(name);
             if let Some(handshake) = peer.and_then(|peer| peer.handshakes.get_mut(path)) {
-                handshake.tries += 1;
+                handshake.retries += 1;
             }
         }
         due.into_iter().filter_map(|(name, path)| self.greet(&name, path)).collect()
@@ -204,8 +193,8 @@ impl Greeting<'_> {
         if !self.peers.by_name.contains_key(name) {
             return Vec::new();
         }
-        let token = hello.token == self.token || hello.joins || self.is_joining();
-        if hello.cluster_name != self.cluster || !token {
+        let token_matches = hello.token == self.token || hello.joins || self.is_joining();
+        if hello.cluster_name != self.cluster || !token_matches {
             // If neither member belongs to a cluster, either of them may be misconfigured.
             if self.identity.formation().is_none() {
                 return Vec::new();
@@ -219,7 +208,7 @@ impl Greeting<'_> {
         match (hello.me.formed, self.identity.formation().is_some()) {
             (None, false) => self.both_unformed(link, hello),
             (Some(_), false) => self.record_hello(link, hello, false).into_iter().collect(),
-            (None, true) => self.unformed(link, hello).into_iter().collect(),
+            (None, true) => self.handle_unformed_peer(link, hello).into_iter().collect(),
             (Some(_), true) => self.both_formed(link, hello),
         }
     }
@@ -228,11 +217,11 @@ impl Greeting<'_> {
         self.joins && self.identity.formation().is_none()
     }
 
-    /// Handles the hello of an unformed peer to this formed member.
-    fn unformed(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
+    /// Handles the hello of an unformed peer, when this member is formed.
+    fn handle_unformed_peer(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
         let MemberIdentity { name, incarnation, boot, .. } = &hello.me;
         let is_initial =
-            |list: &Formation| list.members.iter().any(|m| m.incarnation == *incarnation);
+            |list: &Formation| list.members.iter().any(|member| member.incarnation == *incarnation);
         if let Some(entry) = self.members.of_directory(*incarnation).map(|entry| entry.id)
             && !self.identity.formation().is_some_and(is_initial)
         {
@@ -244,7 +233,7 @@ impl Greeting<'_> {
             return Some(Action::Claim(claim));
         }
         if !hello.invitation.is_empty() {
-            return self.invited(link, hello);
+            return self.handle_invited(link, hello);
         }
         let absent = self.identity.formation().map_or(&[][..], |list| &list.absent);
         let is_expected = absent.iter().any(|initial| initial.name == *name);
@@ -252,7 +241,7 @@ impl Greeting<'_> {
             self.peers.forget(name, (*boot, link));
             return self.send_list(link, name);
         }
-        // The peer may still be added. Only the leader knows for certain that the name is taken.
+        // The peer may still be added. Only the leader's state is current enough to refuse it.
         let taken = self.members.iter().find(|member| self.leads && member.name == *name)?;
         let reason = format!(
             "the place of member {name} belongs to another data directory; remove the old member \
@@ -262,9 +251,9 @@ impl Greeting<'_> {
         Some(self.refuse(link, &hello.me, &reason))
     }
 
-    /// Handles a directory that shows the key of an invitation. Only the leader knows for certain
-    /// which invitations are valid.
-    fn invited(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
+    /// Handles a peer that presents an invitation. Only the leader does, because other members may
+    /// have a stale list of invitations.
+    fn handle_invited(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
         let MemberIdentity { name, incarnation, boot, .. } = &hello.me;
         let (cluster, _) = self.identity.formed().filter(|_| self.leads)?;
         let path = (*boot, link);
@@ -272,15 +261,15 @@ impl Greeting<'_> {
         if hello.answer.is_none_or(|answer| answer.challenge != challenge) {
             return self.greet(name, path);
         }
-        let is_shown = |open: &&Invitation| {
-            Invitation::proof(&open.key, challenge, *incarnation)[..] == hello.invitation[..]
+        let is_presented = |invitation: &&Invitation| {
+            Invitation::proof(&invitation.key, challenge, *incarnation)[..] == hello.invitation[..]
         };
-        let reason = match self.members.invitations().iter().find(is_shown) {
+        let reason = match self.members.invitations().iter().find(is_presented) {
             None => "the invitation was taken back or used up, or its time is over; ask for a new \
                      one"
             .into(),
             Some(_) if self.members.iter().any(|member| member.name == *name) => {
-                format!("the cluster has a member {name} already; come by another name")
+                format!("the cluster has a member {name} already; join with another name")
             }
             Some(_) if self.members.iter().count() >= limits::MEMBERS => {
                 match self.longest_disconnected() {
@@ -308,19 +297,20 @@ impl Greeting<'_> {
 
     /// The guest that is not connected and has acknowledged the least of the log, if there is one.
     fn longest_disconnected(&self) -> Option<RaftId> {
-        let is_away = |member: &&ClusterMember| {
+        let is_disconnected = |member: &&ClusterMember| {
             let peer = self.peers.by_name.get(&member.name);
             self.rules.is_guest(member) && !peer.is_some_and(Peer::is_up)
         };
-        let seen = |member: &&ClusterMember| {
+        let acknowledged = |member: &&ClusterMember| {
             self.identity.known_boot(&member.name, Some(member.id)).acknowledged
         };
         let me = self.identity.name();
-        let guests = self.members.iter().filter(|member| member.name != me && is_away(member));
-        guests.min_by_key(seen).map(|guest| guest.id)
+        let guests =
+            self.members.iter().filter(|member| member.name != me && is_disconnected(member));
+        guests.min_by_key(acknowledged).map(|guest| guest.id)
     }
 
-    /// Tells a directory that it was admitted.
+    /// Notifies a peer that it was admitted as the member `id`.
     pub(crate) fn send_admission(&self, link: LinkId, name: &str, id: RaftId) -> Option<Action> {
         let formation = self.identity.formation()?.clone();
         Some(self.send(link, name, &PeerBody::Admitted { member: id.0, formation }))
@@ -332,7 +322,7 @@ impl Greeting<'_> {
             return None;
         }
         let mut listed: Vec<&String> =
-            formation.members.iter().chain(&formation.absent).map(|it| &it.name).collect();
+            formation.members.iter().chain(&formation.absent).map(|member| &member.name).collect();
         listed.sort();
         if !listed.iter().copied().eq(self.initial) {
             return Some(Action::Refused(format!(
@@ -341,7 +331,7 @@ impl Greeting<'_> {
                 self.initial
             )));
         }
-        // A member that was absent gets its place from the leader.
+        // A member that was absent is not listed: the leader admits it later.
         let listed = formation.member(self.identity.name())?;
         if listed.incarnation == self.identity.incarnation() {
             return Some(Action::Form(formation.clone()));
@@ -356,7 +346,7 @@ impl Greeting<'_> {
         )))
     }
 
-    /// The initial members that have not reported that they are here and unformed.
+    /// The initial members that have not yet greeted this member as unformed peers.
     pub(crate) fn awaited(&self) -> Vec<String> {
         if self.joins {
             return Vec::new();
@@ -365,8 +355,8 @@ impl Greeting<'_> {
         others.filter(|(_, p)| p.unformed().is_none()).map(|(name, _)| name.clone()).collect()
     }
 
-    /// Decides the list alone, if this member may: it is the only initial member, or it is the
-    /// first by name, all others are here, and some build has no ballots.
+    /// Decides the list without a ballot, if this member may: it is the only initial member, or it
+    /// is the first by name, all others are connected, and some build does not support ballots.
     pub(crate) fn decide(&self) -> Option<Formation> {
         let is_first = self.initial.first()?.as_str() == self.identity.name();
         if self.identity.formation().is_some() || self.joins || !is_first {
@@ -418,7 +408,7 @@ impl Greeting<'_> {
         actions
     }
 
-    /// Records the contents of a hello, and greets back if the peer needs it.
+    /// Records a hello while this member is unformed, and greets back if the peer needs it.
     fn record_hello(&mut self, link: LinkId, hello: &Hello, unformed: bool) -> Option<Action> {
         let path = (hello.me.boot, link);
         let peer = self.peers.by_name.get_mut(&hello.me.name)?;
@@ -430,9 +420,9 @@ impl Greeting<'_> {
         handshake.unformed = unformed && answered && !hello.joins;
         handshake.level = hello.level;
         if unformed && answered {
-            // Other directories with this name no longer count.
-            let mine = hello.me.incarnation;
-            peer.handshakes.retain(|_, m| m.identity.incarnation == mine || !m.unformed);
+            // Drop the unformed handshakes of other directories with the same name.
+            let incarnation = hello.me.incarnation;
+            peer.handshakes.retain(|_, h| h.identity.incarnation == incarnation || !h.unformed);
         }
         (is_new || !answered).then(|| self.greet(&hello.me.name, path)).flatten()
     }
@@ -443,7 +433,7 @@ impl Greeting<'_> {
             return vec![self.refuse(link, &hello.me, &reason)];
         }
         let Some(peer) = self.peers.by_name.get_mut(&name) else { return Vec::new() };
-        if hello.client_urls.len() <= URLS {
+        if hello.client_urls.len() <= MAX_URLS {
             peer.client_urls.clone_from(&hello.client_urls);
         }
         if hello.shown_name.chars().count() <= limits::MEMBER_NAME_CHARS {
@@ -461,17 +451,17 @@ impl Greeting<'_> {
         handshake.level = hello.level;
         if let Some(active) = peer.active.as_mut().filter(|_| accepted) {
             active.accepts_us |= handshake.accepts_us;
-            // The active run may use another link by now.
+            // The active boot may use another link by now.
             peer.follow(link);
         }
         if answered && !accepted {
-            if let Err(reason) = self.prove(hello) {
+            if let Err(reason) = self.verify_proof(hello) {
                 return vec![self.refuse(link, &hello.me, &reason)];
             }
             let member = hello.me.formed.map(|(_, id)| id);
             return vec![self.accept_boot(&name, member, boot)];
         }
-        // Both sides answer until each knows that the handshake is complete.
+        // Both sides keep sending hellos until each has confirmed the handshake.
         match is_new || !answered || !accepts_us || !hello.sure {
             true => self.greet(&name, (boot, link)).into_iter().collect(),
             false => Vec::new(),
@@ -487,7 +477,7 @@ impl Greeting<'_> {
         Action::RecordBoot { name, boot, record }
     }
 
-    /// Checks a hello as far as possible before the challenge is answered.
+    /// Runs the checks of a hello that need no answer to the challenge.
     fn check(&self, hello: &Hello) -> Result<(), String> {
         let me = &hello.me;
         let (Some(list), Some((cluster, raft))) = (self.identity.formation(), me.formed) else {
@@ -500,8 +490,8 @@ impl Greeting<'_> {
                 list.cluster_id()
             ));
         }
-        // An unknown or not yet started member may have joined or started after this member's log
-        // ends.
+        // The incarnation is unknown if the peer joined or started after this member's last applied
+        // entry.
         let known = self.members.get(raft).and_then(|known| known.incarnation);
         if known.is_some_and(|known| known != me.incarnation) {
             return Err("the cluster formed with other data of this member".into());
@@ -520,11 +510,11 @@ impl Greeting<'_> {
         Ok(())
     }
 
-    /// Checks a hello that answers the challenge.
-    fn prove(&self, hello: &Hello) -> Result<(), String> {
+    /// Verifies the proof in a hello that answers the challenge.
+    fn verify_proof(&self, hello: &Hello) -> Result<(), String> {
         let member = hello.me.formed.map(|(_, id)| id);
         let seen = self.identity.known_boot(&hello.me.name, member);
-        // This run has proven its identity before. A second answer may be to an older challenge.
+        // This boot has proven its identity before. A second answer may be to an older challenge.
         if hello.me.boot == seen.boot {
             return Ok(());
         }
@@ -542,20 +532,20 @@ impl Greeting<'_> {
         Ok(())
     }
 
-    fn refuse(&mut self, link: LinkId, who: &MemberIdentity, reason: &str) -> Action {
-        self.peers.forget(&who.name, (who.boot, link));
+    fn refuse(&mut self, link: LinkId, peer: &MemberIdentity, reason: &str) -> Action {
+        self.peers.forget(&peer.name, (peer.boot, link));
         let reason = format!("member {} refuses it: {reason}", self.identity.name());
-        self.reject(link, who, reason, false)
+        self.reject(link, peer, reason, false)
     }
 
-    /// Tells a removed member that it was removed.
-    pub(crate) fn part_with(&self, link: LinkId, who: &MemberIdentity) -> Action {
+    /// Notifies a peer that it was removed from the cluster.
+    pub(crate) fn part_with(&self, link: LinkId, peer: &MemberIdentity) -> Action {
         let cluster = self.identity.formed().map_or(ClusterId(0), |(cluster, _)| cluster);
-        self.reject(link, who, removed(cluster), true)
+        self.reject(link, peer, removed(cluster), true)
     }
 
-    fn reject(&self, link: LinkId, who: &MemberIdentity, reason: String, removed: bool) -> Action {
-        let MemberIdentity { name, incarnation, boot, .. } = who;
+    fn reject(&self, link: LinkId, peer: &MemberIdentity, reason: String, removed: bool) -> Action {
+        let MemberIdentity { name, incarnation, boot, .. } = peer;
         let (incarnation, boot) = (*incarnation, *boot);
         self.send(link, name, &PeerBody::Refused { incarnation, boot, reason, removed })
     }
@@ -568,7 +558,7 @@ impl Greeting<'_> {
     }
 }
 
-/// The text that a removed member reports.
+/// The message for a removed member.
 pub(crate) fn removed(cluster: ClusterId) -> String {
     format!(
         "the member has been permanently removed from cluster {cluster}. To come back it needs an \
@@ -580,7 +570,7 @@ fn copied_directory() -> String {
     "its directory is a copy or an older state of one that has run since; use that one".into()
 }
 
-/// Whether a refusal is meant for this run.
+/// Whether a refusal is meant for this boot.
 pub(crate) fn is_for(identity: &Identity, incarnation: Incarnation, boot: Boot) -> bool {
     identity.incarnation() == incarnation && identity.boot() == boot
 }

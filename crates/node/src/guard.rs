@@ -11,7 +11,7 @@ use crate::log::RaftLog;
 pub(crate) struct Guard<'a> {
     /// This member.
     pub(crate) id: u64,
-    /// The member whose frame the message came in.
+    /// The sender of the frame that carried the message.
     pub(crate) sender: u64,
     /// This member's term.
     pub(crate) term: u64,
@@ -19,21 +19,20 @@ pub(crate) struct Guard<'a> {
     pub(crate) log: &'a Log<RaftLog>,
 }
 
-/// The largest plausible difference of terms. Terms grow by one with each election, so a larger
-/// jump is an invalid message, which would also bring the counter near its end.
-const TERM_JUMP: u64 = 1 << 40;
+/// The largest plausible jump of the term. Terms grow by one with each election, so a larger jump
+/// is invalid, and would also risk an overflow.
+const MAX_TERM_JUMP: u64 = 1 << 40;
 
 impl Guard<'_> {
-    /// Checks a message. An error says why raft must not get it.
+    /// Validates a message.
     pub(crate) fn check(&self, message: &Message) -> Result<(), &'static str> {
-        self.check_ends(message)?;
+        self.check_header(message)?;
         self.check_kind(message)
     }
 
-    /// Checks the offer of a snapshot, whose data is sent outside of raft. An error says why it
-    /// must not be requested.
+    /// Validates the offer of a snapshot, whose data is sent outside of raft.
     pub(crate) fn check_offer(&self, message: &Message) -> Result<(), &'static str> {
-        self.check_ends(message)?;
+        self.check_header(message)?;
         no_entries(message)?;
         let snapshot = message.get_snapshot();
         let metadata = snapshot.get_metadata();
@@ -41,37 +40,41 @@ impl Guard<'_> {
         let mut members = [conf.voters.as_slice(), conf.learners.as_slice()].concat();
         members.sort_unstable();
         // raft would panic on duplicate members, and without a voter.
-        let sound = members.is_sorted_by(|a, b| a < b) && !conf.voters.is_empty();
+        let is_valid = members.is_sorted_by(|a, b| a < b) && !conf.voters.is_empty();
         if message.msg_type() != MessageType::MsgSnapshot || !snapshot.data.is_empty() {
-            return Err("it offers no snapshot");
+            return Err("not a snapshot offer");
         }
         if metadata.index == 0 || metadata.term == 0 || metadata.term > message.term {
-            return Err("its snapshot stands nowhere");
+            return Err("invalid snapshot index or term");
         }
         let listed = members.binary_search(&self.id).is_ok();
-        if !sound || !listed || !conf.voters_outgoing.is_empty() || !conf.learners_next.is_empty() {
-            return Err("its snapshot is of other members");
+        if !is_valid
+            || !listed
+            || !conf.voters_outgoing.is_empty()
+            || !conf.learners_next.is_empty()
+        {
+            return Err("invalid snapshot membership");
         }
         self.check_committed(metadata.index, metadata.term)
     }
 
-    fn check_ends(&self, message: &Message) -> Result<(), &'static str> {
+    fn check_header(&self, message: &Message) -> Result<(), &'static str> {
         if message.to != self.id {
-            return Err("it is addressed to another member");
+            return Err("addressed to another member");
         }
         if message.from != self.sender {
-            return Err("it names another sender than its frame");
+            return Err("the sender differs from the frame's sender");
         }
         // The sender has completed its handshake, and was not removed. It may be a new member that
         // is not in this log yet.
         if message.from == self.id {
-            return Err("its sender is not another member");
+            return Err("sent by this member itself");
         }
         if message.term == 0 && message.msg_type() != MessageType::MsgReadIndex {
-            return Err("it has no term");
+            return Err("missing term");
         }
-        if message.term > self.term.saturating_add(TERM_JUMP) {
-            return Err("its term is out of reach");
+        if message.term > self.term.saturating_add(MAX_TERM_JUMP) {
+            return Err("the term is too far ahead");
         }
         Ok(())
     }
@@ -81,7 +84,7 @@ impl Guard<'_> {
         // For entries that are no longer in the log the term is 0.
         let known = if index <= self.log.committed { self.log.term(index).ok() } else { None };
         match known {
-            Some(known) if known != term && known != 0 => Err("it contradicts what is committed"),
+            Some(known) if known != term && known != 0 => Err("conflicts with a committed entry"),
             _ => Ok(()),
         }
     }
@@ -100,20 +103,20 @@ impl Guard<'_> {
                 entries.try_for_each(|entry| self.check_committed(entry.index, entry.term))
             }
             M::MsgHeartbeat if message.commit > self.log.last_index() => {
-                Err("it commits beyond this log")
+                Err("commit index beyond the end of the log")
             }
             // A late answer of an earlier term may do this, because this log was truncated since.
             // raft ignores it.
             M::MsgAppendResponse
                 if message.term == self.term && message.index > self.log.last_index() =>
             {
-                Err("it acknowledges beyond this log")
+                Err("acknowledged index beyond the end of the log")
             }
             M::MsgAppendResponse if message.reject && message.reject_hint > message.index => {
-                Err("it refuses an entry for want of a later one")
+                Err("reject hint beyond the rejected index")
             }
             M::MsgAppendResponse if message.request_snapshot != 0 => {
-                Err("no peer asks for a snapshot")
+                Err("unexpected snapshot request")
             }
             M::MsgReadIndex | M::MsgReadIndexResp => check_read(message),
             M::MsgHeartbeat
@@ -133,7 +136,7 @@ impl Guard<'_> {
             | M::MsgBeat
             | M::MsgUnreachable
             | M::MsgSnapStatus
-            | M::MsgCheckQuorum => Err("no peer sends this kind"),
+            | M::MsgCheckQuorum => Err("unexpected message type"),
         }
     }
 }
@@ -141,57 +144,56 @@ impl Guard<'_> {
 fn no_entries(message: &Message) -> Result<(), &'static str> {
     match message.entries.as_slice() {
         [] => Ok(()),
-        _ => Err("it holds entries where there are none"),
+        _ => Err("unexpected entries"),
     }
 }
 
-/// Checks the request for the index of a read: it has one entry, whose data is the context.
+/// Validates a ReadIndex request or response: it has one entry, whose data is the context.
 fn check_read(message: &Message) -> Result<(), &'static str> {
     match message.entries.as_slice() {
         [entry] if !entry.data.is_empty() => Ok(()),
-        _ => Err("a read needs its context"),
+        _ => Err("missing read context"),
     }
 }
 
-/// Checks entries: they follow the given index without a gap, their terms do not fall, and do not
-/// exceed that of the message.
+/// Validates the entries of an append: they follow the previous index without a gap, and their
+/// terms neither decrease nor exceed the message's term.
 fn check_entries(message: &Message) -> Result<(), &'static str> {
     if message.log_term > message.term {
-        return Err("its log is of a later term than itself");
+        return Err("log term above the message's term");
     }
-    // raft uses the term 0 for positions that are in no log, so it would find such a position in
-    // this one.
+    // raft uses term 0 for an index that is not in the log, so a log term of 0 would match any
+    // missing entry.
     if (message.index == 0) != (message.log_term == 0) {
-        return Err("its entries follow nothing");
+        return Err("invalid previous index or term");
     }
-    let mut before = (message.index, message.log_term);
+    let mut previous = (message.index, message.log_term);
     for entry in &message.entries {
-        check_entry(entry, before)?;
-        before = (entry.index, entry.term);
+        check_entry(entry, previous)?;
+        previous = (entry.index, entry.term);
     }
-    match before.1 <= message.term {
+    match previous.1 <= message.term {
         true => Ok(()),
-        false => Err("its entries are of a later term than itself"),
+        false => Err("entry term above the message's term"),
     }
 }
 
 fn check_entry(entry: &Entry, (index, term): (u64, u64)) -> Result<(), &'static str> {
     if index.checked_add(1) != Some(entry.index) {
-        return Err("its entries are not contiguous");
+        return Err("entries are not contiguous");
     }
     if entry.term < term || entry.term == 0 {
-        return Err("the terms of its entries fall");
+        return Err("entry term is zero or decreases");
     }
-    // The number itself is checked: an unknown number is read as a normal entry, and makes raft
-    // panic.
+    // Check the raw number: prost reads an unknown type as a normal entry, and raft panics on it.
     match entry.entry_type {
         kind if kind == EntryType::EntryNormal as i32 => Ok(()),
         kind if kind == EntryType::EntryConfChange as i32 => match ConfChange::decode(&*entry.data)
         {
             Ok(_) => Ok(()),
-            Err(_) => Err("its change of members cannot be read"),
+            Err(_) => Err("invalid ConfChange"),
         },
         // Members are changed one at a time.
-        _ => Err("its entries change several members at once, or are of no kind"),
+        _ => Err("ConfChangeV2 or unknown entry type"),
     }
 }

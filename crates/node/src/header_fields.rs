@@ -1,10 +1,10 @@
-//! The headers of answers, filled as by etcd.
+//! Fills the headers of responses, as etcd does.
 
 use api::kv::ResponseHeader;
 use api::session::Response;
 use api::{Error, Result};
 
-/// The fields of a header that the store does not know.
+/// The fields of a header besides the revision, which the store sets.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct HeaderFields {
     pub(crate) cluster: u64,

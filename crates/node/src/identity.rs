@@ -1,5 +1,5 @@
-//! The identity of this member and what it knows of its peers'. They are saved in those slots of
-//! the log that are not raft's, and reveal wiped, copied and rolled-back directories.
+//! The identity of this member, and its records of its peers' boots. They are saved in slots of the
+//! log, and serve to detect wiped, copied and rolled-back data directories.
 
 use api::bootstrap::{Proposal, Vote};
 use api::frame::MemberIdentity;
@@ -16,7 +16,7 @@ use crate::log::LogPosition;
 use crate::raft_node::RaftStart;
 use crate::slot;
 
-/// Slot 1: the names of the member and its cluster, and the list by which that has formed.
+/// Slot 1: the names of the member and its cluster, and the list of initial members.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Names {
     #[prost(string, tag = "1")]
@@ -37,23 +37,22 @@ pub(crate) struct Names {
     pub(crate) vote: Option<Vote>,
 }
 
-/// Slot 2: the runs of this directory. The run with counter `first + i` had `nonces[i]`.
+/// Slot 2: the boots of this directory. The boot with counter `first + i` had `nonces[i]`.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Boots {
-    /// Invariant: at least 1. Old runs are forgotten beyond [`limits::BOOTS_KEPT`].
+    /// Invariant: at least 1. Old boots are forgotten beyond [`limits::BOOTS_KEPT`].
     #[prost(uint64, tag = "1")]
     pub(crate) first: u64,
     #[prost(fixed64, repeated, tag = "2")]
     pub(crate) nonces: Vec<u64>,
 }
 
-/// What a member remembers of a peer, to notice a change of the peer's directory.
+/// The persisted record of a peer, which reveals a change of the peer's data directory.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct KnownBoot {
-    /// The peer's name.
     #[prost(string, tag = "1")]
     pub(crate) name: String,
-    /// The highest run of the peer that has greeted; its counter is 0 before the first.
+    /// The peer's highest accepted boot; its counter is 0 before the first handshake.
     #[prost(message, required, tag = "2")]
     pub(crate) boot: Boot,
     /// The last committed index that the peer has acknowledged.
@@ -67,7 +66,7 @@ pub(crate) struct KnownBoot {
 /// Slot 4: the records of all peers.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct KnownBoots {
-    /// Invariant: each name once.
+    /// Invariant: names are unique.
     #[prost(message, repeated, tag = "1")]
     pub(crate) peers: Vec<KnownBoot>,
 }
@@ -83,11 +82,10 @@ pub(crate) struct Stored {
     pub(crate) anchor: LogPosition,
 }
 
-/// This directory's identity in this run.
+/// This directory's identity in this boot.
 pub(crate) struct Identity {
     names: Names,
-    /// Invariant: the result of `names.formed()`. It is kept because it takes two hashes, and is
-    /// needed in each turn.
+    /// Caches `names.formed()`, which computes two hashes and is needed in each turn.
     formed: Option<(ClusterId, RaftId)>,
     boots: Boots,
     known_boots: KnownBoots,
@@ -109,12 +107,12 @@ impl Names {
 }
 
 impl Identity {
-    /// The token of the cluster with which this directory began.
+    /// The cluster token that is saved in this directory.
     pub(crate) fn token(&self) -> &str {
         &self.names.token
     }
 
-    /// Reads the identity in a directory, or creates one, and counts this run.
+    /// Reads the identity in a directory, or creates one, and counts this boot.
     pub(crate) fn open(
         config: &Config,
         slots: &LiteMap<u8, Bytes>,
@@ -153,12 +151,12 @@ impl Identity {
         self.formed
     }
 
-    /// This run.
+    /// The current boot.
     pub(crate) fn boot(&self) -> Boot {
         self.boots.last()
     }
 
-    /// The nonce of one of this directory's runs, or 0 if it had no such run.
+    /// The nonce of one of this directory's boots, or 0 if it had no such boot.
     pub(crate) fn nonce_of(&self, counter: u64) -> u64 {
         self.boots.nonce(counter)
     }
@@ -200,14 +198,14 @@ impl Identity {
         self.form(formation)
     }
 
-    /// What this member remembers of a peer.
+    /// The record of a peer; the default if there is none.
     pub(crate) fn known_boot(&self, peer: &str, member: Option<RaftId>) -> KnownBoot {
         let member = self.joined_id(member);
         let known = |known: &&KnownBoot| known.name == peer && known.member == member;
         self.known_boots.peers.iter().find(known).cloned().unwrap_or_default()
     }
 
-    /// Records a peer's run. The record must be synced before the run is accepted.
+    /// Records a peer's boot. The record must be synced before the boot is accepted.
     pub(crate) fn record_boot(&mut self, peer: &str, member: Option<RaftId>, boot: Boot) -> Record {
         let member = self.joined_id(member);
         self.known_boots.of(peer, member).boot = boot;
@@ -223,8 +221,8 @@ impl Identity {
         member.filter(|id| !initial(*id)).map_or(0, |id| id.0)
     }
 
-    /// Records the last index that a peer has acknowledged. This is written only with the next
-    /// known boot, because the check that uses it only backs up raft's own.
+    /// Records the last index that a peer has acknowledged. It is persisted only with the next
+    /// [`Self::record_boot`], because the rollback check that uses it only backs up raft's own.
     pub(crate) fn acknowledge(&mut self, peer: &str, member: RaftId, index: u64) {
         let member = self.joined_id(Some(member));
         let known = self.known_boots.of(peer, member);
@@ -241,8 +239,8 @@ impl Names {
 }
 
 impl KnownBoots {
-    /// What this member remembers of a peer, to be changed. It forgets an earlier member with the
-    /// same name.
+    /// The record of a peer, created if missing. It replaces the record of an earlier member with
+    /// the same name.
     fn of(&mut self, name: &str, member: u64) -> &mut KnownBoot {
         let known = self.peers.iter().position(|known| known.name == name);
         let at = known.unwrap_or_else(|| {
@@ -278,7 +276,7 @@ impl Boots {
     }
 }
 
-/// The generation of the store that the log names, and the beginning of the log.
+/// Reads slot 5: the store's generation and the beginning of the log.
 pub(crate) fn stored(slots: &LiteMap<u8, Bytes>) -> Result<Option<Stored>, StartError> {
     read(slots, slot::STORED)
 }
@@ -286,7 +284,7 @@ pub(crate) fn stored(slots: &LiteMap<u8, Bytes>) -> Result<Option<Stored>, Start
 /// The member to which a directory belongs, according to its log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DirectoryOwner {
-    /// The member's name, as its peers know it.
+    /// The member's name in the cluster.
     pub name: String,
     /// Whether the directory belongs to a cluster. The list of initial members is then no longer
     /// used.
@@ -296,7 +294,7 @@ pub struct DirectoryOwner {
 /// The member to which a directory belongs; `None` before the first start.
 ///
 /// # Errors
-/// If the log is damaged, or has the format of an early version.
+/// Fails if the log is damaged, or has the format of an early version.
 pub fn owner(recovered: &wal::Recovered) -> Result<Option<DirectoryOwner>, StartError> {
     let Some(bytes) = recovered.slots.get(&slot::IDENTITY) else { return Ok(None) };
     // The bytes of another format may decode as a message without these fields.
@@ -311,7 +309,7 @@ pub fn owner(recovered: &wal::Recovered) -> Result<Option<DirectoryOwner>, Start
 /// The generation of the store that a host has to open, if there is one.
 ///
 /// # Errors
-/// If the log is damaged, or has the format of an early version.
+/// Fails if the log is damaged, or has the format of an early version.
 pub fn generation(recovered: &wal::Recovered) -> Result<Option<u64>, StartError> {
     owner(recovered)?;
     Ok(stored(&recovered.slots)?.map(|stored| stored.generation))
@@ -332,7 +330,7 @@ pub(crate) fn raft_start(
     let LogPosition { index, term } = stored.map(|stored| stored.anchor).unwrap_or_default();
     if applied < index {
         return Err(corrupt(format!(
-            "it begins behind entry {index}, and the store holds entries up to {applied} only"
+            "it begins after entry {index}, but the store ends at entry {applied}"
         )));
     }
     let mut entries = Vec::with_capacity(recovered.entries.len());
@@ -341,7 +339,7 @@ pub(crate) fn raft_start(
             .map_err(|error| corrupt(format!("entry {at} cannot be read: {error}")))?;
         let expected = index + 1 + entries.len() as u64;
         if entry.index != *at || *at != expected {
-            return Err(corrupt(format!("where entry {expected} belongs is {at}")));
+            return Err(corrupt(format!("expected entry {expected}, found {at}")));
         }
         entries.push(entry);
     }

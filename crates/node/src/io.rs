@@ -70,7 +70,7 @@ pub enum Input<'a> {
     },
     /// The sidecar has sent a message.
     Sidecar(FromSidecar),
-    /// Leave the cluster's work in order: transfer leadership if this member leads, then return
+    /// Shut down gracefully: transfer leadership if this member leads, then return
     /// [`Output::Left`].
     Leave,
 }
@@ -109,7 +109,7 @@ pub enum Output {
         /// The message.
         message: ServerMessage,
     },
-    /// Pass a message to the sidecar. There is none before the sidecar has sent its duties.
+    /// Pass a message to the sidecar. None is returned before the sidecar has sent its tasks.
     Sidecar(ToSidecar),
     /// The other members. Returned once the cluster has formed, and after each change.
     Peers {
@@ -118,17 +118,17 @@ pub enum Output {
         /// Whether some members are behind relays, or are invited there. A server's own relay
         /// accepts them then.
         has_relayed: bool,
-        /// Whether this member connects to the relays of all servers, so that each of them leads to
-        /// it.
+        /// Whether this member connects to the relays of all servers, so that it is reachable
+        /// through each of them.
         attends_relays: bool,
     },
     /// The state that this member reports has changed.
     Report(MemberReport),
-    /// The cluster has formed, or had before this start.
+    /// The cluster has formed, now or in an earlier boot.
     Formed(ClusterId),
-    /// The node has left in order and does nothing any more.
+    /// The node has shut down gracefully, and ignores all further inputs.
     Left,
-    /// The node cannot continue without danger to the data, for this reason, and does nothing any
-    /// more.
+    /// The node has stopped for this reason, because continuing would endanger the data. It ignores
+    /// all further inputs.
     Halt(String),
 }

@@ -1,5 +1,5 @@
 //! Requests that only the leader can answer although they need no log entry: KeepAlive and
-//! TimeToLive of leases. Each member forwards those of its clients to the leader, and repeats them
+//! TimeToLive of leases. Each member forwards its clients' requests to the leader, and retries them
 //! until they are answered.
 //!
 //! ```text
@@ -24,7 +24,7 @@ struct LeaderRequest {
     caller: Caller,
     request: Request,
     deadline: u64,
-    /// The keys of a lease, if the client wants them: this member adds them to the leader's answer.
+    /// The keys of a lease, if the client requested them. They are added to the leader's answer.
     keys: Vec<Bytes>,
     /// The term of the leader to which the request was last sent, and the time.
     sent: Option<(u64, u64)>,
@@ -33,7 +33,7 @@ struct LeaderRequest {
 /// The requests of this member's clients that only the leader can answer.
 #[derive(Default)]
 pub(crate) struct LeaderRequests {
-    last: u64,
+    last_id: u64,
     waiting: BTreeMap<u64, LeaderRequest>,
     /// The requests that are to be sent, for the first time or again.
     unsent: BTreeSet<u64>,
@@ -50,19 +50,17 @@ impl LeaderRequests {
         if self.waiting.len() >= limits::READS_IN_FLIGHT {
             return Err(Error::TooManyRequests);
         }
-        self.last += 1;
+        self.last_id += 1;
         self.waiting
-            .insert(self.last, LeaderRequest { caller, request, deadline, keys, sent: None });
-        self.unsent.insert(self.last);
+            .insert(self.last_id, LeaderRequest { caller, request, deadline, keys, sent: None });
+        self.unsent.insert(self.last_id);
         Ok(())
     }
 
-    /// Whether no request waits.
     pub(crate) fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
-    /// Whether there are requests to send.
     pub(crate) fn has_unsent(&self) -> bool {
         !self.unsent.is_empty()
     }
@@ -78,16 +76,15 @@ impl LeaderRequests {
         calls
     }
 
-    /// Marks requests to be sent again: those that went to the leader of another term, or have had
-    /// no answer for `patience`.
-    pub(crate) fn retry(&mut self, term: u64, now: u64, patience: u64) {
-        let late = |sent: (u64, u64)| sent.0 != term || sent.1 + patience <= now;
+    /// Marks requests for a retry if they were sent in another term, or `timeout` ago.
+    pub(crate) fn retry(&mut self, term: u64, now: u64, timeout: u64) {
+        let late = |sent: (u64, u64)| sent.0 != term || sent.1 + timeout <= now;
         let late = self.waiting.iter().filter(|(_, request)| request.sent.is_some_and(late));
         self.unsent.extend(late.map(|(id, _)| *id));
     }
 
-    /// Handles the leader's answer. Returns the client, and the answer with the parts that this
-    /// member adds; `None` if the request was answered before.
+    /// Handles the leader's answer. Returns the caller, and the answer with this member's revision
+    /// and the lease's keys; `None` if the request was answered before.
     pub(crate) fn answered(
         &mut self,
         Answer { id, mut result }: Answer,
@@ -109,8 +106,8 @@ impl LeaderRequests {
 
     /// Drops the requests whose deadline has passed. Returns their callers.
     pub(crate) fn expire(&mut self, now: u64) -> Vec<Caller> {
-        let late = self.waiting.extract_if(.., |_, request| request.deadline <= now);
-        late.map(|(_, request)| request.caller).collect()
+        let expired = self.waiting.extract_if(.., |_, request| request.deadline <= now);
+        expired.map(|(_, request)| request.caller).collect()
     }
 }
 
@@ -118,7 +115,8 @@ impl LeaderRequests {
 pub(crate) fn is_leader_request(request: &Request) -> bool {
     match request {
         Request::LeaseKeepAlive(_) => true,
-        // Every member knows the keys of a lease: it reads them first, then asks for the rest.
+        // Every member has the keys of a lease: it reads them locally, then asks the leader for the
+        // TTL.
         Request::LeaseTimeToLive(request) => !request.keys,
         _ => false,
     }

@@ -32,7 +32,7 @@ use mvcc::Store;
 
 /// The most revocations that may be proposed and not applied. If more leases expire together, the
 /// others wait, so that clients' writes are proposed in between.
-const REVOKING: usize = 500;
+const MAX_REVOKING: usize = 500;
 
 /// The time after which a revocation is proposed again if it could not be applied.
 const RETRY_MS: u64 = 1000;
@@ -42,11 +42,11 @@ const RETRY_MS: u64 = 1000;
 pub(crate) struct Leases {
     /// The term in which this member tracks leases; `None` while it does not lead.
     term: Option<u64>,
-    /// The milliseconds for which this member did not run. Leases do not age in that time.
+    /// The milliseconds for which this process was suspended. Leases do not age in that time.
     stalled: u64,
     /// The time at which each lease expires.
     expiry: BTreeMap<i64, u64>,
-    /// Leases by expiry, the next one first, without those in `revoking`.
+    /// Leases ordered by expiry, without those in `revoking`.
     queue: BTreeSet<(u64, i64)>,
     /// Leases whose revocation is proposed.
     revoking: BTreeSet<i64>,
@@ -68,7 +68,7 @@ impl Leases {
     /// The next lease that has expired, if its revocation may be proposed now.
     pub(crate) fn next_expired(&self, now: u64) -> Option<i64> {
         let (at, id) = *self.queue.first()?;
-        (self.revoking.len() < REVOKING && at <= now - self.stalled).then_some(id)
+        (self.revoking.len() < MAX_REVOKING && at <= now - self.stalled).then_some(id)
     }
 
     /// Records that the revocation of a lease is proposed.
@@ -79,8 +79,8 @@ impl Leases {
         self.revoking.insert(id);
     }
 
-    /// Updates the leases after a command was applied with this result. `revoked` is the lease that
-    /// it was to revoke.
+    /// Updates the leases after a command was applied with this result. `revoked` is the lease id
+    /// if the command was a LeaseRevoke.
     pub(crate) fn applied(&mut self, now: u64, revoked: Option<i64>, result: &Result<Response>) {
         if self.term.is_none() {
             return;
@@ -98,7 +98,7 @@ impl Leases {
 
     /// Answers a KeepAlive or a TimeToLive, after a majority has confirmed that this member leads
     /// in `term`. Returns `None` if this member does not track leases in that term yet, or if the
-    /// lease to renew is being revoked. The member that has asked then repeats its request.
+    /// lease to renew is being revoked. The sender then retries.
     pub(crate) fn answer(
         &mut self,
         request: &Request,
@@ -144,7 +144,7 @@ impl Leases {
         response
     }
 
-    /// Records that this member did not run for this time.
+    /// Pauses the aging of all leases for `millis` milliseconds.
     pub(crate) fn stall(&mut self, millis: u64) {
         self.stalled += millis;
     }

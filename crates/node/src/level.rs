@@ -5,8 +5,8 @@
 //! an entry differently. Therefore each build and each cluster has a level:
 //!
 //! ```text
-//!  hellos ──► the leader learns the level of every member's build
-//!               └─ all are above the cluster's level ──► an entry raises it; it never falls
+//!  hellos ──► the leader collects the level of every member's build
+//!               └─ all are above the cluster's level ──► an entry raises it; it never decreases
 //!
 //!  a request above the cluster's level   is refused with etcd's "not capable"
 //!  an entry above the build's level      halts the member before it is applied
@@ -32,7 +32,7 @@ const ADDED: &[fn(&Request) -> bool] = &[
 
 /// Whether a request is larger than older builds accept, or gives guests a vote.
 fn is_of_level_4(request: &Request) -> bool {
-    let votes = |add: &MemberAddRequest| add.invitation.as_ref().is_some_and(|it| it.votes);
+    let votes = |add: &MemberAddRequest| add.invitation.as_ref().is_some_and(|invite| invite.votes);
     let adds = matches!(request, Request::MemberAdd(add) if add.max_learners > 0 || votes(add));
     adds || check::is_beyond_defaults(request)
 }

@@ -8,16 +8,15 @@
 //!                      └───────────────────────────────┴─ batches for the log┘   reply, report
 //! ```
 //!
-//! A host passes each event to [`Node::handle`], as often as it likes, then calls [`Node::poll`]
-//! until that returns `None`. Events that are passed in a burst before polling share one batch: one
-//! sync, and one frame to each peer. Time is milliseconds of the host's own clock.
+//! A host passes any number of events to [`Node::handle`], then calls [`Node::poll`] until that
+//! returns `None`. Events that are passed in a burst before polling share one batch: one sync, and
+//! one frame to each peer. Times are milliseconds on the host's clock.
 //!
-//! Persist before reveal: everything that depends on a [`Batch`](wal::Batch) is held back until the
-//! host reports with [`Input::Persisted`] that the batch is durable. If a sync fails, the host must
-//! drop the node.
+//! Every output that depends on a [`Batch`](wal::Batch) is held back until the host reports with
+//! [`Input::Persisted`] that the batch is durable. If a sync fails, the host must drop the node.
 //!
 //! Each part has a file of its own, and does not use [`Node`]. The modules in `node/` connect the
-//! parts. A put passes `node/propose.rs`, `raft_node.rs` and `node/apply.rs`.
+//! parts. A put passes through `node/propose.rs`, `raft_node.rs` and `node/apply.rs`.
 
 mod admission;
 mod alarms;

@@ -1,5 +1,5 @@
-//! The log in memory, as raft uses it: the entries that the store's base does not hold yet, and
-//! some more for followers that are behind. The log on disk, which the host writes, lags behind.
+//! raft's in-memory log: the entries that are not in the store's base yet, and some older ones for
+//! slow followers. The host writes the log on disk, which lags behind.
 //!
 //! ```text
 //!            anchor     first                       last
@@ -28,16 +28,16 @@ impl LogPosition {
     }
 }
 
-/// The raft log after an anchor.
+/// The entries after the *anchor*, which is the last truncated entry.
 pub(crate) struct RaftLog {
     state: RaftState,
-    /// The last entry that is no longer in the log; index 0 before the first one.
+    /// The last truncated entry; index 0 if none was truncated.
     anchor: LogPosition,
     /// Invariant: `entries[i].index == anchor.index + 1 + i`.
     entries: VecDeque<Entry>,
     /// Invariant: the bytes of the data of all `entries`.
     bytes: usize,
-    /// The position of the base that a follower would get, and the members as of that entry.
+    /// The position of the base that is offered as a snapshot, and the members at that position.
     base: Option<(LogPosition, ConfState)>,
     /// The lowest index that changed since the last [`Self::take_changed`].
     #[cfg(feature = "testing")]
@@ -76,7 +76,7 @@ impl RaftLog {
         (self.entries.len() as u64, self.bytes)
     }
 
-    /// Appends entries of raft. They replace the entries at their indexes and after.
+    /// Appends entries. Existing entries from the first new index on are overwritten.
     pub(crate) fn append(&mut self, entries: &[Entry]) {
         let Some(first) = entries.first() else { return };
         #[cfg(feature = "testing")]
@@ -88,7 +88,8 @@ impl RaftLog {
         self.entries.extend(entries.iter().cloned());
     }
 
-    /// Removes all entries up to and including one that is in the log. Returns its position.
+    /// Truncates the log up to and including `index`. Returns that entry's position, or `None` if
+    /// it is not in the log.
     pub(crate) fn cut(&mut self, index: u64) -> Option<LogPosition> {
         let position = LogPosition::of(self.entry(index)?);
         for entry in self.entries.drain(..(index - self.anchor.index) as usize) {
@@ -98,7 +99,7 @@ impl RaftLog {
         Some(position)
     }
 
-    /// Continues the log after a snapshot, which is now the base.
+    /// Empties the log after a snapshot was installed at `anchor`.
     pub(crate) fn reset(&mut self, anchor: LogPosition, conf: &ConfState) {
         #[cfg(feature = "testing")]
         self.changed.set(self.changed.get().min(anchor.index));
@@ -108,19 +109,18 @@ impl RaftLog {
         self.bytes = 0;
     }
 
-    /// Sets the base that a follower gets if it is too far behind.
+    /// Sets the base that is offered as a snapshot to followers that are too far behind.
     pub(crate) fn set_base(&mut self, base: LogPosition, conf: ConfState) {
         self.base = Some((base, conf));
     }
 
-    /// Whether a member is among the members of the base.
+    /// Whether the base's configuration includes this member.
     pub(crate) fn base_has(&self, member: u64) -> bool {
         let has =
             |conf: &ConfState| [&conf.voters, &conf.learners].map(|ids| ids.contains(&member));
         self.base.as_ref().is_some_and(|(_, conf)| has(conf) != [false, false])
     }
 
-    /// Sets the members.
     pub(crate) fn set_conf(&mut self, conf: &ConfState) {
         self.state.conf_state = conf.clone();
     }
@@ -129,14 +129,15 @@ impl RaftLog {
         self.state.hard_state = hard_state.clone();
     }
 
-    /// The lowest index after which at most `most_entries` entries and `most_bytes` bytes follow.
-    pub(crate) fn within(&self, most_entries: u64, most_bytes: usize) -> u64 {
+    /// The lowest anchor that leaves at most `max_entries` entries and `max_bytes` bytes in the
+    /// log.
+    pub(crate) fn within(&self, max_entries: u64, max_bytes: usize) -> u64 {
         let mut bytes = 0;
         let kept = self.entries.iter().rev().take_while(|entry| {
             bytes += entry.data.len();
-            bytes <= most_bytes
+            bytes <= max_bytes
         });
-        self.last() - (kept.count() as u64).min(most_entries)
+        self.last() - (kept.count() as u64).min(max_entries)
     }
 
     /// The lowest index that changed since the last call.
@@ -178,7 +179,7 @@ impl Storage for RaftLog {
         let mut entries = Vec::new();
         for entry in self.entries.range(from..(high - self.anchor.index - 1) as usize) {
             // The size of the entries in a message, estimated. The first one is always included.
-            bytes += entry.data.len() as u64 + ENTRY_BYTES;
+            bytes += entry.data.len() as u64 + ENTRY_OVERHEAD_BYTES;
             if bytes > max_bytes && !entries.is_empty() {
                 break;
             }
@@ -221,8 +222,8 @@ impl Storage for RaftLog {
     }
 }
 
-/// The most bytes that an entry takes in a message besides its data.
-const ENTRY_BYTES: u64 = 32;
+/// The maximum encoding overhead of an entry in a message.
+const ENTRY_OVERHEAD_BYTES: u64 = 32;
 
 #[cfg(test)]
 mod tests {
@@ -254,7 +255,7 @@ mod tests {
         assert_eq!((log.term(6), log.term(9)), (Ok(3), Ok(4)));
         assert_eq!(log.term(5), Err(Error::Store(StorageError::Compacted)));
         assert_eq!(log.term(10), Err(Error::Store(StorageError::Unavailable)));
-        assert_eq!(log.cut(6), None, "it is not here any more");
+        assert_eq!(log.cut(6), None, "already truncated");
         assert_eq!(log.weight(), (3, 300));
         log.append(&[entry(8)]);
         assert_eq!((log.last(), log.weight()), (8, (2, 200)));
@@ -274,14 +275,14 @@ mod tests {
     #[test]
     fn entries_are_returned_in_parts() {
         let log = log(9);
-        let of = |low, high, most: u64| {
-            let entries = log.entries(low, high, most, GetEntriesContext::empty(false));
+        let indexes = |low, high, max_bytes: u64| {
+            let entries = log.entries(low, high, max_bytes, GetEntriesContext::empty(false));
             entries.map(|entries| entries.iter().map(|e| e.index).collect::<Vec<_>>())
         };
-        assert_eq!(of(2, 5, u64::MAX), Ok(vec![2, 3, 4]));
-        assert_eq!(of(2, 5, 1), Ok(vec![2]), "at least one");
-        assert_eq!(of(2, 9, 300), Ok(vec![2, 3]));
-        assert!(of(2, 11, 1).is_err());
+        assert_eq!(indexes(2, 5, u64::MAX), Ok(vec![2, 3, 4]));
+        assert_eq!(indexes(2, 5, 1), Ok(vec![2]), "at least one");
+        assert_eq!(indexes(2, 9, 300), Ok(vec![2, 3]));
+        assert!(indexes(2, 11, 1).is_err());
         assert_eq!((log.within(4, 10_000), log.within(100, 250), log.within(9, 99)), (5, 7, 9));
     }
 
@@ -292,7 +293,7 @@ mod tests {
         let conf = ConfState { learners: vec![2], ..ConfState::default() };
         log.set_base(LogPosition { index: 6, term: 3 }, conf);
         assert_eq!(log.snapshot(0, 2).map(|s| s.get_metadata().index), Ok(6));
-        assert!(log.snapshot(7, 2).is_err(), "too old for the follower that asks");
-        assert!(log.snapshot(0, 3).is_err(), "it does not list the follower that asks");
+        assert!(log.snapshot(7, 2).is_err(), "older than the requested index");
+        assert!(log.snapshot(0, 3).is_err(), "the follower is not in the base");
     }
 }

@@ -1,5 +1,5 @@
-//! The members of the cluster: a part of the replicated state. The list by which the cluster formed
-//! is the first table, and every member applies each later change in the same way.
+//! The members of the cluster: a part of the replicated state. It starts as the list of initial
+//! members, and every member applies each later change in the same way.
 //!
 //! ```text
 //!  MemberAdd ──► added ──claim──► started ──promotion──► voter
@@ -7,10 +7,11 @@
 //!                 └──────────────────┴─────────────────────┴── MemberRemove ──► removed for ever
 //! ```
 //!
-//! In raft each new member begins as a learner, even one that was added as a voter. So no majority
-//! needs it before it has the log. Then the leader promotes it.
+//! In raft each new member begins as a learner, even one that was added as a voter, so that no
+//! quorum depends on it before it has the log. Then the leader promotes it. A *claim* binds an
+//! added member to the data directory that starts as this member.
 //!
-//! An invitation is not for a particular directory: any directory that shows its key is added and
+//! An invitation is not bound to a directory: any directory that presents its key is added and
 //! started at once. A member that has joined in this way from a page or a script is a *guest*,
 //! which may leave at any time. [`voting`](crate::voting) has the rules for its vote.
 
@@ -50,11 +51,11 @@ pub(crate) struct ClusterMember {
     pub(crate) is_permanent: bool,
 }
 
-/// The rules by which all members apply a change in the same way.
+/// The cluster-wide parameters that determine how a membership change is applied.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rules {
     pub(crate) cluster: ClusterId,
-    /// Whether the cluster's level knows guests.
+    /// Whether the cluster's level supports guests.
     pub(crate) has_guests: bool,
 }
 
@@ -84,7 +85,7 @@ impl ClusterMember {
     }
 
     /// Whether an unknown directory may start as this member.
-    fn fits(&self, name: &str, peer_urls: &[String]) -> bool {
+    fn accepts_directory(&self, name: &str, peer_urls: &[String]) -> bool {
         let all = |urls: &[String], of: &[String]| urls.iter().all(|url| of.contains(url));
         // An initial member that was absent is known by its name.
         let is_awaited = self.name == name;
@@ -97,20 +98,21 @@ impl ClusterMember {
     }
 }
 
-/// The end of the peer URL of a member that cannot be dialed.
-const AT_RELAY: &str = ".relay:2380";
+/// The suffix of the placeholder URL of a member that is only reachable through a relay.
+const RELAY_URL_SUFFIX: &str = ".relay:2380";
 
-/// The peer URL of a member that cannot be dialed. With it, etcd's clients can add such a member.
+/// The placeholder peer URL of a member that cannot be dialed. etcd's clients need a URL to add a
+/// member.
 pub(crate) fn relay_url(name: &str) -> String {
-    format!("http://{name}{AT_RELAY}")
+    format!("http://{name}{RELAY_URL_SUFFIX}")
 }
 
-/// Whether a peer URL is that of a member that cannot be dialed.
+/// Whether a peer URL is a placeholder from [`relay_url`].
 pub(crate) fn is_relay_url(url: &str) -> bool {
-    url.ends_with(AT_RELAY)
+    url.ends_with(RELAY_URL_SUFFIX)
 }
 
-/// The claim of a directory to be a member that was added.
+/// A command that binds a data directory to a member that was added or invited.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Claim {
     #[prost(message, required, tag = "1")]
@@ -130,7 +132,7 @@ pub(crate) struct Claim {
     pub(crate) is_permanent: bool,
 }
 
-/// A decision of the leader about a member.
+/// A command of the leader that sets a member's vote and guest status.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Standing {
     #[prost(message, required, tag = "1")]
@@ -138,7 +140,7 @@ pub(crate) struct Standing {
     /// Whether the member has a vote from now on.
     #[prost(bool, tag = "2")]
     pub(crate) votes: bool,
-    /// Whether the member is permanent, and no guest.
+    /// Whether the member is permanent, and not a guest.
     #[prost(bool, tag = "3")]
     pub(crate) is_permanent: bool,
 }
@@ -154,8 +156,8 @@ pub(crate) struct Members {
     removed: Vec<u64>,
     #[prost(message, repeated, tag = "3")]
     invitations: Vec<Invitation>,
-    /// The ids of removed guests, oldest first. There may be many, which must not displace the ids
-    /// of other members.
+    /// The ids of removed guests, oldest first. The list is separate so that the many guests do not
+    /// evict the ids of other members.
     #[prost(fixed64, repeated, tag = "4")]
     removed_guests: Vec<u64>,
 }
@@ -164,21 +166,21 @@ impl Members {
     /// The initial members. Those in `learners` have no vote. A member that was absent gets its
     /// vote once it is connected and has the log.
     pub(crate) fn formed(formation: &Formation, learners: &[String]) -> Self {
-        let member = |member: &InitialMember, is_here: bool| {
+        let member = |member: &InitialMember, is_present: bool| {
             let learner = learners.contains(&member.name);
             ClusterMember {
                 id: formation.raft_id(member),
                 name: member.name.clone(),
-                incarnation: is_here.then_some(member.incarnation),
+                incarnation: is_present.then_some(member.incarnation),
                 peer_urls: member.peer_urls.clone(),
                 learner,
-                votes: is_here && !learner,
+                votes: is_present && !learner,
                 is_permanent: false,
             }
         };
-        let here = formation.members.iter().map(|it| member(it, true));
-        let absent = formation.absent.iter().map(|it| member(it, false));
-        let mut list: Vec<ClusterMember> = here.chain(absent).collect();
+        let present = formation.members.iter().map(|initial| member(initial, true));
+        let absent = formation.absent.iter().map(|initial| member(initial, false));
+        let mut list: Vec<ClusterMember> = present.chain(absent).collect();
         list.sort_by_key(|member| member.id);
         Self { list, ..Self::default() }
     }
@@ -211,7 +213,7 @@ impl Members {
         self.invitations.iter().any(|open| open.id == id)
     }
 
-    /// The member that has this directory.
+    /// The member whose data directory has this incarnation.
     pub(crate) fn of_directory(&self, incarnation: Incarnation) -> Option<&ClusterMember> {
         self.list.iter().find(|member| member.incarnation == Some(incarnation))
     }
@@ -223,11 +225,11 @@ impl Members {
 
     /// Whether some members are behind relays, or are invited there.
     pub(crate) fn has_relayed(&self) -> bool {
-        let is_there = |urls: &[String]| urls.is_empty() || urls.iter().any(|u| is_relay_url(u));
-        !self.invitations.is_empty() || self.list.iter().any(|member| is_there(&member.peer_urls))
+        let is_relayed = |urls: &[String]| urls.is_empty() || urls.iter().any(|u| is_relay_url(u));
+        !self.invitations.is_empty() || self.list.iter().any(|member| is_relayed(&member.peer_urls))
     }
 
-    /// The invitations that can still be followed.
+    /// The open invitations.
     pub(crate) fn invitations(&self) -> &[Invitation] {
         &self.invitations
     }
@@ -239,7 +241,7 @@ impl Members {
         peer_urls: &[String],
     ) -> Option<&ClusterMember> {
         let taken = self.list.iter().any(|member| member.is_started() && member.name == name);
-        self.list.iter().find(|member| !taken && member.fits(name, peer_urls))
+        self.list.iter().find(|member| !taken && member.accepts_directory(name, peer_urls))
     }
 
     /// The members in raft's form.
@@ -250,17 +252,21 @@ impl Members {
         ConfState { voters: ids(voters), learners: ids(learners), ..ConfState::default() }
     }
 
-    /// Changes the members, or refuses to, in the same way on every member. Returns the id of the
-    /// changed member.
+    /// Applies or rejects a membership change, deterministically. Returns the id of the changed
+    /// member or invitation.
     pub(crate) fn apply(
         &mut self,
         rules: Rules,
-        asked: RequestId,
+        request_id: RequestId,
         request: &Request,
     ) -> Result<RaftId> {
         match request {
             Request::MemberAdd(add) => {
-                let id = rules.cluster.added_member((asked.raft, asked.nonce, asked.sequence));
+                let id = rules.cluster.added_member((
+                    request_id.raft,
+                    request_id.nonce,
+                    request_id.sequence,
+                ));
                 match &add.invitation {
                     Some(invitation) => self.invite(id, invitation)?,
                     None => self.add(rules, id, add)?,
@@ -302,28 +308,28 @@ impl Members {
         }
     }
 
-    /// Applies a decision of the leader about a member, unless it was removed since.
+    /// Applies a status change, unless the member was removed meanwhile.
     pub(crate) fn stand(&mut self, Standing { id, votes, is_permanent }: Standing) {
         if let Some(member) = self.list.iter_mut().find(|member| member.id == id) {
             (member.votes, member.is_permanent) = (votes, is_permanent);
         }
     }
 
-    /// Makes a directory the member that it claims to be, if no other directory is. Returns whether
-    /// it did.
+    /// Binds a directory to the member that it claims. Returns false if the member is bound
+    /// already, or the claim is no longer valid.
     pub(crate) fn claim(&mut self, rules: Rules, claim: Claim) -> bool {
         if claim.invitation != 0 {
-            return self.follow_invitation(rules, claim);
+            return self.join_by_invitation(rules, claim);
         }
         let Claim { id, name, incarnation, .. } = claim;
-        let mut free = self.list.iter_mut().filter(|member| !member.is_started());
-        let Some(member) = free.find(|member| member.id == id) else { return false };
+        let mut unstarted = self.list.iter_mut().filter(|member| !member.is_started());
+        let Some(member) = unstarted.find(|member| member.id == id) else { return false };
         (member.name, member.incarnation) = (name, Some(incarnation));
         true
     }
 
     /// Adds a directory as a member by an invitation, if that is still valid.
-    fn follow_invitation(&mut self, rules: Rules, claim: Claim) -> bool {
+    fn join_by_invitation(&mut self, rules: Rules, claim: Claim) -> bool {
         let Claim { id, name, incarnation, invitation, peer_urls, is_permanent } = claim;
         let is_known = self.get(id).is_some() || self.is_removed(id);
         let is_taken = self.list.iter().any(|member| member.name == name);
@@ -337,9 +343,10 @@ impl Members {
         let mut member =
             ClusterMember { id, name, incarnation, peer_urls, is_permanent, ..<_>::default() };
         let is_guest = rules.is_guest(&member);
-        let is_enough = !is_guest && self.voters(rules) >= limits::INVITED_VOTERS;
+        let has_enough_voters = !is_guest && self.voters(rules) >= limits::INVITED_VOTERS;
         let invitation = &mut self.invitations[at];
-        member.learner = invitation.is_learner || is_enough || (is_guest && !invitation.votes);
+        member.learner =
+            invitation.is_learner || has_enough_voters || (is_guest && !invitation.votes);
         match invitation.uses {
             ..=1 => drop(self.invitations.remove(at)),
             _ => invitation.uses -= 1,
@@ -350,8 +357,8 @@ impl Members {
 
     fn invite(&mut self, id: RaftId, invitation: &Invitation) -> Result<()> {
         if self.invitations.len() >= limits::INVITATIONS {
-            let most = limits::INVITATIONS;
-            let text = format!("kvorum: a cluster has at most {most} open invitations");
+            let max = limits::INVITATIONS;
+            let text = format!("kvorum: a cluster has at most {max} open invitations");
             return Err(Error::Invalid(text));
         }
         self.invitations.push(Invitation { id: id.0, ..invitation.clone() });
@@ -378,7 +385,8 @@ impl Members {
 
     fn add(&mut self, rules: Rules, id: RaftId, add: &MemberAddRequest) -> Result<()> {
         self.check_urls(&add.peer_urls, None)?;
-        let learners = self.list.iter().filter(|it| it.learner && !rules.is_guest(it)).count();
+        let learners =
+            self.list.iter().filter(|member| member.learner && !rules.is_guest(member)).count();
         if add.is_learner && learners >= limits::LEARNERS.max(add.max_learners as usize) {
             return Err(Error::TooManyLearners);
         }
@@ -386,8 +394,8 @@ impl Members {
             return Err(Error::Invalid(format!("kvorum: {}", full())));
         }
         if !add.is_learner && self.voters(rules) >= limits::VOTERS {
-            let most = limits::VOTERS;
-            return Err(Error::Invalid(format!("kvorum: at most {most} members can vote")));
+            let max = limits::VOTERS;
+            return Err(Error::Invalid(format!("kvorum: at most {max} members can vote")));
         }
         self.insert(ClusterMember {
             id,
@@ -408,8 +416,8 @@ impl Members {
     }
 
     /// Refuses addresses that another member has.
-    fn check_urls(&self, urls: &[String], of: Option<RaftId>) -> Result<()> {
-        let mut others = self.list.iter().filter(|member| Some(member.id) != of);
+    fn check_urls(&self, urls: &[String], except: Option<RaftId>) -> Result<()> {
+        let mut others = self.list.iter().filter(|member| Some(member.id) != except);
         match others.any(|member| member.peer_urls.iter().any(|url| urls.contains(url))) {
             true => Err(Error::PeerUrlExist),
             false => Ok(()),
@@ -449,16 +457,16 @@ mod tests {
     const RULES: Rules = Rules { cluster: ClusterId(7), has_guests: true };
 
     fn add(members: &mut Members, sequence: u64, url: &str, learner: bool) -> Result<RaftId> {
-        let asked = RequestId { raft: RaftId(1), nonce: 2, sequence };
+        let request_id = RequestId { raft: RaftId(1), nonce: 2, sequence };
         let peer_urls = vec![url.into()];
         let add = MemberAddRequest { peer_urls, is_learner: learner, ..<_>::default() };
-        members.apply(RULES, asked, &add.into())
+        members.apply(RULES, request_id, &add.into())
     }
 
     #[test]
     fn a_member_is_added_claimed_promoted_and_removed() {
         let mut members = Members::default();
-        let id = add(&mut members, 1, "http://h:1", false).expect("there is room");
+        let id = add(&mut members, 1, "http://h:1", false).expect("add a member");
         assert_eq!(add(&mut members, 2, "http://h:1", false), Err(Error::PeerUrlExist));
         assert_eq!(members.conf().learners, [id.0]);
         assert!(members.find_unstarted("b", &["http://h:2".into()]).is_none());
@@ -482,7 +490,7 @@ mod tests {
     }
 
     /// A directory joins by an invitation.
-    fn follow(members: &mut Members, invitation: RaftId, name: &str, is_permanent: bool) -> bool {
+    fn join(members: &mut Members, invitation: RaftId, name: &str, is_permanent: bool) -> bool {
         let bytes = name.bytes().map(u128::from);
         let incarnation = Incarnation(bytes.fold(0, |sum, byte| sum << 8 | byte));
         let claim = Claim {
@@ -497,32 +505,32 @@ mod tests {
     }
 
     fn invite(members: &mut Members, sequence: u64, invitation: Invitation) -> Result<RaftId> {
-        let asked = RequestId { raft: RaftId(1), nonce: 2, sequence };
+        let request_id = RequestId { raft: RaftId(1), nonce: 2, sequence };
         let add = MemberAddRequest { invitation: Some(invitation), ..<_>::default() };
-        members.apply(RULES, asked, &add.into())
+        members.apply(RULES, request_id, &add.into())
     }
 
     #[test]
     fn an_invitation_is_limited_by_uses_and_lease() {
         let mut members = Members::default();
         let open = |uses, lease| Invitation { uses, lease, ..Invitation::default() };
-        let two = invite(&mut members, 1, open(2, 0)).expect("there is room");
-        assert!(follow(&mut members, two, "a", false));
-        assert!(!follow(&mut members, two, "a", false), "the name is taken");
-        assert!(follow(&mut members, two, "b", false));
-        assert!(!follow(&mut members, two, "c", false), "the invitation had two uses");
+        let two = invite(&mut members, 1, open(2, 0)).expect("invite");
+        assert!(join(&mut members, two, "a", false));
+        assert!(!join(&mut members, two, "a", false), "the name is taken");
+        assert!(join(&mut members, two, "b", false));
+        assert!(!join(&mut members, two, "c", false), "the invitation had two uses");
         members = Members::default();
-        let one = invite(&mut members, 2, open(0, 5)).expect("there is room");
+        let one = invite(&mut members, 2, open(0, 5)).expect("invite");
         members.lease_ended(6);
         assert!(members.expects_new_member());
         members.lease_ended(5);
-        assert!(!follow(&mut members, one, "c", false), "the invitation has expired");
-        let one = invite(&mut members, 3, open(1, 0)).expect("there is room");
-        let back = MemberRemoveRequest { id: one.0 }.into();
-        assert_eq!(members.apply(RULES, RequestId::default(), &back), Ok(one));
-        assert!(!follow(&mut members, one, "c", false), "the invitation was revoked");
+        assert!(!join(&mut members, one, "c", false), "the invitation has expired");
+        let one = invite(&mut members, 3, open(1, 0)).expect("invite");
+        let revoke = MemberRemoveRequest { id: one.0 }.into();
+        assert_eq!(members.apply(RULES, RequestId::default(), &revoke), Ok(one));
+        assert!(!join(&mut members, one, "c", false), "the invitation was revoked");
         for sequence in 0..limits::INVITATIONS as u64 {
-            invite(&mut members, sequence, open(1, 0)).expect("there is room");
+            invite(&mut members, sequence, open(1, 0)).expect("invite");
         }
         assert!(invite(&mut members, 99, open(1, 0)).is_err());
     }
@@ -531,20 +539,20 @@ mod tests {
     fn guests_are_learners_unless_their_invitation_gives_them_a_vote() {
         let mut members = Members::default();
         let open = |votes| Invitation { uses: 99, votes, ..Invitation::default() };
-        let watching = invite(&mut members, 1, open(false)).expect("there is room");
-        let voting = invite(&mut members, 2, open(true)).expect("there is room");
-        assert!(follow(&mut members, watching, "a", false));
-        assert!(follow(&mut members, voting, "b", false));
+        let watching = invite(&mut members, 1, open(false)).expect("invite");
+        let voting = invite(&mut members, 2, open(true)).expect("invite");
+        assert!(join(&mut members, watching, "a", false));
+        assert!(join(&mut members, voting, "b", false));
         for letter in 'c'..='h' {
-            assert!(follow(&mut members, watching, &letter.to_string(), true));
+            assert!(join(&mut members, watching, &letter.to_string(), true));
         }
         let learner = |name: &str| {
-            members.iter().find(|member| member.name == name).expect("it has come").learner
+            members.iter().find(|member| member.name == name).expect("the member joined").learner
         };
         assert!(learner("a"));
         assert!(!learner("b"));
         assert!(!learner("g"), "servers vote");
-        assert!(learner("h"), "five of them");
+        assert!(learner("h"), "at most five invited servers vote");
         let guests = members.iter().filter(|member| RULES.is_guest(member)).count();
         assert_eq!(guests, 2);
     }
@@ -552,17 +560,17 @@ mod tests {
     #[test]
     fn removed_guests_do_not_displace_other_removed_members() {
         let mut members = Members::default();
-        let server = add(&mut members, 1, "http://h:1", false).expect("there is room");
+        let server = add(&mut members, 1, "http://h:1", false).expect("add a member");
         let remove = |members: &mut Members, id: RaftId| {
             let request = MemberRemoveRequest { id: id.0 }.into();
-            members.apply(RULES, RequestId::default(), &request).expect("it is a member");
+            members.apply(RULES, RequestId::default(), &request).expect("remove the member");
         };
         remove(&mut members, server);
         for number in 0..=limits::REMOVED_MEMBERS as u64 {
             let open = Invitation { uses: 1, ..Invitation::default() };
-            let invitation = invite(&mut members, 2 + number, open).expect("there is room");
-            assert!(follow(&mut members, invitation, &format!("guest-{number}"), false));
-            let guest = members.iter().next().expect("it has come").id;
+            let invitation = invite(&mut members, 2 + number, open).expect("invite");
+            assert!(join(&mut members, invitation, &format!("guest-{number}"), false));
+            let guest = members.iter().next().expect("the guest joined").id;
             remove(&mut members, guest);
         }
         assert!(members.is_removed(server));
@@ -573,17 +581,17 @@ mod tests {
         let mut members = Members::default();
         for number in 0..=limits::VOTERS as u64 {
             let url = format!("http://h:{number}");
-            add(&mut members, number, &url, number == 0).expect("there is room");
+            add(&mut members, number, &url, number == 0).expect("add a member");
         }
         assert_eq!(add(&mut members, 98, "http://h:98", true), Err(Error::TooManyLearners));
-        let full = add(&mut members, 99, "http://h:99", false).expect_err("it is full");
+        let full = add(&mut members, 99, "http://h:99", false).expect_err("too many voters");
         assert!(full.text().contains("at most 9"), "{full}");
     }
 
     #[test]
     fn members_that_cannot_be_dialed_are_matched_by_name() {
         let mut members = Members::default();
-        add(&mut members, 1, "http://4.relay:2380", false).expect("there is room");
+        add(&mut members, 1, "http://4.relay:2380", false).expect("add a member");
         assert!(members.find_unstarted("5", &[]).is_none());
         assert!(members.find_unstarted("4", &[]).is_some());
     }

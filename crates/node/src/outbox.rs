@@ -25,18 +25,18 @@ pub(crate) struct Outbox {
     records: Vec<Record>,
     /// Bytes of `records`.
     bytes: usize,
-    /// The number of the batch that `records` will make. Invariant: next > durable.
+    /// The number of the batch that `records` will become. Invariant: next > durable.
     next: u64,
     durable: u64,
-    /// The batch with the newest identity record. Frames about identities wait for it.
+    /// The batch with the newest identity record. Handshake frames wait until it is durable.
     barrier: u64,
     held: VecDeque<(u64, LinkId, Vec<u8>)>,
     actions: VecDeque<(u64, OnDurable)>,
 }
 
-/// The size above which a batch is closed. raft returns at most [`api::limits::RAFT_BATCH_BYTES`]
-/// and two requests more at once. With the largest requests these are 26 MiB, which the log
-/// accepts.
+/// The size above which a batch is closed. One `Ready` adds at most
+/// [`api::limits::RAFT_BATCH_BYTES`] plus two requests, so with the largest requests a batch
+/// reaches 26 MiB, which the log accepts.
 const BATCH_BYTES: usize = 4 * 1024 * 1024;
 
 impl Outbox {
@@ -58,7 +58,7 @@ impl Outbox {
         self.next
     }
 
-    /// Batches up to this one are durable.
+    /// The number of the last durable batch.
     pub(crate) fn durable(&self) -> u64 {
         self.durable
     }
@@ -83,7 +83,7 @@ impl Outbox {
         self.push(Output::Send { link, frame });
     }
 
-    /// Adds records of raft to the batch that [`Self::batch`] names.
+    /// Adds raft's records to the current batch.
     pub(crate) fn record_raft(&mut self, records: Vec<Record>) {
         self.bytes += records.iter().map(Record::encoded_bytes).sum::<usize>();
         self.records.extend(records);
@@ -100,7 +100,7 @@ impl Outbox {
         self.actions.push_back((self.next, action));
     }
 
-    /// Adds the vote of this directory. Only frames about identities wait for it.
+    /// Adds this member's vote on the initial members. Only handshake frames wait for it.
     pub(crate) fn record_vote(&mut self, record: Record) {
         self.bytes += record.encoded_bytes();
         self.records.push(record);
@@ -119,7 +119,7 @@ impl Outbox {
         None
     }
 
-    /// Sends a frame about identities, once their records are durable.
+    /// Sends a handshake frame, once all identity records are durable.
     pub(crate) fn send_identity(&mut self, link: LinkId, frame: Vec<u8>) {
         match self.barrier <= self.durable {
             true => self.send(link, frame),
@@ -145,8 +145,8 @@ impl Outbox {
         self.next += 1;
     }
 
-    /// The host reports that batches up to this one are durable. Returns the actions that are due
-    /// now, in order.
+    /// Records that all batches up to `number` are durable. Returns the actions that are due now,
+    /// in order.
     pub(crate) fn persisted(&mut self, number: u64) -> Vec<OnDurable> {
         self.durable = self.durable.max(number.min(self.next - 1));
         let durable = self.durable;

@@ -18,8 +18,7 @@ pub(crate) enum PagedRead {
     History(HistoryReading),
     /// The keys of a lease.
     Lease(i64, Attached),
-    /// The keys of the leases that a request concerns. Its user must be allowed to see them before
-    /// the request is answered.
+    /// The permission check for the keys of a request's leases, which precedes the request.
     Check(LeaseKeys, Request),
 }
 
@@ -33,7 +32,7 @@ impl PagedRead {
             Request::HashKv(hash) => Self::Hash(Hashing::new(store, hash.revision)?),
             Request::HistoryPart(part) => Self::History(HistoryReading::new(store, part)?),
             Request::LeaseTimeToLive(lease) => Self::Lease(lease.id, Attached::new(lease.id)),
-            _ => return Err(Error::Unimplemented(format!("{request:?} is not known here"))),
+            _ => return Err(Error::Unimplemented(format!("{request:?} is not supported"))),
         })
     }
 

@@ -6,10 +6,11 @@
 //!     └──────────────────────────── Gone, link lost ◄───────────────────────────────────────┘
 //! ```
 //!
-//! Several runs of a peer may be reachable at once: those of a directory and of its copy, or one
-//! that is not yet known to be gone. At most one run of a name is active.
+//! Several boots of a peer may be reachable at once: those of a data directory and of its copy, or
+//! an old boot whose end is not reported yet. At most one boot of a name is *active*: it exchanges
+//! raft's messages with this member.
 //!
-//! A run may be reachable by several links: directly, and behind relays. Each link has a handshake
+//! A boot may be reachable by several links: directly, and behind relays. Each link has a handshake
 //! of its own. Frames use a link whose handshake is complete, preferably a direct one. When that
 //! link is lost, they use another.
 
@@ -23,20 +24,20 @@ use crate::config::{LinkId, LinkKind};
 use crate::seed::Seed;
 use crate::window::Window;
 
-/// The most runs of one member that are remembered. Usually there is one. With a copied directory,
-/// or a late report that a run is gone, there are two.
-const RUNS: usize = 4;
+/// The most boots of one member whose frame counters are kept. Usually there is one. With a copied
+/// directory, or a late report that a boot has ended, there are two.
+const MAX_BOOTS: usize = 4;
 
-/// The most members and unknown peers that are remembered.
-const PEERS: usize = 4 * api::limits::MEMBERS;
+/// The maximum number of peers, including unknown ones.
+const MAX_PEERS: usize = 4 * api::limits::MEMBERS;
 
-/// The most handshakes with runs of one name.
-const HANDSHAKES: usize = 4 * RUNS;
+/// The most handshakes with boots of one name.
+const MAX_HANDSHAKES: usize = 4 * MAX_BOOTS;
 
-/// A run of a peer, and a link by which it is reachable.
+/// A boot of a peer, and a link by which it is reachable.
 pub(crate) type Path = (Boot, LinkId);
 
-/// The handshake with a run of a peer by one link. It may not be complete yet.
+/// The handshake with a boot of a peer by one link. It may not be complete yet.
 #[derive(Clone, Debug)]
 pub(crate) struct Handshake {
     /// Whether the link leads to the peer itself, and not to a relay.
@@ -46,37 +47,37 @@ pub(crate) struct Handshake {
     pub(crate) challenge: u64,
     /// Whether the peer has answered the challenge by this link.
     pub(crate) answered: bool,
-    /// The challenge in the peer's last hello, to answer it again if the first answer was lost.
+    /// The challenge and `seen_counter` in the peer's last hello, kept to resend a lost answer.
     pub(crate) asked: Option<(u64, u64)>,
     /// Whether the peer has answered the challenge and belongs to no cluster yet.
     pub(crate) unformed: bool,
-    /// Whether the peer has answered the challenge and accepts this run of this member.
+    /// Whether the peer has answered the challenge and accepts this boot of this member.
     pub(crate) accepts_us: bool,
     /// The level of the peer's build, once the peer has sent a hello.
     pub(crate) level: u32,
     /// The time at which the last hello was sent to the peer.
     pub(crate) greeted_at: u64,
-    /// How often the hello was repeated since the peer's last one.
-    pub(crate) tries: u32,
+    /// The number of retries since the peer's last hello.
+    pub(crate) retries: u32,
 }
 
-/// The run of a peer with which frames are exchanged.
+/// The boot of a peer with which frames are exchanged.
 #[derive(Clone, Debug)]
 pub(crate) struct ActivePeer {
     pub(crate) link: LinkId,
     pub(crate) boot: Boot,
-    /// Whether the peer has accepted this run of this member, too.
+    /// Whether the peer has accepted this boot of this member, too.
     pub(crate) accepts_us: bool,
     /// The level of the peer's build.
     level: u32,
-    /// The time since which the peer is connected, once that was recorded.
+    /// The time of the first tick at which the peer was connected.
     pub(crate) up_since: Option<u64>,
 }
 
-/// The counters of the frames exchanged with one run of a peer. They outlive links: a counter is
+/// The counters of the frames exchanged with one boot of a peer. They outlive links: a counter is
 /// never used twice.
 #[derive(Clone, Debug, Default)]
-struct Traffic {
+struct FrameCounters {
     sent: u64,
     received: Window,
 }
@@ -88,20 +89,19 @@ pub(crate) struct Peer {
     /// it may be about to become a member, or have become one in an entry that this member does not
     /// have yet.
     is_member: bool,
-    /// The peer's raft id, once the cluster has formed. If it has an active run, the id of that
-    /// one.
+    /// The peer's raft id, once the cluster has formed. An active boot's id takes precedence.
     pub(crate) raft: Option<RaftId>,
     /// The peer's addresses for clients, from its last hello; empty before that.
     pub(crate) client_urls: Vec<String>,
-    /// The name that is shown to users, if the peer has reported another one than its own.
+    /// The peer's display name, if it differs from its member name.
     pub(crate) shown_name: String,
     /// Whether the peer has reported that it is a permanent member.
     pub(crate) is_permanent: bool,
     pub(crate) handshakes: LiteMap<Path, Handshake>,
     pub(crate) active: Option<ActivePeer>,
-    /// The counters by run. A run that is older than the newest known one is never accepted again,
-    /// so old entries are removed.
-    traffic: LiteMap<Boot, Traffic>,
+    /// The frame counters by boot. Old entries are removed, because a boot that is older than the
+    /// newest known one is never accepted again.
+    counters: LiteMap<Boot, FrameCounters>,
 }
 
 impl Peer {
@@ -110,37 +110,38 @@ impl Peer {
         self.active.as_ref().is_some_and(|active| active.accepts_us)
     }
 
-    /// The newest handshake with a run that has reported that it belongs to no cluster yet.
+    /// The newest handshake with a boot that has reported that it belongs to no cluster yet.
     pub(crate) fn unformed(&self) -> Option<&Handshake> {
-        self.handshakes.values().rev().find(|m| m.unformed)
+        self.handshakes.values().rev().find(|handshake| handshake.unformed)
     }
 
-    /// The best link to a run: one with a complete handshake, a direct one, the newest.
-    fn best_link(&self, run: Boot) -> Option<(LinkId, &Handshake)> {
-        let paths = self.handshakes.iter().filter(|((boot, _), _)| *boot == run);
-        let best = paths.max_by_key(|((_, link), it)| (it.answered, it.direct, *link));
+    /// The best link to a boot. Prefers a complete handshake, then a direct link, then the newest.
+    fn best_link(&self, peer_boot: Boot) -> Option<(LinkId, &Handshake)> {
+        let paths = self.handshakes.iter().filter(|((boot, _), _)| *boot == peer_boot);
+        let best = paths
+            .max_by_key(|((_, link), handshake)| (handshake.answered, handshake.direct, *link));
         best.map(|((_, link), handshake)| (*link, handshake))
     }
 
-    /// Sends frames to the active run by the link on which its own frames come, unless that would
-    /// replace a direct link by a relay. If both sides use the same link, no relay closes it as
-    /// idle.
+    /// Switches to the link on which the active boot's frames arrive, unless that would replace a
+    /// direct link by a relay. If both sides use the same link, no relay closes it as idle.
     pub(crate) fn follow(&mut self, link: LinkId) {
         let Some(active) = self.active.as_mut().filter(|active| active.link != link) else {
             return;
         };
-        let answered = |link| self.handshakes.get(&(active.boot, link)).filter(|it| it.answered);
+        let answered =
+            |link| self.handshakes.get(&(active.boot, link)).filter(|handshake| handshake.answered);
         let (new, old) = (answered(link), answered(active.link));
         if new.is_some_and(|new| new.direct || old.is_none_or(|old| !old.direct)) {
             active.link = link;
         }
     }
 
-    /// Removes a link to a run. Returns the raft id if the active run has no other link.
-    fn remove_link(&mut self, (run, link): Path) -> Option<RaftId> {
-        self.handshakes.remove(&(run, link));
-        let other = self.best_link(run).map(|(link, _)| link);
-        let active = self.active.as_mut().filter(|p| (p.boot, p.link) == (run, link))?;
+    /// Removes a link to a boot. Returns the raft id if the active boot has no other link.
+    fn remove_link(&mut self, (peer_boot, link): Path) -> Option<RaftId> {
+        self.handshakes.remove(&(peer_boot, link));
+        let other = self.best_link(peer_boot).map(|(link, _)| link);
+        let active = self.active.as_mut().filter(|p| (p.boot, p.link) == (peer_boot, link))?;
         match other {
             Some(other) => {
                 active.link = other;
@@ -160,14 +161,14 @@ struct Link {
     kind: LinkKind,
     /// Whether the relay has accepted this member.
     attached: bool,
-    /// On a link to a peer: the name and the run that it has reported.
-    holder: Option<(String, Boot)>,
+    /// On a direct link: the name and the boot that the peer has reported.
+    remote: Option<(String, Boot)>,
     /// The identity that a peer has sent before this member had started.
-    early: Option<MemberIdentity>,
+    early_identity: Option<MemberIdentity>,
 }
 
 /// The number of unreadable frames in a row after which this member assumes that its key is wrong.
-const UNREAD_FRAMES: u32 = 5;
+const MAX_DECRYPT_FAILURES: u32 = 5;
 
 /// All other members, and the links to them.
 pub(crate) struct Peers {
@@ -177,7 +178,7 @@ pub(crate) struct Peers {
     /// The cipher of a private cluster.
     cipher: Option<Cipher>,
     /// The number of encrypted frames that could not be read since the last readable one.
-    unread: u32,
+    decrypt_failures: u32,
     seed: Seed,
 }
 
@@ -190,7 +191,14 @@ impl Peers {
         let peer = || Peer { is_member: true, ..Peer::default() };
         let by_name = names.map(|name| (name.clone(), peer())).collect();
         let cipher = key.map(Cipher::new);
-        Self { links: LiteMap::new(), by_name, names: LiteMap::new(), cipher, unread: 0, seed }
+        Self {
+            links: LiteMap::new(),
+            by_name,
+            names: LiteMap::new(),
+            cipher,
+            decrypt_failures: 0,
+            seed,
+        }
     }
 
     /// Sets the key of the cluster; `None` if the cluster is not private.
@@ -214,17 +222,18 @@ impl Peers {
         }
     }
 
-    /// Decrypts the body of a frame, if a member of the cluster has encrypted it.
+    /// Decrypts the body of a frame, and counts failures.
     pub(crate) fn open(&mut self, route: &Route, body: &[u8]) -> Option<Vec<u8>> {
         let body = self.cipher.as_ref().and_then(|cipher| cipher.open(route, body));
-        self.unread = if body.is_some() { 0 } else { self.unread.saturating_add(1) };
+        self.decrypt_failures =
+            if body.is_some() { 0 } else { self.decrypt_failures.saturating_add(1) };
         body
     }
 
     /// Whether this member lacks the cluster's key. One unreadable frame proves nothing: a relay
     /// may have changed it.
     pub(crate) fn lacks_key(&self) -> bool {
-        self.unread >= if self.cipher.is_some() { UNREAD_FRAMES } else { 1 }
+        self.decrypt_failures >= if self.cipher.is_some() { MAX_DECRYPT_FAILURES } else { 1 }
     }
 
     /// Sets the other members, with their raft ids once the cluster has formed.
@@ -246,7 +255,7 @@ impl Peers {
     /// Adds an unknown peer, so that it can be greeted, unless there are too many.
     pub(crate) fn add_unknown_peer(&mut self, name: &str) -> bool {
         let known = self.by_name.contains_key(name);
-        let admitted = !known && self.by_name.len() < PEERS;
+        let admitted = !known && self.by_name.len() < MAX_PEERS;
         if admitted {
             self.by_name.insert(name.to_owned(), Peer::default());
         }
@@ -265,11 +274,12 @@ impl Peers {
         let Some(peer) = self.names.get(&id).and_then(|name| self.by_name.get_mut(name)) else {
             return Vec::new();
         };
-        let is_it =
+        let is_removed =
             |handshake: &Handshake| handshake.identity.formed.is_some_and(|(_, raft)| raft == id);
-        let links = peer.handshakes.iter().filter(|(_, handshake)| is_it(handshake));
-        let links = links.map(|((_, link), it)| (*link, it.identity.clone())).collect();
-        peer.handshakes.retain(|_, handshake| !is_it(handshake));
+        let links = peer.handshakes.iter().filter(|(_, handshake)| is_removed(handshake));
+        let links =
+            links.map(|((_, link), handshake)| (*link, handshake.identity.clone())).collect();
+        peer.handshakes.retain(|_, handshake| !is_removed(handshake));
         if peer.raft == Some(id) {
             (peer.active, peer.raft) = (None, None);
         }
@@ -295,7 +305,10 @@ impl Peers {
     /// The connected peers that belong to no cluster yet, each with the newest link to it.
     pub(crate) fn unformed(&self) -> Vec<(String, LinkId)> {
         let newest = |peer: &Peer| {
-            peer.handshakes.iter().rfind(|(_, it)| it.unformed).map(|((_, link), _)| *link)
+            peer.handshakes
+                .iter()
+                .rfind(|(_, handshake)| handshake.unformed)
+                .map(|((_, link), _)| *link)
         };
         let peers = self.by_name.iter();
         peers.filter_map(|(name, peer)| Some((name.clone(), newest(peer)?))).collect()
@@ -306,7 +319,7 @@ impl Peers {
     }
 
     pub(crate) fn link_up(&mut self, link: LinkId, kind: LinkKind) {
-        self.links.insert(link, Link { kind, attached: false, holder: None, early: None });
+        self.links.insert(link, Link { kind, attached: false, remote: None, early_identity: None });
     }
 
     /// Whether the other end is a peer itself, and not a relay.
@@ -318,24 +331,24 @@ impl Peers {
     /// once.
     pub(crate) fn keep_early(&mut self, link: LinkId, identity: MemberIdentity) {
         if let Some(link) = self.links.get_mut(&link) {
-            link.early = Some(identity);
+            link.early_identity = Some(identity);
         }
     }
 
-    /// Takes the identity that was kept.
     pub(crate) fn take_early(&mut self, link: LinkId) -> Option<MemberIdentity> {
-        self.links.get_mut(&link)?.early.take()
+        self.links.get_mut(&link)?.early_identity.take()
     }
 
-    /// Records that a run of a peer holds this link. Returns the older links that it holds as well.
+    /// Records the peer at the other end of a direct link. Returns the older links of the same
+    /// boot.
     pub(crate) fn holds(&mut self, link: LinkId, identity: &MemberIdentity) -> Vec<LinkId> {
-        let holder = Some((identity.name.clone(), identity.boot));
+        let remote = Some((identity.name.clone(), identity.boot));
         let older = |(other, held): (&LinkId, &Link)| {
-            (*other != link && held.holder == holder).then_some(*other)
+            (*other != link && held.remote == remote).then_some(*other)
         };
         let older = self.links.iter().filter_map(older).collect();
         if let Some(held) = self.links.get_mut(&link) {
-            held.holder = holder;
+            held.remote = remote;
         }
         older
     }
@@ -360,21 +373,21 @@ impl Peers {
     }
 
     /// Removes a link. Peers behind it stay reachable by their other links. Returns the members
-    /// whose active run has no other link; they may still run.
+    /// whose active boot has no other link; they may still run.
     pub(crate) fn link_down(&mut self, link: LinkId) -> Vec<RaftId> {
         self.links.remove(&link);
         let mut lost = Vec::new();
         for peer in self.by_name.iter_mut().map(|(_, peer)| peer) {
-            let met = peer.handshakes.keys().filter(|(_, by)| *by == link).map(|(boot, _)| *boot);
+            let boots = peer.handshakes.keys().filter(|(_, by)| *by == link).map(|(boot, _)| *boot);
             let active = peer.active.as_ref().filter(|p| p.link == link).map(|p| p.boot);
-            for run in met.chain(active).collect::<Vec<_>>() {
-                lost.extend(peer.remove_link((run, link)));
+            for peer_boot in boots.chain(active).collect::<Vec<_>>() {
+                lost.extend(peer.remove_link((peer_boot, link)));
             }
         }
         lost
     }
 
-    /// Begins the handshake with a run that is reachable by this link. Returns true if it is new.
+    /// Begins the handshake with a boot that is reachable by this link. Returns true if it is new.
     pub(crate) fn begin_handshake(&mut self, link: LinkId, identity: MemberIdentity) -> bool {
         let (challenge, direct) = (self.seed.next(), self.is_direct(link));
         let Some(peer) = self.by_name.get_mut(&identity.name) else { return false };
@@ -382,7 +395,7 @@ impl Peers {
         if peer.handshakes.get(&path).is_some_and(|known| known.identity == identity) {
             return false;
         }
-        while peer.handshakes.len() >= HANDSHAKES {
+        while peer.handshakes.len() >= MAX_HANDSHAKES {
             remove_first(&mut peer.handshakes);
         }
         let handshake = Handshake {
@@ -395,21 +408,21 @@ impl Peers {
             accepts_us: false,
             level: 0,
             greeted_at: 0,
-            tries: 0,
+            retries: 0,
         };
         peer.handshakes.insert(path, handshake);
         true
     }
 
-    /// Records that a run of a peer has sent a hello.
+    /// Records that a boot of a peer has sent a hello.
     pub(crate) fn hello_received(&mut self, name: &str, path: Path) {
         let peer = self.by_name.get_mut(name);
         if let Some(handshake) = peer.and_then(|peer| peer.handshakes.get_mut(&path)) {
-            handshake.tries = 0;
+            handshake.retries = 0;
         }
     }
 
-    /// Removes the handshake with a run that needs no further answer. It begins again if the run
+    /// Removes the handshake with a boot that needs no further answer. It begins again if the boot
     /// sends another hello.
     pub(crate) fn forget(&mut self, name: &str, path: Path) {
         if let Some(peer) = self.by_name.get_mut(name) {
@@ -417,42 +430,42 @@ impl Peers {
         }
     }
 
-    /// Removes a run that a relay has reported as gone. Returns the raft id if that was the last
-    /// link to the active run.
+    /// Removes a boot that a relay has reported as gone. Returns the raft id if that was the last
+    /// link to the active boot.
     pub(crate) fn part(&mut self, link: LinkId, identity: &MemberIdentity) -> Option<RaftId> {
         let peer = self.by_name.get_mut(&identity.name)?;
         peer.remove_link((identity.boot, link))
     }
 
-    /// Whether to believe a peer with this name that refuses this member. `cluster` is the cluster
-    /// of this member, if it has formed. An unknown peer is not believed: otherwise a stray tab
-    /// with another token could stop a whole cluster.
+    /// Whether to trust a refusal from the peer with this name. `cluster` is this member's cluster,
+    /// if it has formed. An unknown peer is not trusted: otherwise a stray tab with another token
+    /// could stop a whole cluster.
     pub(crate) fn may_refuse(&self, name: &str, cluster: Option<ClusterId>) -> bool {
         let Some(peer) = self.by_name.get(name) else { return false };
         let mut formed = peer.handshakes.values().filter_map(|handshake| handshake.identity.formed);
         formed.any(|(theirs, _)| cluster.is_none_or(|ours| ours == theirs))
     }
 
-    /// Makes a run active, which has proven its identity. Returns the link for its frames, if the
-    /// run is still reachable.
-    pub(crate) fn accept(&mut self, name: &str, run: Boot) -> Option<LinkId> {
+    /// Activates a boot that has proven its identity. Returns the link for its frames, if it is
+    /// still reachable.
+    pub(crate) fn accept(&mut self, name: &str, peer_boot: Boot) -> Option<LinkId> {
         let peer = self.by_name.get_mut(name)?;
-        let (link, _) = peer.best_link(run)?;
-        if let Some(active) = peer.active.as_ref().filter(|active| active.boot == run) {
+        let (link, _) = peer.best_link(peer_boot)?;
+        if let Some(active) = peer.active.as_ref().filter(|active| active.boot == peer_boot) {
             return Some(active.link);
         }
-        let handshakes = || peer.handshakes.iter().filter(|((boot, _), _)| *boot == run);
-        let accepts_us = handshakes().any(|(_, it)| it.accepts_us);
-        let level = handshakes().map(|(_, it)| it.level).max().unwrap_or_default();
-        if let Some((_, id)) = handshakes().find_map(|(_, it)| it.identity.formed) {
+        let handshakes = || peer.handshakes.iter().filter(|((boot, _), _)| *boot == peer_boot);
+        let accepts_us = handshakes().any(|(_, handshake)| handshake.accepts_us);
+        let level = handshakes().map(|(_, handshake)| handshake.level).max().unwrap_or_default();
+        if let Some((_, id)) = handshakes().find_map(|(_, handshake)| handshake.identity.formed) {
             // The name may belong to a new member that is not in this member's log yet.
             peer.raft = Some(id);
             self.names.insert(id, name.to_owned());
         }
-        peer.active = Some(ActivePeer { link, boot: run, accepts_us, level, up_since: None });
-        peer.traffic.entry(run).or_default();
-        while peer.traffic.len() > RUNS {
-            remove_first(&mut peer.traffic);
+        peer.active = Some(ActivePeer { link, boot: peer_boot, accepts_us, level, up_since: None });
+        peer.counters.entry(peer_boot).or_default();
+        while peer.counters.len() > MAX_BOOTS {
+            remove_first(&mut peer.counters);
         }
         Some(link)
     }
@@ -469,8 +482,8 @@ impl Peers {
             return None;
         }
         let active = peer.active.as_ref().filter(|active| active.accepts_us)?;
-        let traffic = peer.traffic.entry(active.boot).or_default();
-        traffic.sent += 1;
+        let counters = peer.counters.entry(active.boot).or_default();
+        counters.sent += 1;
         let (cluster, from, from_boot) = from;
         let route = Route::Members {
             cluster,
@@ -478,14 +491,14 @@ impl Peers {
             from_boot,
             to,
             to_boot: active.boot,
-            counter: traffic.sent,
+            counter: counters.sent,
         };
         let link = active.link;
         Some((link, self.seal(link, route, body)))
     }
 
-    /// Whether to accept a frame of this run: the run is active, and the counter is new. The frame
-    /// also proves that the peer accepts this run of this member.
+    /// Whether to accept a frame: its sender's boot is active, and its counter is new. The frame
+    /// also proves that the peer accepts this member's boot.
     pub(crate) fn receive(
         &mut self,
         link: LinkId,
@@ -498,7 +511,7 @@ impl Peers {
         };
         let Some(active) = peer.active.as_mut().filter(|p| p.boot == boot) else { return false };
         active.accepts_us = true;
-        let new = peer.traffic.entry(boot).or_default().received.accept(counter);
+        let new = peer.counters.entry(boot).or_default().received.accept(counter);
         if new {
             peer.follow(link);
         }
@@ -533,17 +546,17 @@ impl Peers {
         servers.filter_map(|peer| peer.raft).map(|id| id.0).collect()
     }
 
-    /// Whether a member is not connected.
+    /// Whether some member is disconnected.
     pub(crate) fn misses_member(&self) -> bool {
         self.by_name.values().any(|peer| peer.is_member && !peer.is_up())
     }
 
-    /// The lowest level of the members' builds; 0 while a member is not connected that
-    /// `is_awaited`.
-    pub(crate) fn level(&self, is_awaited: impl Fn(RaftId) -> bool) -> u32 {
+    /// The lowest level of the members' builds. A disconnected member counts as 0 if `is_required`
+    /// holds for it, and is ignored otherwise.
+    pub(crate) fn level(&self, is_required: impl Fn(RaftId) -> bool) -> u32 {
         let level = |peer: &Peer| match &peer.active {
             Some(active) => active.level,
-            None if peer.raft.is_some_and(|id| !is_awaited(id)) => u32::MAX,
+            None if peer.raft.is_some_and(|id| !is_required(id)) => u32::MAX,
             None => 0,
         };
         let members = self.by_name.values().filter(|peer| peer.is_member);
@@ -561,11 +574,11 @@ impl Peers {
     }
 }
 
-/// Removes the entry of the oldest run.
-fn remove_first<K: Ord + Copy, T>(runs: &mut LiteMap<K, T>) {
-    if let Some((first, _)) = runs.first() {
+/// Removes the entry of the oldest boot.
+fn remove_first<K: Ord + Copy, T>(by_boot: &mut LiteMap<K, T>) {
+    if let Some((first, _)) = by_boot.first() {
         let first = *first;
-        runs.remove(&first);
+        by_boot.remove(&first);
     }
 }
 
@@ -575,7 +588,7 @@ mod tests {
 
     use super::*;
 
-    fn met(formed: Option<(ClusterId, RaftId)>) -> Peers {
+    fn peers_with_handshake(formed: Option<(ClusterId, RaftId)>) -> Peers {
         let mut peers = Peers::new([&"2".to_string()].into_iter(), None, Seed::new(1));
         peers.link_up(1, LinkKind::Relay);
         let boot = Boot { counter: 1, nonce: 9 };
@@ -587,11 +600,11 @@ mod tests {
 
     #[test]
     fn unknown_peers_cannot_refuse_a_member() {
-        let formed = met(Some((ClusterId(7), RaftId(3))));
-        assert!(formed.may_refuse("2", Some(ClusterId(7))), "of one's own cluster");
-        assert!(formed.may_refuse("2", None), "of a cluster, an unformed one");
-        assert!(!formed.may_refuse("2", Some(ClusterId(8))), "of another cluster");
-        assert!(!formed.may_refuse("3", Some(ClusterId(7))), "of no known name");
-        assert!(!met(None).may_refuse("2", None), "a member that has not formed a cluster");
+        let formed = peers_with_handshake(Some((ClusterId(7), RaftId(3))));
+        assert!(formed.may_refuse("2", Some(ClusterId(7))), "same cluster");
+        assert!(formed.may_refuse("2", None), "this member is unformed");
+        assert!(!formed.may_refuse("2", Some(ClusterId(8))), "another cluster");
+        assert!(!formed.may_refuse("3", Some(ClusterId(7))), "unknown name");
+        assert!(!peers_with_handshake(None).may_refuse("2", None), "the peer is unformed");
     }
 }

@@ -20,14 +20,14 @@ pub(crate) enum Phase {
     /// answer, or at the latest at these times.
     Leaving {
         /// The time at which the member leaves even if it still leads.
-        hand_over_until: u64,
+        transfer_deadline: u64,
         /// The time at which the member leaves even if clients still wait.
-        answers_until: u64,
+        drain_deadline: u64,
     },
-    /// Left.
+    /// The member has shut down gracefully.
     Left,
     /// Refused by a peer or a relay, for this reason.
     Refused(String),
-    /// Stopped for good by itself, for this reason.
+    /// Stopped permanently by an error, for this reason.
     Halted(String),
 }

@@ -30,13 +30,13 @@ pub(crate) struct Proposal {
     caller: Caller,
     command: Vec<u8>,
     deadline: u64,
-    /// Whether the write needs disk space. Those that need none are proposed first.
+    /// Whether the write needs disk space. Writes that need none are proposed first.
     needs_space: bool,
     /// Whether the write changes the members. The leader then checks whether the change is safe.
     changes_members: bool,
     /// The term of the leader to which the write was sent; `None` while it has to be sent.
     sent_in: Option<u64>,
-    /// Whether `recent_bytes` includes the write.
+    /// Whether the write counts in `recent_bytes`.
     recent: bool,
 }
 
@@ -58,16 +58,16 @@ pub(crate) struct Proposals {
     /// The writes that have to be sent, in order. The first queue has those that need no space.
     /// Some may be answered already. Invariant: every waiting write without `sent_in` is here.
     unsent: [VecDeque<u64>; 2],
-    /// The newest term of an applied entry. No waiting write was sent in an older one.
+    /// The newest term of an applied entry. No pending write was sent in an older term.
     term: u64,
     /// Invariant: the bytes of all commands in `waiting`.
     bytes: usize,
-    /// The time at which each write was sent to a leader, in order. Some may be answered since.
+    /// The time and the sequence number of each sent write, in order. Some may be answered already.
     recent: VecDeque<(u64, u64)>,
     /// Invariant: the bytes of the commands that are marked as recent.
     recent_bytes: usize,
-    /// Whether this member, if it leads, next proposes a write that a peer has forwarded, and not
-    /// one of its own clients.
+    /// Whether a forwarded write is next when this member, as the leader, alternates between
+    /// forwarded writes and its own.
     pub(crate) peers_turn: bool,
 }
 
@@ -154,20 +154,23 @@ impl Proposals {
         self.recent_bytes
     }
 
-    /// No longer counts writes as recent that were sent before `then`: they may be lost, and other
+    /// Stops counting writes as recent that were sent up to `cutoff`: they may be lost, and other
     /// writes should not wait until the lost ones expire.
-    pub(crate) fn forget_recent(&mut self, then: u64) {
-        while let Some((_, sequence)) = self.recent.pop_front_if(|(at, _)| *at <= then) {
+    pub(crate) fn forget_recent(&mut self, cutoff: u64) {
+        while let Some((_, sequence)) = self.recent.pop_front_if(|(at, _)| *at <= cutoff) {
             if let Some(proposal) = self.waiting.get_mut(&sequence) {
                 proposal.uncount(&mut self.recent_bytes);
             }
         }
     }
 
-    /// Removes a write whose fate is known, or whose deadline has passed. Returns its caller, if it
-    /// still waits.
+    /// Removes a write whose outcome is known, or whose deadline has passed. Returns its caller, if
+    /// it still waits.
     pub(crate) fn take_caller(&mut self, sequence: u64) -> Option<Caller> {
-        self.remove(sequence).map(|proposal| proposal.caller)
+        let mut proposal = self.waiting.remove(&sequence)?;
+        self.bytes -= proposal.command.len();
+        proposal.uncount(&mut self.recent_bytes);
+        Some(proposal.caller)
     }
 
     /// Records that an entry of this term is applied. Writes that were sent in an earlier term and
@@ -199,15 +202,8 @@ impl Proposals {
 
     /// Drops the writes whose deadline has passed. Returns their callers.
     pub(crate) fn expire(&mut self, now: u64) -> Vec<Caller> {
-        let late = self.waiting.iter().filter(|(_, proposal)| proposal.deadline <= now);
-        let late: Vec<u64> = late.map(|(&sequence, _)| sequence).collect();
-        late.into_iter().filter_map(|sequence| self.take_caller(sequence)).collect()
-    }
-
-    fn remove(&mut self, sequence: u64) -> Option<Proposal> {
-        let mut proposal = self.waiting.remove(&sequence)?;
-        self.bytes -= proposal.command.len();
-        proposal.uncount(&mut self.recent_bytes);
-        Some(proposal)
+        let expired = self.waiting.iter().filter(|(_, proposal)| proposal.deadline <= now);
+        let expired: Vec<u64> = expired.map(|(&sequence, _)| sequence).collect();
+        expired.into_iter().filter_map(|sequence| self.take_caller(sequence)).collect()
     }
 }

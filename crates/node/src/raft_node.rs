@@ -32,7 +32,7 @@ use crate::seed::mix_all;
 use crate::slot;
 use crate::unsynced::Unsynced;
 
-/// The results of one step, without messages.
+/// The results of one `Ready`, without its messages.
 pub(crate) struct Step {
     /// The records for the log; may be empty.
     pub(crate) records: Vec<Record>,
@@ -70,7 +70,7 @@ pub(crate) struct RaftNode {
     members: Vec<u64>,
     voters: Vec<u64>,
     seed: u64,
-    /// The number of times that this member stood for election. The next timeout is drawn from it.
+    /// The number of this member's campaigns. It is mixed into the random election timeout.
     campaigns: u64,
     /// The batch that holds the newest change of term or vote.
     vote_batch: u64,
@@ -80,9 +80,9 @@ pub(crate) struct RaftNode {
     durable: u64,
     unsynced: Unsynced,
     admission: Admission,
-    /// Bytes of the largest entry that this run has appended, or found in the log.
+    /// Bytes of the largest entry that this boot has appended, or found in the log.
     largest_entry: usize,
-    /// The readies that wait for their batch, as pairs of batch and number. Invariant: both grow.
+    /// The pending `Ready`s, as pairs of batch number and `Ready` number. Invariant: both increase.
     readies: VecDeque<(u64, u64)>,
     /// Messages that wait for a batch. A leader's messages wait for the batch with its vote, which
     /// may be older than the batches for which others wait.
@@ -91,17 +91,17 @@ pub(crate) struct RaftNode {
     outbox: Vec<Message>,
     /// Whether the commit index is the only change of the hard state. It is then written with the
     /// next batch that has something to sync, because losing it does no harm.
-    commit_dirty: bool,
+    hard_state_dirty: bool,
     /// Whether entries were appended since the last tick.
-    busy: bool,
+    appended_since_tick: bool,
     /// ReadIndex requests of peers that came before this leader's first commit of its term. raft
     /// would silently drop them.
     early_reads: Vec<Message>,
-    /// Whether this member counts as the only voter, although its log has others that are still to
-    /// be removed.
+    /// Whether this member counts as the only voter (`--force-new-cluster`), although the log has
+    /// other members that are still to be removed.
     alone: bool,
-    /// The index of the last applied entry. raft learns only of durable ones, and a snapshot is
-    /// applied before it is durable.
+    /// The index of the last applied entry. raft is notified only up to the durable index, because
+    /// a snapshot is applied before it is durable.
     applied: u64,
 }
 
@@ -167,13 +167,13 @@ impl RaftNode {
             readies: VecDeque::new(),
             held: VecDeque::new(),
             outbox: Vec::new(),
-            commit_dirty: false,
-            busy: false,
+            hard_state_dirty: false,
+            appended_since_tick: false,
             early_reads: Vec::new(),
             alone: false,
             applied,
         };
-        node.settle();
+        node.reseed_timeout();
         Ok(node)
     }
 
@@ -231,7 +231,7 @@ impl RaftNode {
         self.is_leader().then(|| progress.matched.min(self.commit()))
     }
 
-    /// The last index that a member is known to have in its log, as far as this leader knows.
+    /// The index up to which a member's log matches this leader's.
     pub(crate) fn matched(&self, member: u64) -> u64 {
         self.raw.raft.prs().get(member).map_or(0, |progress| progress.matched)
     }
@@ -246,11 +246,11 @@ impl RaftNode {
         if self.raw.tick() && !self.is_leader() {
             self.campaigns += 1;
         }
-        self.settle();
+        self.reseed_timeout();
     }
 
-    /// Stands for election (by pre-vote) without waiting for the timeout.
-    /// False while the disk is behind: see [`Self::tick`].
+    /// Campaigns (by pre-vote) without waiting for the timeout. Returns false while batches are
+    /// unsynced: see [`Self::tick`].
     pub(crate) fn campaign(&mut self) -> bool {
         if self.is_leader() || self.is_learner() || self.durable < self.issued {
             return false;
@@ -258,7 +258,7 @@ impl RaftNode {
         self.campaigns += 1;
         // raft refuses this only while a change of members is pending, and there is none.
         let _ = self.raw.campaign();
-        self.settle();
+        self.reseed_timeout();
         true
     }
 
@@ -273,14 +273,14 @@ impl RaftNode {
         self.raw.raft.state == StateRole::Candidate
     }
 
-    /// Whether this member probably led the current term, or is the only voter. A candidate has
-    /// also voted for itself, so the answer says nothing about it.
+    /// Whether this member probably led the current term, or is the only voter. The result is
+    /// meaningless for a candidate, which has also voted for itself.
     pub(crate) fn led_last(&self) -> bool {
         self.raw.raft.vote == self.id || self.voters == [self.id]
     }
 
     /// Whether raft holds anything that is not durable.
-    fn is_behind(&self) -> bool {
+    fn has_unsynced(&self) -> bool {
         let log = &self.raw.raft.raft_log;
         self.durable < self.issued || log.persisted < log.last_index()
     }
@@ -293,15 +293,15 @@ impl RaftNode {
         }
     }
 
-    /// Stops leading without an election: this member did not run for a while, and others may have
-    /// continued without it.
+    /// Steps down without an election, for example after this process was suspended and the others
+    /// may have elected another leader.
     pub(crate) fn step_down(&mut self) {
         let term = self.term();
         self.raw.raft.become_follower(term, 0);
-        self.settle();
+        self.reseed_timeout();
     }
 
-    /// The batch that the disk of this leader has to sync next, if there is one.
+    /// The oldest unsynced batch, if this member leads.
     pub(crate) fn syncs_as_leader(&self) -> Option<u64> {
         self.unsynced.oldest().filter(|_| self.is_leader())
     }
@@ -319,18 +319,18 @@ impl RaftNode {
         true
     }
 
-    /// Handles a message of a peer, as the bytes of its frame.
+    /// Decodes and validates a peer's message, and passes it to raft.
     pub(crate) fn step(&mut self, sender: u64, bytes: &[u8]) -> Result<(), String> {
         let message = Message::decode(bytes).map_err(|error| error.to_string())?;
         self.guard(sender).check(&message)?;
-        if message.msg_type() == MessageType::MsgRequestVoteResponse && self.is_behind() {
+        if message.msg_type() == MessageType::MsgRequestVoteResponse && self.has_unsynced() {
             // This member's request for votes was not sent yet, and raft requires that the winner's
             // log is durable.
             return Ok(());
         }
         if message.msg_type() == MessageType::MsgReadIndex && !self.is_leader() {
             // raft would forward the message with its original sender, which no peer accepts. The
-            // sender repeats it.
+            // sender retries it.
             return Ok(());
         }
         if message.msg_type() == MessageType::MsgAppend && !self.takes_append(bytes.len()) {
@@ -340,10 +340,10 @@ impl RaftNode {
             self.keep_early_read(message);
             return Ok(());
         }
-        // raft also returns errors for useless messages, such as a proposal without a leader. The
-        // sender has done nothing wrong.
+        // raft also returns errors for messages that it merely ignores, such as a proposal without
+        // a leader. These are no protocol violations.
         let _ = self.raw.step(message);
-        self.settle();
+        self.reseed_timeout();
         self.step_early_reads();
         Ok(())
     }
@@ -357,8 +357,7 @@ impl RaftNode {
         self.raw.has_ready()
     }
 
-    /// Whether these results include more than committed entries: something for the log, peers or
-    /// reads.
+    /// Whether the next `Ready` has more than committed entries: records, messages or read states.
     pub(crate) fn has_more_than_commits(&self) -> bool {
         let raft = &self.raw.raft;
         !raft.msgs.is_empty()
@@ -371,20 +370,20 @@ impl RaftNode {
     pub(crate) fn step_ready(&mut self, batch: u64) -> Step {
         let mut ready = self.raw.ready();
         let number = ready.number();
-        let snapshot = self.take_snapshot(&ready);
-        let votes = ready.hs().is_some() && ready.must_sync() && self.vote_changed(&ready);
+        let snapshot = self.reset_log_to_snapshot(&ready);
+        let vote_changed = ready.hs().is_some() && ready.must_sync() && self.vote_changed(&ready);
         let records = self.records(&ready, snapshot);
         if !records.is_empty() {
             self.issued = batch;
             self.unsynced.add(batch, records.iter().map(Record::encoded_bytes).sum());
-            if votes {
+            if vote_changed {
                 self.vote_batch = batch;
             }
         }
         let leading = ready.take_messages();
-        let following = ready.take_persisted_messages();
+        let persisted_messages = ready.take_persisted_messages();
         self.hold(self.vote_batch, leading);
-        self.hold(self.issued, following);
+        self.hold(self.issued, persisted_messages);
         let step = Step {
             records,
             committed: ready.take_committed_entries(),
@@ -416,7 +415,7 @@ impl RaftNode {
         self.durable = self.durable.max(batch.min(self.issued));
         self.unsynced.persisted(self.durable);
         self.release();
-        self.settle();
+        self.reseed_timeout();
         self.step_early_reads();
     }
 
@@ -435,19 +434,19 @@ impl RaftNode {
         (old.term, old.vote) != (new.term, new.vote)
     }
 
-    /// The records of this step for the log. A change of only the commit index makes none.
+    /// The log records for a `Ready`. There are none if only the commit index has changed.
     fn records(&mut self, ready: &raft::Ready, snapshot: Option<LogPosition>) -> Vec<Record> {
-        let votes = self.vote_changed(ready);
+        let vote_changed = self.vote_changed(ready);
         if let Some(hard_state) = ready.hs() {
             self.raw.mut_store().set_hard_state(hard_state);
-            self.commit_dirty = true;
+            self.hard_state_dirty = true;
         }
         self.raw.mut_store().append(ready.entries());
         self.limit_inflight(ready.entries());
-        if !votes && ready.entries().is_empty() && snapshot.is_none() {
+        if !vote_changed && ready.entries().is_empty() && snapshot.is_none() {
             return Vec::new();
         }
-        self.busy |= !ready.entries().is_empty();
+        self.appended_since_tick |= !ready.entries().is_empty();
         // Entries of this log after the snapshot's position are not those of the current leader.
         let reset = snapshot.map(|position| Record::Reset { index: position.index + 1 });
         let entries = ready.entries().iter().map(append_record);
@@ -458,7 +457,7 @@ impl RaftNode {
 
     /// The record of the hard state, if a change of it is not recorded yet.
     pub(crate) fn take_hard_state(&mut self) -> Option<Record> {
-        if !std::mem::take(&mut self.commit_dirty) {
+        if !std::mem::take(&mut self.hard_state_dirty) {
             return None;
         }
         let state = raft::Storage::initial_state(self.raw.store());
@@ -467,10 +466,10 @@ impl RaftNode {
     }
 
     /// The record of a commit index that no batch has carried for one tick. It gets a batch of its
-    /// own, so that after a restart without a quorum this member still serves all that it has
-    /// applied. Nothing waits for this batch.
+    /// own, so that after a restart without a quorum this member still serves all entries that it
+    /// has applied. Nothing waits for this batch.
     pub(crate) fn lone_commit(&mut self) -> Option<Record> {
-        match std::mem::take(&mut self.busy) {
+        match std::mem::take(&mut self.appended_since_tick) {
             true => None,
             false => self.take_hard_state(),
         }
@@ -484,7 +483,7 @@ impl RaftNode {
         }
     }
 
-    /// Releases the messages that waited for batches that are durable now, and tells raft.
+    /// Notifies raft of durable batches, and releases the messages that waited for them.
     fn release(&mut self) {
         let durable = self.durable;
         let mut confirmed = None;
@@ -505,9 +504,9 @@ impl RaftNode {
         self.held = kept;
     }
 
-    /// Sets the election timeout from this member's seed, because the crate draws it at random.
-    /// Called after everything that may have drawn one.
-    fn settle(&mut self) {
+    /// Derives the election timeout from this member's seed, because the crate's own is not
+    /// deterministic. Must follow each call that may reset the timeout.
+    fn reseed_timeout(&mut self) {
         let ticks = self.raw.raft.election_timeout() as u64;
         let drawn = mix_all(&[self.seed, self.id, self.term(), self.campaigns]) % ticks;
         self.raw.raft.set_randomized_election_timeout((ticks + drawn) as usize);

@@ -8,9 +8,8 @@
 //!                                                                         │ their link is not full
 //!                                                                         ▼ answered
 //! ```
-//! An answer confirms all reads that began before its context was sent, however late it comes. With
-//! slow links or disks, it may come after the next context was sent.
-//! slow links or disks, it comes after the next request.
+//! An answer confirms all reads that began before its context was sent, however late it arrives.
+//! With slow links or disks, it may arrive after the next context was sent.
 
 use std::collections::VecDeque;
 
@@ -23,11 +22,11 @@ use litemap::LiteMap;
 use crate::caller::{Caller, Origin};
 use crate::request_id::RequestId;
 
-/// A request that waits until this member has applied all that the leader has.
+/// A request that waits until this member has caught up with the leader.
 pub(crate) enum ReadRequest {
-    /// A read, or a request that was refused because this member may not know its user yet.
+    /// A read, or a request whose authorization failed on possibly stale users and roles.
     Call(Request),
-    /// A watch that was refused because this member may not know its user yet.
+    /// A watch whose authorization failed on possibly stale users and roles.
     Watch(WatchCreateRequest),
 }
 
@@ -50,19 +49,18 @@ struct Attempt {
     context: Vec<u8>,
     /// The reads that began after the previous ReadIndex request.
     reads: Vec<Read>,
-    since: u64,
+    sent_at: u64,
     term: u64,
 }
 
 /// The reads of this member's clients that are not answered.
 #[derive(Default)]
 pub(crate) struct Reads {
-    last: u64,
+    last_sequence: u64,
     waiting: Vec<Read>,
-    /// The ReadIndex requests without an answer, oldest first. Invariant: a read waits for the
-    /// first one.
+    /// The unanswered ReadIndex requests, oldest first. Invariant: the first has at least one read.
     attempts: VecDeque<Attempt>,
-    /// Reads with a confirmed index. Invariant: indexes do not fall.
+    /// Reads with a confirmed index. Invariant: indexes do not decrease.
     confirmed: VecDeque<(u64, Vec<Read>)>,
     /// Reads that can be answered, by the origin of their clients.
     ready: LiteMap<Origin, VecDeque<Read>>,
@@ -73,7 +71,6 @@ pub(crate) struct Reads {
 }
 
 impl Reads {
-    /// Whether no read waits.
     pub(crate) fn is_empty(&self) -> bool {
         self.count == 0
     }
@@ -105,27 +102,26 @@ impl Reads {
         self.bytes -= read.bytes;
     }
 
-    /// Returns the context of a new ReadIndex request, if one is needed: reads wait and none is in
-    /// progress, or the newest one has had no answer for `patience`, or went to the leader of
-    /// another term.
+    /// Returns the context for a new ReadIndex request, if one is needed: reads wait and no request
+    /// is in flight, or the newest request is older than `timeout`, or was sent in another term.
     pub(crate) fn ask(
         &mut self,
         me: (RaftId, u64),
         now: u64,
-        patience: u64,
+        timeout: u64,
         term: u64,
     ) -> Option<Vec<u8>> {
         match self.attempts.back() {
             None if self.waiting.is_empty() => return None,
-            Some(newest) if newest.term == term && now < newest.since + patience => return None,
+            Some(newest) if newest.term == term && now < newest.sent_at + timeout => return None,
             _ => {}
         }
-        self.last += 1;
+        self.last_sequence += 1;
         let (raft, nonce) = me;
-        let id = RequestId { raft, nonce, sequence: self.last };
+        let id = RequestId { raft, nonce, sequence: self.last_sequence };
         let context = api::Message::encode_to_vec(&id);
         let reads = std::mem::take(&mut self.waiting);
-        self.attempts.push_back(Attempt { context: context.clone(), reads, since: now, term });
+        self.attempts.push_back(Attempt { context: context.clone(), reads, sent_at: now, term });
         Some(context)
     }
 
@@ -146,7 +142,7 @@ impl Reads {
         while self.attempts.pop_front_if(|attempt| attempt.reads.is_empty()).is_some() {}
     }
 
-    /// Makes those reads ready whose index is applied, except for reads of ended sessions.
+    /// Marks the reads whose index is applied as ready. Drops the reads of ended sessions.
     pub(crate) fn release_applied(&mut self, applied: u64, origin: impl Fn(u64) -> Option<Origin>) {
         while let Some((_, reads)) = self.confirmed.pop_front_if(|(index, _)| *index <= applied) {
             for read in reads {
@@ -179,17 +175,17 @@ impl Reads {
     pub(crate) fn restart(&mut self) {
         let confirmed = std::mem::take(&mut self.confirmed).into_iter().map(|(_, reads)| reads);
         let attempts = std::mem::take(&mut self.attempts).into_iter().map(|attempt| attempt.reads);
-        let mut again: Vec<Read> = confirmed.chain(attempts).flatten().collect();
-        again.append(&mut self.waiting);
-        self.waiting = again;
+        let mut restarted: Vec<Read> = confirmed.chain(attempts).flatten().collect();
+        restarted.append(&mut self.waiting);
+        self.waiting = restarted;
     }
 
     /// Drops the reads whose deadline has passed. Returns their callers.
     pub(crate) fn expire(&mut self, now: u64) -> Vec<Caller> {
-        let (mut late, mut bytes) = (Vec::new(), 0);
+        let (mut expired, mut bytes) = (Vec::new(), 0);
         let mut keep = |read: &Read| {
             if read.deadline <= now {
-                late.push(read.caller);
+                expired.push(read.caller);
                 bytes += read.bytes;
             }
             read.deadline > now
@@ -201,10 +197,10 @@ impl Reads {
         self.ready.retain(|_, reads| !reads.is_empty());
         // An index that never arrives must not hold back later reads.
         self.confirmed.retain(|(_, reads)| !reads.is_empty());
-        self.count -= late.len();
+        self.count -= expired.len();
         self.bytes -= bytes;
         self.forget_attempts();
-        late
+        expired
     }
 }
 
@@ -249,12 +245,12 @@ mod tests {
     #[test]
     fn a_missing_index_delays_no_later_read() {
         let mut reads = Reads::default();
-        reads.add(read(1, 1, 10)).expect("there is room");
+        reads.add(read(1, 1, 10)).expect("add a read");
         let context = reads.ask(ME, 0, 500, 1).expect("a read waits");
         reads.confirm(&context, u64::MAX);
         assert_eq!(ready(&mut reads, 5), 0);
         assert_eq!(reads.expire(10).len(), 1);
-        reads.add(read(2, 1, 20)).expect("there is room");
+        reads.add(read(2, 1, 20)).expect("add a read");
         let context = reads.ask(ME, 11, 500, 1).expect("a read waits");
         reads.confirm(&context, 5);
         assert_eq!(ready(&mut reads, 5), 1);
@@ -264,13 +260,13 @@ mod tests {
     fn a_late_answer_confirms_the_reads_before_its_request() {
         let mut reads = Reads::default();
         let ask = |reads: &mut Reads, now, term| reads.ask(ME, now, 500, term);
-        assert_eq!(ask(&mut reads, 0, 1), None, "nobody waits");
-        reads.add(read(1, 1, 9000)).expect("there is room");
+        assert_eq!(ask(&mut reads, 0, 1), None, "no read waits");
+        reads.add(read(1, 1, 9000)).expect("add a read");
         let first = ask(&mut reads, 0, 1).expect("a read waits");
-        reads.add(read(2, 1, 9000)).expect("there is room");
+        reads.add(read(2, 1, 9000)).expect("add a read");
         assert_eq!(ask(&mut reads, 499, 1), None, "a ReadIndex request is in flight");
-        let second = ask(&mut reads, 500, 1).expect("it has lasted long");
-        let third = ask(&mut reads, 501, 2).expect("there is another leader");
+        let second = ask(&mut reads, 500, 1).expect("the request timed out");
+        let third = ask(&mut reads, 501, 2).expect("the term changed");
         assert!(first != second && second != third);
         reads.confirm(&first, 5);
         assert_eq!(ready(&mut reads, 5), 1, "the second read began after the first request");
@@ -280,7 +276,7 @@ mod tests {
         assert_eq!(ready(&mut reads, 5), 1);
         reads.confirm(&second, 5);
         assert_eq!((ready(&mut reads, 5), reads.attempts.len()), (0, 0));
-        assert_eq!(ask(&mut reads, 9000, 2), None, "nobody waits any more");
+        assert_eq!(ask(&mut reads, 9000, 2), None, "all reads are answered");
     }
 
     #[test]
@@ -288,7 +284,7 @@ mod tests {
         let mut reads = Reads::default();
         let (one, other) = (Origin::Link(1), Origin::Link(2));
         for (id, origin) in [(1, one), (2, other), (3, one)] {
-            reads.add_ready(origin, read(id, 1, 10)).expect("there is room");
+            reads.add_ready(origin, read(id, 1, 10)).expect("add a read");
         }
         let next = |reads: &mut Reads, full: Option<Origin>| {
             reads.take_ready(|origin| Some(origin) != full).map(|read| read.caller.id)

@@ -3,17 +3,16 @@
 use api::identity::RaftId;
 use prost::Message;
 
-/// Identifies a request for all time: no two runs share a nonce, and no run uses a sequence number
-/// twice.
+/// A globally unique id: no two boots share a nonce, and no boot uses a sequence number twice.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message)]
 pub(crate) struct RequestId {
     /// The member that received the request.
     #[prost(message, required, tag = "1")]
     pub(crate) raft: RaftId,
-    /// The nonce of that member's run.
+    /// The nonce of that member's boot.
     #[prost(fixed64, tag = "2")]
     pub(crate) nonce: u64,
-    /// The number of the request in that run.
+    /// The number of the request in that boot.
     #[prost(uint64, tag = "3")]
     pub(crate) sequence: u64,
 }

@@ -1,5 +1,5 @@
-//! Chooses the next job for the store worker, and tracks which generation of the store's files is
-//! current.
+//! The state from which `node/jobs.rs` chooses the store worker's next job: the current and the
+//! next generation of the store's files, and the timers for retries.
 //!
 //! [`Job`] is the request to the host, and [`Done`](mvcc::job::Done) its answer.
 
@@ -41,10 +41,10 @@ pub(crate) enum Next {
     Named { batch: u64 },
 }
 
-/// The time after which a job is repeated that found no disk space.
+/// The delay before a job that ran out of disk space is retried.
 pub(crate) const RETRY_MS: u64 = 1000;
 
-/// The time after which a copy is repeated that found no disk space.
+/// The delay before a failed copy is retried.
 const COPY_RETRY_MS: u64 = 60_000;
 
 /// The state of the store's files, and of the job that changes them.
@@ -52,28 +52,28 @@ pub(crate) struct StoreScheduler {
     pub(crate) under_way: Option<Kind>,
     /// The current generation, or 0 before there is a file.
     pub(crate) generation: u64,
-    /// The current generation and the beginning of the log, as the log records them.
+    /// The current generation and the beginning of the log, as last recorded in the log.
     pub(crate) named: Option<Stored>,
     pub(crate) next: Next,
-    /// A flush that found no disk space.
+    /// A flush that ran out of disk space, and is to be retried.
     pub(crate) again: Option<Job>,
-    /// How many purges were done in this run.
+    /// The number of purges in this boot.
     pub(crate) purges: u64,
-    /// Until this time purges wait for somebody who reads the history.
+    /// The time until which purges are postponed, because a client reads the history.
     pub(crate) history_until: u64,
-    /// The last revision that is in an archive. Without an archive, purges wait for nothing.
+    /// The last archived revision, which purges must not pass; `i64::MAX` without an archive.
     pub(crate) archived: i64,
     /// Jobs that need disk space are not tried before `space_retry_at`, and copies not before
-    /// `copy_at`.
+    /// `copy_retry_at`.
     pub(crate) space_retry_at: u64,
-    copy_at: u64,
+    copy_retry_at: u64,
     /// The size of the last copy when it was new, or 0.
     pub(crate) copied_bytes: u64,
     /// The generation for which callers of Defragment wait. The store's file is then copied even if
     /// that hardly saves space.
-    wanted: u64,
+    requested_generation: u64,
     /// The reason why the last copy failed.
-    failure: String,
+    copy_error: String,
 }
 
 impl StoreScheduler {
@@ -88,10 +88,10 @@ impl StoreScheduler {
             history_until: 0,
             archived: i64::MAX,
             space_retry_at: 0,
-            copy_at: 0,
+            copy_retry_at: 0,
             copied_bytes: 0,
-            wanted: 0,
-            failure: String::new(),
+            requested_generation: 0,
+            copy_error: String::new(),
         }
     }
 
@@ -114,16 +114,22 @@ impl StoreScheduler {
     /// The job that copies the store's file to a new one. It is due if the file is mostly free
     /// pages, or if a caller waits for it. redb's files never shrink: compactions only free pages
     /// inside of them.
-    pub(crate) fn copy_job(&self, base: &SharedBase, least: u64, now: u64) -> Option<(Kind, Job)> {
+    pub(crate) fn copy_job(
+        &self,
+        base: &SharedBase,
+        min_bytes: u64,
+        now: u64,
+    ) -> Option<(Kind, Job)> {
         if let Next::Filling(Source::Here) = self.next {
             return Some((Kind::Copy, Job::Copy));
         }
         let size = base.size();
-        let mostly_free = size > least && size / BLOAT > base.summary().bytes + least / BLOAT;
+        let mostly_free =
+            size > min_bytes && size / BLOAT_RATIO > base.summary().bytes + min_bytes / BLOAT_RATIO;
         // If the last copy hardly saved space, the next one will not either.
         let shrinks = mostly_free && size / 2 > self.copied_bytes;
-        let due = shrinks && now >= self.copy_at;
-        let wanted = self.wanted > self.generation;
+        let due = shrinks && now >= self.copy_retry_at;
+        let wanted = self.requested_generation > self.generation;
         (self.next == Next::None && (due || wanted)).then(|| {
             let (generation, from) = (self.next_generation(), Source::Here);
             (Kind::Begin(from), Job::Begin { generation, from })
@@ -135,18 +141,18 @@ impl StoreScheduler {
     pub(crate) fn want_copy(&mut self) -> u64 {
         let begun = self.next != Next::None || matches!(self.under_way, Some(Kind::Begin(_)));
         let generation = self.next_generation() + u64::from(begun);
-        self.wanted = self.wanted.max(generation);
+        self.requested_generation = self.requested_generation.max(generation);
         generation
     }
 
-    /// The record that names the current generation and the beginning of the log.
+    /// Builds the log record of the current generation and the beginning of the log.
     pub(crate) fn name(&mut self, stored: Stored) -> Record {
         self.named = Some(stored);
         slot::record(slot::STORED, stored.encode_to_vec())
     }
 
-    /// The record that names the next generation, which is complete. The host switches to it when
-    /// `batch`, which holds the record, is durable.
+    /// Builds the log record that points to the next generation, which is complete. The host
+    /// switches to it when `batch`, which holds the record, is durable.
     pub(crate) fn name_next(&mut self, batch: u64) -> Record {
         let anchor = self.named.map(|stored| stored.anchor).unwrap_or_default();
         self.next = Next::Named { batch };
@@ -155,22 +161,23 @@ impl StoreScheduler {
 
     /// Records that a copy has failed. Callers that wait for it get the reason, and the next copy
     /// is made later.
-    pub(crate) fn give_up_copy(&mut self, now: u64, why: String) {
-        (self.copy_at, self.wanted, self.failure) = (now + COPY_RETRY_MS, 0, why);
+    pub(crate) fn give_up_copy(&mut self, now: u64, reason: String) {
+        (self.copy_retry_at, self.requested_generation, self.copy_error) =
+            (now + COPY_RETRY_MS, 0, reason);
     }
 
-    /// The answer to a caller that waits for this generation, once there is one.
+    /// The answer to a Defragment that waits for this generation; `None` while it has to wait.
     pub(crate) fn copied(&self, generation: u64) -> Option<Result<Response>> {
         if self.generation >= generation {
             return Some(Ok(Response::Defragment(DefragmentResponse::default())));
         }
-        (self.wanted < generation).then(|| {
-            let why = &self.failure;
-            let text = format!("kvorum: the store's file cannot be written anew: {why}");
+        (self.requested_generation < generation).then(|| {
+            let reason = &self.copy_error;
+            let text = format!("kvorum: the store's file cannot be written anew: {reason}");
             Err(Error::Unavailable(text))
         })
     }
 }
 
-/// The ratio of a file's size to its content from which on the file is copied.
-const BLOAT: u64 = 4;
+/// The ratio of a file's size to its live data above which the file is copied.
+const BLOAT_RATIO: u64 = 4;

@@ -1,7 +1,7 @@
 //! Random numbers from a seed, by splitmix64. They are good enough for election timeouts, and not
 //! secret.
 
-/// A random number generator.
+/// A deterministic random number generator.
 #[derive(Clone, Debug)]
 pub(crate) struct Seed(u64);
 
@@ -10,7 +10,6 @@ impl Seed {
         Self(seed)
     }
 
-    /// The next number.
     pub(crate) fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         mix(self.0)
@@ -22,7 +21,7 @@ impl Seed {
     }
 }
 
-/// Mixes several values into one, each bit of which depends on all of them.
+/// Hashes several values into one.
 pub(crate) fn mix_all(values: &[u64]) -> u64 {
     values.iter().fold(0, |hash, &value| mix(hash.wrapping_add(0x9e37_79b9_7f4a_7c15) ^ value))
 }

@@ -24,8 +24,8 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    /// The session's number. The first message of a session creates it. `None` if there are too
-    /// many behind links.
+    /// The node's number for a session, which is created on first use. `None` if there are too many
+    /// sessions behind links.
     pub(crate) fn number(&mut self, origin: Origin, session: u64) -> Option<u64> {
         if let Some(&number) = self.numbers.get(&(origin, session)) {
             return Some(number);
@@ -65,8 +65,8 @@ impl Sessions {
         sessions.map(|((_, session), number)| (*session, *number))
     }
 
-    /// The host reports that the queue of a link is full, or can take more again. Returns the
-    /// numbers of the link's sessions.
+    /// Records whether the host's queue for a link is full. Returns the numbers of the link's
+    /// sessions.
     pub(crate) fn hold(&mut self, link: LinkId, full: bool) -> Vec<u64> {
         self.backlog.hold(link, full);
         self.of_link(link).map(|(_, number)| number).collect()
@@ -142,7 +142,7 @@ impl Sessions {
     }
 }
 
-/// Tells a client that its session has ended, or could not begin.
+/// Builds the message that notifies a client that its session has ended, or could not begin.
 pub(crate) fn lost(origin: Origin, session: u64, error: Error) -> Output {
     let message = ServerMessage::Lost(error);
     match origin {
@@ -197,8 +197,8 @@ mod tests {
             assert!(sessions.number(Origin::Link(session as u32 % 7), session).is_some());
         }
         assert_eq!(sessions.number(Origin::Link(1), most), None);
-        assert!(sessions.number(Origin::Link(1), 1).is_some(), "it is there");
+        assert!(sessions.number(Origin::Link(1), 1).is_some(), "an existing session");
         sessions.end_link(0);
-        assert!(sessions.number(Origin::Link(1), most).is_some(), "there is room again");
+        assert!(sessions.number(Origin::Link(1), most).is_some(), "below the limit again");
     }
 }

@@ -1,8 +1,8 @@
-//! The slots of the log: named values besides the entries. The newest value of each slot counts.
+//! The slots of the log: numbered values besides the entries. A new value replaces the old one.
 //!
 //! ```text
 //!  slot 1  Names        names, incarnation, and the list of initial members
-//!  slot 2  Boots        the nonces of all runs of this directory
+//!  slot 2  Boots        the nonces of all boots of this directory
 //!  slot 3  HardState    raft's hard state, in raft's own protobuf
 //!  slot 4  KnownBoots   for each peer, the highest boot seen and the index acknowledged
 //!  slot 5  Stored       the current generation of the store, and the beginning of the log

@@ -41,21 +41,20 @@ use raft::eraftpb::Message;
 use crate::applied_state::AppliedState;
 use crate::scheduler::{Kind, Next};
 
-/// The time after which an offer is repeated, and the shortest time after which a request is
-/// repeated.
-const REPEAT_MS: u64 = 1000;
+/// The delay before an offer is retried, and the minimum delay before a request is retried.
+const RETRY_MS: u64 = 1000;
 
-/// The longest time after which a request is repeated.
-const REPEAT_LATE_MS: u64 = 4 * REPEAT_MS;
+/// The maximum delay before a request is retried.
+const MAX_RETRY_MS: u64 = 4 * RETRY_MS;
 
-/// The time without a piece after which a follower gives up, because what it has received takes
-/// disk space.
-const GIVE_UP_MS: u64 = 10 * 60 * 1000;
+/// The time without a piece after which a follower aborts, to free the disk space of the received
+/// pieces.
+const ABORT_MS: u64 = 10 * 60 * 1000;
 
-/// The time for which a leader keeps what a follower needs, after the follower's last request.
-const KEEP_MS: u64 = 60 * 1000;
+/// How long after a follower's last request the leader retains the log and history for it.
+const RETAIN_MS: u64 = 60 * 1000;
 
-/// The most pieces in flight to a follower, and the most that wait there for its disk. They are 8
+/// The most pieces in flight to a follower, and the most that it queues for its disk. This is 8
 /// MiB, enough for a link of 200 Mbit/s with a round trip of 300 ms.
 const WINDOW: usize = 16;
 
@@ -68,7 +67,7 @@ struct Outgoing {
     /// The time of the follower's last request, or of the last offer to it.
     contact_at: u64,
     /// The time of the follower's last request.
-    asked_at: Option<u64>,
+    requested_at: Option<u64>,
     /// The revisions at which the pieces in flight begin, in order. Invariant: at most [`WINDOW`].
     sent: VecDeque<Revision>,
     /// The revision at which the next piece begins; `None` before the first request, and after the
@@ -81,7 +80,7 @@ struct Outgoing {
 impl Outgoing {
     /// Handles a request of the follower, which has all rows before revision `at`.
     fn asked(&mut self, now: u64, at: Revision, anew: bool) {
-        (self.contact_at, self.asked_at) = (now, Some(now));
+        (self.contact_at, self.requested_at) = (now, Some(now));
         if anew {
             self.sent.clear();
             (self.next, self.last) = (Some(at), None);
@@ -92,8 +91,8 @@ impl Outgoing {
     }
 
     /// Whether the follower is receiving the snapshot.
-    fn is_taken(&self, now: u64) -> bool {
-        self.asked_at.is_some_and(|at| at + KEEP_MS > now)
+    fn is_active(&self, now: u64) -> bool {
+        self.requested_at.is_some_and(|at| at + RETAIN_MS > now)
     }
 }
 
@@ -108,11 +107,11 @@ struct Incoming {
     /// The revision at which the next piece begins; `None` after the last one.
     next: Option<Revision>,
     /// The time at which the next piece was requested; `None` if it was not.
-    asked_at: Option<u64>,
-    /// The time at which the last piece came.
-    came_at: u64,
-    /// The time without a piece after which the request is repeated.
-    patience: u64,
+    requested_at: Option<u64>,
+    /// The time at which the last piece arrived.
+    received_at: u64,
+    /// The time without a piece after which the request is retried.
+    timeout: u64,
     /// Pieces that wait to be written. Invariant: at most twice [`WINDOW`].
     pieces: VecDeque<Bytes>,
     /// The summary of the store from which the last piece was read.
@@ -123,16 +122,16 @@ struct Incoming {
 /// The stage of a snapshot that this member receives.
 enum Stage {
     /// The generation for the snapshot does not exist yet.
-    Wanted,
+    Pending,
     /// The received pieces are written to the generation.
     Filling,
     /// The snapshot is complete and durable.
-    Here(SharedBase),
+    Complete(SharedBase),
 }
 
 impl Incoming {
     /// Whether a piece from a store with this summary continues the received ones. All pieces must
-    /// have the same purges, or a deleted key could come back.
+    /// have the same purges, or a deleted key could reappear.
     fn continues(&self, summary: &Summary) -> bool {
         let same_purges = self.summary.as_ref().is_none_or(|known| known.purge == summary.purge);
         let end = Revision::first(summary.revision.saturating_add(1));
@@ -142,7 +141,7 @@ impl Incoming {
     /// Starts the transfer again, because the received pieces are useless.
     fn restart(&mut self) {
         self.next = Some(Revision::first(0));
-        (self.asked_at, self.summary, self.stage) = (None, None, Stage::Wanted);
+        (self.requested_at, self.summary, self.stage) = (None, None, Stage::Pending);
         self.pieces.clear();
     }
 }
@@ -153,7 +152,7 @@ pub(crate) struct PieceRequest {
     pub(crate) to: RaftId,
     pub(crate) id: u64,
     pub(crate) from: Revision,
-    /// Whether to send again from here, because pieces in flight are ignored.
+    /// Whether the leader must resend from `from`, because the pieces in flight are ignored.
     pub(crate) anew: bool,
 }
 
@@ -176,13 +175,13 @@ pub(crate) struct Snapshots {
 
 /// The snapshots that a leader sends.
 impl Snapshots {
-    /// Adds a snapshot for a follower. raft has found that the follower needs one.
+    /// Adds a snapshot for a follower, from raft's `MsgSnapshot`.
     pub(crate) fn add(&mut self, message: &Message) {
         let outgoing = Outgoing {
             id: message.term,
             message: message.encode_to_vec(),
             contact_at: 0,
-            asked_at: None,
+            requested_at: None,
             sent: VecDeque::new(),
             next: None,
             last: None,
@@ -197,8 +196,8 @@ impl Snapshots {
         Some((outgoing.id, outgoing.message.clone()))
     }
 
-    /// Forgets the snapshots that no follower needs any more. Returns the followers that need
-    /// another offer, of those for which raft `awaits` a snapshot.
+    /// Drops the snapshots that no follower needs any more. Returns the followers whose offer is
+    /// due for a retry. `awaits` tells whether raft still waits for a follower's snapshot.
     pub(crate) fn late_offers(
         &mut self,
         now: u64,
@@ -206,8 +205,8 @@ impl Snapshots {
         awaits: impl Fn(u64) -> bool,
     ) -> Vec<u64> {
         // A follower that has just received a snapshot still needs the log after it.
-        self.outgoing.retain(|peer, outgoing| leads && (awaits(*peer) || outgoing.is_taken(now)));
-        let late = |outgoing: &Outgoing| outgoing.contact_at + REPEAT_MS <= now;
+        self.outgoing.retain(|peer, outgoing| leads && (awaits(*peer) || outgoing.is_active(now)));
+        let late = |outgoing: &Outgoing| outgoing.contact_at + RETRY_MS <= now;
         let outgoing = self.outgoing.iter();
         let late = outgoing.filter(|(peer, outgoing)| awaits(**peer) && late(outgoing));
         late.map(|(peer, _)| *peer).collect()
@@ -242,16 +241,16 @@ impl Snapshots {
         (outgoing.next, outgoing.last) = (next, last);
     }
 
-    /// The entry after which the log must keep all others, for followers that have received a
+    /// The index after which the log must be retained, for followers that have just received a
     /// snapshot up to it.
     pub(crate) fn held_entry(&self, now: u64) -> Option<u64> {
-        let taken = self.outgoing.values().filter(|outgoing| outgoing.is_taken(now));
-        taken.filter_map(|outgoing| outgoing.last).min()
+        let active = self.outgoing.values().filter(|outgoing| outgoing.is_active(now));
+        active.filter_map(|outgoing| outgoing.last).min()
     }
 
     /// Whether a follower is receiving a snapshot from this member.
     pub(crate) fn are_sent(&self, now: u64) -> bool {
-        self.outgoing.values().any(|outgoing| outgoing.is_taken(now))
+        self.outgoing.values().any(|outgoing| outgoing.is_active(now))
     }
 }
 
@@ -270,50 +269,50 @@ impl Snapshots {
         applied: u64,
         now: u64,
     ) -> Option<PieceRequest> {
-        let Some(known) = &mut self.incoming else {
+        let Some(incoming) = &mut self.incoming else {
             self.incoming = Some(Incoming {
                 from,
                 id,
                 message,
                 applied,
                 next: Some(Revision::first(0)),
-                asked_at: None,
-                came_at: now,
-                patience: REPEAT_MS,
+                requested_at: None,
+                received_at: now,
+                timeout: RETRY_MS,
                 pieces: VecDeque::new(),
                 summary: None,
-                stage: Stage::Wanted,
+                stage: Stage::Pending,
             });
             return None;
         };
-        let same = (known.from, known.id) == (from, id);
-        (known.from, known.id, known.message) = (from, id, message);
-        // Another leader continues where the last one stopped.
+        let same = (incoming.from, incoming.id) == (from, id);
+        (incoming.from, incoming.id, incoming.message) = (from, id, message);
+        // A new leader resumes the transfer where the old one stopped.
         if same { None } else { self.ask(now, true) }
     }
 
-    /// Drops the snapshot if it is no longer useful, or repeats a request that has had no answer.
+    /// Drops the snapshot if it is no longer useful, or retries a request that has timed out.
     pub(crate) fn ask_again(&mut self, now: u64, applied: u64) -> Option<PieceRequest> {
         let incoming = self.incoming.as_ref()?;
-        if incoming.applied < applied || incoming.came_at + GIVE_UP_MS <= now {
+        if incoming.applied < applied || incoming.received_at + ABORT_MS <= now {
             self.drop_incoming();
             return None;
         }
-        let late = incoming.asked_at.is_some_and(|at| at + incoming.patience <= now);
+        let late = incoming.requested_at.is_some_and(|at| at + incoming.timeout <= now);
         if late { self.ask(now, true) } else { None }
     }
 
     /// Requests the next pieces, if there is space for them and they were not requested yet.
     pub(crate) fn ask_on(&mut self, now: u64) -> Option<PieceRequest> {
         let incoming = self.incoming.as_ref()?;
-        let takes = incoming.asked_at.is_none() && incoming.pieces.len() < WINDOW;
-        if takes { self.ask(now, false) } else { None }
+        let has_space = incoming.requested_at.is_none() && incoming.pieces.len() < WINDOW;
+        if has_space { self.ask(now, false) } else { None }
     }
 
     fn ask(&mut self, now: u64, anew: bool) -> Option<PieceRequest> {
         let incoming = self.incoming.as_mut()?;
         let from = incoming.next.filter(|_| matches!(incoming.stage, Stage::Filling))?;
-        incoming.asked_at = Some(now);
+        incoming.requested_at = Some(now);
         Some(PieceRequest { to: incoming.from, id: incoming.id, from, anew })
     }
 
@@ -321,15 +320,15 @@ impl Snapshots {
     pub(crate) fn job(&mut self, filling: Next, generation: u64) -> Option<(Kind, Job)> {
         let Some(incoming) = &mut self.incoming else {
             // The generation of an abandoned snapshot has to be removed.
-            return (filling == PEERS_SNAPSHOT).then_some((Kind::Abandon, Job::Abandon));
+            return (filling == FILLING_FROM_PEER).then_some((Kind::Abandon, Job::Abandon));
         };
         match (&incoming.stage, filling) {
-            (Stage::Wanted, Next::None) => {
+            (Stage::Pending, Next::None) => {
                 let from = Source::Peer;
                 Some((Kind::Begin(from), Job::Begin { generation, from }))
             }
             // The next generation has an old copy or another snapshot, and has to be removed.
-            (Stage::Wanted, _) => Some((Kind::Abandon, Job::Abandon)),
+            (Stage::Pending, _) => Some((Kind::Abandon, Job::Abandon)),
             (Stage::Filling, _) => match incoming.pieces.pop_front() {
                 Some(piece) => Some((Kind::Fill, Job::Fill(piece))),
                 None if incoming.next.is_none() => {
@@ -338,24 +337,21 @@ impl Snapshots {
                 }
                 None => None,
             },
-            (Stage::Here(_), _) => None,
+            (Stage::Complete(_), _) => None,
         }
     }
 
-    /// A generation was begun. If it is the one for the snapshot, requests the first pieces.
+    /// Handles a new generation. If it is the snapshot's, requests the first pieces.
     pub(crate) fn begun(&mut self, filling: Next, now: u64) -> Option<PieceRequest> {
         let incoming = self.incoming.as_mut()?;
-        if !matches!(incoming.stage, Stage::Wanted) || filling != PEERS_SNAPSHOT {
+        if !matches!(incoming.stage, Stage::Pending) || filling != FILLING_FROM_PEER {
             return None;
         }
         incoming.stage = Stage::Filling;
         self.ask(now, true)
     }
 
-    /// Handles a piece. Returns the next request, if there is one.
-    ///
-    /// # Errors
-    /// If the piece is invalid.
+    /// Handles a piece, and fails if it is invalid. Returns the next request, if there is one.
     pub(crate) fn take_piece(
         &mut self,
         sender: RaftId,
@@ -368,11 +364,11 @@ impl Snapshots {
             && matches!(incoming.stage, Stage::Filling)
             && incoming.pieces.len() < 2 * WINDOW;
         if !expected {
-            // The piece came twice, or an earlier piece was lost.
+            // The piece is a duplicate, or an earlier piece was lost.
             return Ok(None);
         }
         if piece.next.is_some_and(|next| next <= piece.from) {
-            return Err("a snapshot that goes back".into());
+            return Err("a snapshot piece ends before it begins".into());
         }
         let summary = Summary::read(piece.summary).map_err(|damage| damage.0)?;
         AppliedState::of(&summary).map_err(|error| error.to_string())?;
@@ -381,25 +377,27 @@ impl Snapshots {
             return Ok(None);
         }
         // On a slow link the next piece will take as long as this one.
-        incoming.patience = (2 * (now - incoming.came_at)).clamp(REPEAT_MS, REPEAT_LATE_MS);
+        incoming.timeout = (2 * (now - incoming.received_at)).clamp(RETRY_MS, MAX_RETRY_MS);
         incoming.pieces.push_back(Bytes::copy_from_slice(piece.rows));
         (incoming.next, incoming.summary) = (piece.next, Some(summary));
-        (incoming.asked_at, incoming.came_at) = (None, now);
+        (incoming.requested_at, incoming.received_at) = (None, now);
         Ok(self.ask_on(now))
     }
 
     /// The sender of the snapshot and raft's message, if it is complete. `None` if it was dropped
     /// meanwhile.
     pub(crate) fn arrived(&self, summary: &Summary) -> Option<(RaftId, Message)> {
-        let all = |it: &&Incoming| it.next.is_none() && it.summary.as_ref() == Some(summary);
-        let incoming = self.incoming.as_ref().filter(all)?;
+        let is_complete = |incoming: &&Incoming| {
+            incoming.next.is_none() && incoming.summary.as_ref() == Some(summary)
+        };
+        let incoming = self.incoming.as_ref().filter(is_complete)?;
         Some((incoming.from, incoming.message.clone()))
     }
 
-    /// Keeps the complete snapshot until raft takes it.
+    /// Keeps the complete snapshot until raft accepts it.
     pub(crate) fn keep(&mut self, base: SharedBase) {
         if let Some(incoming) = &mut self.incoming {
-            incoming.stage = Stage::Here(base);
+            incoming.stage = Stage::Complete(base);
         }
     }
 
@@ -414,11 +412,11 @@ impl Snapshots {
     /// Returns the store of the complete snapshot, which raft has accepted.
     pub(crate) fn take(&mut self) -> Option<SharedBase> {
         match self.incoming.take()?.stage {
-            Stage::Here(base) => Some(base),
-            Stage::Wanted | Stage::Filling => None,
+            Stage::Complete(base) => Some(base),
+            Stage::Pending | Stage::Filling => None,
         }
     }
 }
 
 /// The state of the next generation while it is filled with a peer's snapshot.
-const PEERS_SNAPSHOT: Next = Next::Filling(Source::Peer);
+const FILLING_FROM_PEER: Next = Next::Filling(Source::Peer);

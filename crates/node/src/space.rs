@@ -14,7 +14,7 @@ use litemap::LiteMap;
 /// The time after which the alarm is proposed again if it was not applied.
 pub(crate) const ALARM_RETRY_MS: u64 = 2000;
 
-/// The free space that this member knows of: its own, and that of its peers.
+/// The free space of this member and of its peers.
 #[derive(Debug, Default)]
 pub(crate) struct Space {
     /// Free bytes for the log, once the host has reported them.
@@ -37,7 +37,6 @@ pub(crate) struct Space {
 }
 
 impl Space {
-    /// Records whether the store's disk is full.
     pub(crate) fn set_store_full(&mut self, full: bool) {
         self.store_full = full;
     }

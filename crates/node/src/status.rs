@@ -1,29 +1,29 @@
-//! When a member reports its state, and the counters that a host can read.
+//! Rate-limits the reports of a member's state, and defines the counters for a host's metrics.
 
 use api::report::MemberReport;
 
 /// The shortest time between reports in which only counters changed.
-const QUIET_MS: u64 = 200;
+const COUNTER_REPORT_INTERVAL_MS: u64 = 200;
 
 /// The last report, and the time at which it was sent.
 #[derive(Default)]
 pub(crate) struct Reporter {
     /// The last report, with the current counters.
     last: Option<MemberReport>,
-    at: u64,
+    sent_at: u64,
     /// Whether counters have changed since the last report.
     counters_changed: bool,
 }
 
 impl Reporter {
-    /// Forces the next report, because a new receiver has none yet.
+    /// Forces the next report, for a newly connected receiver.
     pub(crate) fn again(&mut self) {
         self.last = None;
     }
 
     /// Records that this report is sent.
     pub(crate) fn sent(&mut self, now: u64, report: MemberReport) {
-        *self = Self { last: Some(report), at: now, counters_changed: false };
+        *self = Self { last: Some(report), sent_at: now, counters_changed: false };
     }
 
     /// Whether to send a report. This is called in each turn, so it copies nothing.
@@ -34,7 +34,8 @@ impl Reporter {
         self.counters_changed |=
             counters != (last.commit, last.applied, last.last, last.synced, last.revision);
         (last.commit, last.applied, last.last, last.synced, last.revision) = counters;
-        last != report || (self.counters_changed && now >= self.at + QUIET_MS)
+        last != report
+            || (self.counters_changed && now >= self.sent_at + COUNTER_REPORT_INTERVAL_MS)
     }
 }
 

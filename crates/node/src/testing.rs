@@ -98,16 +98,16 @@ impl Forged {
 /// The kind of a raft message; `None` if the bytes are not one.
 #[must_use]
 pub fn kind(message: &[u8]) -> Option<&'static str> {
-    Message::decode(message).ok().map(|message| word(message.msg_type()))
+    Message::decode(message).ok().map(|message| kind_name(message.msg_type()))
 }
 
 /// All kinds of raft's messages.
 pub fn kinds() -> impl Iterator<Item = &'static str> {
-    KINDS.iter().map(|(_, word)| *word)
+    KINDS.iter().map(|(_, name)| *name)
 }
 
-fn word(kind: MessageType) -> &'static str {
-    KINDS.iter().find(|(known, _)| *known == kind).map_or("?", |(_, word)| word)
+fn kind_name(kind: MessageType) -> &'static str {
+    KINDS.iter().find(|(known, _)| *known == kind).map_or("?", |(_, name)| name)
 }
 
 /// A raft message as one line of text. `name` returns the name of a member by its raft id.
@@ -115,7 +115,7 @@ fn word(kind: MessageType) -> &'static str {
 pub fn show_message(bytes: &[u8], name: &dyn Fn(u64) -> String) -> String {
     use MessageType as M;
     let Ok(message) = Message::decode(bytes) else { return "not a message".into() };
-    let mut text = format!("{} t{}", word(message.msg_type()), message.term);
+    let mut text = format!("{} t{}", kind_name(message.msg_type()), message.term);
     let mut add = |more: String| text.push_str(&more);
     match message.msg_type() {
         M::MsgAppend => {
@@ -155,12 +155,12 @@ fn show_context(message: &Message, name: &dyn Fn(u64) -> String) -> String {
 
 fn show_entry(entry: &Entry) -> String {
     let change = ConfChange::decode(&*entry.data).unwrap_or_default();
-    let what = match (entry.data.is_empty(), entry.entry_type()) {
+    let content = match (entry.data.is_empty(), entry.entry_type()) {
         (true, _) => "-".into(),
         (false, EntryType::EntryConfChange) => show_command(&change.context),
         (false, _) => show_command(&entry.data),
     };
-    format!("{}@t{} {what}", entry.index, entry.term)
+    format!("{}@t{} {content}", entry.index, entry.term)
 }
 
 /// A command as a short text.
@@ -191,7 +191,7 @@ pub fn show_command(bytes: &[u8]) -> String {
     }
 }
 
-/// A command, as if a client of this member and run had requested it.
+/// Encodes a command, as if a client of this member and boot had requested it.
 #[must_use]
 pub fn command(raft: RaftId, nonce: u64, sequence: u64, request: Request) -> Vec<u8> {
     let id = RequestId { raft, nonce, sequence };
@@ -239,8 +239,8 @@ fn change_hard_state(log: &mut Recovered, change: impl FnOnce(&mut HardState)) {
     }
 }
 
-/// A sample of each message that a node saves in its log or with its store, except for clients'
-/// requests. Each has all fields set, and comes with its name.
+/// A named sample of each message that a node persists in its log or with its store, except for
+/// clients' requests. Each sample has all fields set.
 #[must_use]
 pub fn kept() -> Vec<(&'static str, Vec<u8>)> {
     let entry = Entry { term: 1, index: 2, data: b"\xff".as_slice().into(), ..Entry::default() };
@@ -325,8 +325,8 @@ pub struct RaftView {
     pub revision: i64,
 }
 
-/// The request in an entry that changes the store, with the nonce of the run that received it and
-/// its number in that run.
+/// The request in an entry that changes the store, with the nonce of the boot that received it and
+/// its number in that boot.
 #[must_use]
 pub fn request_of(entry: &[u8]) -> Option<((u64, u64), Request)> {
     let command = read_command(entry).ok().filter(|command| command.request.is_change())?;

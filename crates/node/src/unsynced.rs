@@ -31,17 +31,15 @@ impl Unsynced {
         }
     }
 
-    /// The batch that the host got first of those that are not durable.
+    /// The oldest batch that is not durable.
     pub(crate) fn oldest(&self) -> Option<u64> {
         self.batches.front().map(|(number, _)| *number)
     }
 
-    /// The number of bytes that are not durable.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Whether the limit is reached.
     pub(crate) fn is_full(&self) -> bool {
         self.bytes >= UNSYNCED_BYTES
     }

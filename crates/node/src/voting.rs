@@ -21,17 +21,17 @@ use crate::membership::{ClusterMember, Members, Rules};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PeerState {
     /// Whether the member is connected.
-    pub(crate) is_here: bool,
+    pub(crate) is_connected: bool,
     /// Whether the member has nearly all of the log.
-    pub(crate) is_ready: bool,
+    pub(crate) is_caught_up: bool,
 }
 
-/// The next change of a vote. Raft changes one member at a time.
+/// A promotion or a demotion. Raft changes one member at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Change {
-    /// The member gets its vote.
+    /// The member becomes a voter.
     Give(RaftId),
-    /// The guest loses its vote, until it gets it back.
+    /// The guest becomes a learner, and may be promoted again later.
     Take(RaftId),
 }
 
@@ -48,36 +48,36 @@ fn max_voting_guests(others: usize) -> usize {
 pub(crate) fn next_change(
     members: &Members,
     rules: Rules,
-    see: impl Fn(&ClusterMember) -> PeerState,
+    state_of: impl Fn(&ClusterMember) -> PeerState,
 ) -> Option<Change> {
     let (guests, others): (Vec<_>, Vec<_>) =
         members.iter().partition(|member| rules.is_guest(member));
-    let waits = |member: &&&ClusterMember| {
-        member.is_started() && !member.learner && !member.votes && see(member).is_ready
+    let is_promotable = |member: &&&ClusterMember| {
+        member.is_started() && !member.learner && !member.votes && state_of(member).is_caught_up
     };
-    let next = others.iter().find(waits);
+    let next = others.iter().find(is_promotable);
     let voters = others.iter().filter(|member| member.votes).count();
     let voting: Vec<_> = guests.iter().filter(|member| member.votes).collect();
-    let away = voting.iter().find(|guest| !see(guest).is_here);
+    let disconnected = voting.iter().find(|guest| !state_of(guest).is_connected);
     // The guest loses its vote first, so that the two votes never count at the same time.
-    let voters_soon = if voters == 0 { 0 } else { voters + usize::from(next.is_some()) };
-    if voting.len() > max_voting_guests(voters_soon) {
-        return away.or(voting.last()).map(|guest| Change::Take(guest.id));
+    let future_voters = if voters == 0 { 0 } else { voters + usize::from(next.is_some()) };
+    if voting.len() > max_voting_guests(future_voters) {
+        return disconnected.or(voting.last()).map(|guest| Change::Take(guest.id));
     }
     if let Some(member) = next {
         return Some(Change::Give(member.id));
     }
-    if let Some(guest) = away {
+    if let Some(guest) = disconnected {
         return Some(Change::Take(guest.id));
     }
-    let waiting = guests.iter().find(|guest| waits(guest) && see(guest).is_here);
+    let waiting = guests.iter().find(|guest| is_promotable(guest) && state_of(guest).is_connected);
     waiting.filter(|_| voting.len() < max_voting_guests(voters)).map(|guest| Change::Give(guest.id))
 }
 
 /// The guest that has to lose its vote before another member is removed, if there is one.
 pub(crate) fn guest_before(members: &Members, rules: Rules, removed: RaftId) -> Option<RaftId> {
     let voters = || members.iter().filter(|member| member.votes);
-    let others = voters().filter(|it| !rules.is_guest(it) && it.id != removed).count();
+    let others = voters().filter(|member| !rules.is_guest(member) && member.id != removed).count();
     let mut guests = voters().filter(|member| rules.is_guest(member) && member.id != removed);
     let (guest, more) = (guests.next()?.id, guests.count());
     (more + 1 > max_voting_guests(others)).then_some(guest)
@@ -99,7 +99,7 @@ mod tests {
         let mut members = Members::default();
         let invitation = Invitation { uses: 99, votes: true, ..Invitation::default() };
         let add = MemberAddRequest { invitation: Some(invitation), ..<_>::default() }.into();
-        let open = members.apply(RULES, RequestId::default(), &add).expect("there is room");
+        let open = members.apply(RULES, RequestId::default(), &add).expect("invite");
         for number in 0..servers + guests {
             let incarnation = Incarnation(number.into());
             let name = number.to_string();
@@ -119,9 +119,15 @@ mod tests {
     }
 
     /// Makes all changes that are due. Returns the numbers of servers and guests that then vote.
-    fn settled(members: &mut Members, is_here: impl Fn(&ClusterMember) -> bool) -> (usize, usize) {
-        let see = |member: &ClusterMember| PeerState { is_here: is_here(member), is_ready: true };
-        while let Some(change) = next_change(members, RULES, see) {
+    fn settled(
+        members: &mut Members,
+        is_connected: impl Fn(&ClusterMember) -> bool,
+    ) -> (usize, usize) {
+        let state_of = |member: &ClusterMember| PeerState {
+            is_connected: is_connected(member),
+            is_caught_up: true,
+        };
+        while let Some(change) = next_change(members, RULES, state_of) {
             let (id, votes) = match change {
                 Change::Give(id) => (id, true),
                 Change::Take(id) => (id, false),
@@ -151,16 +157,24 @@ mod tests {
                 assert_eq!(settled(&mut members, |_| true), (servers.into(), expected));
             }
         }
-        assert_eq!(settled(&mut cluster(0, 3), |_| true), (0, 3), "there is nobody else");
+        assert_eq!(
+            settled(&mut cluster(0, 3), |_| true),
+            (0, 3),
+            "without servers all guests vote"
+        );
     }
 
     #[test]
     fn another_guest_gets_the_vote_of_one_that_leaves() {
         let mut members = cluster(2, 2);
         assert_eq!(settled(&mut members, |_| true), (2, 1));
-        let voting = members.iter().find(|it| it.votes && !it.is_permanent).expect("one does").id;
+        let voting = members
+            .iter()
+            .find(|member| member.votes && !member.is_permanent)
+            .expect("a guest votes")
+            .id;
         assert_eq!(settled(&mut members, |member| member.id != voting), (2, 1));
-        assert!(!members.get(voting).expect("it keeps its place").votes);
+        assert!(!members.get(voting).expect("the guest stays a member").votes);
     }
 
     #[test]
@@ -168,7 +182,11 @@ mod tests {
         let mut members = cluster(2, 1);
         settled(&mut members, |_| true);
         let find = |permanent| {
-            members.iter().find(|it| it.votes && it.is_permanent == permanent).expect("one does").id
+            members
+                .iter()
+                .find(|member| member.votes && member.is_permanent == permanent)
+                .expect("a voter")
+                .id
         };
         assert_eq!(guest_before(&members, RULES, find(true)), Some(find(false)));
         assert_eq!(guest_before(&members, RULES, find(false)), None);

@@ -14,8 +14,8 @@ pub(crate) struct Wait<N> {
     pub(crate) caller: Caller,
     pub(crate) until: WaitCondition<N>,
     pub(crate) deadline: u64,
-    /// The caller's error at the deadline.
-    pub(crate) late: Error,
+    /// The error that the caller gets at the deadline.
+    pub(crate) timeout_error: Error,
 }
 
 /// All waiting callers.

@@ -6,11 +6,11 @@
 //!  older: dropped                                 newer: accepted, and moves the window
 //! ```
 //!
-//! A counter that is too far ahead would make the window exclude the next ones, so its frame is
-//! dropped. If the following counter comes next, the frames between were lost, and the window moves
-//! there. So no single frame can make all others look old.
+//! A counter that is too far ahead is dropped, because it would move the window past the next valid
+//! ones. If a slightly higher counter follows, the frames in between were lost, and the window
+//! moves there. So no single frame can make all others look old.
 
-/// The counters of one direction between two runs, as the sliding window of RFC 4303, 3.4.3.
+/// The anti-replay window of RFC 4303, 3.4.3, for the frames from one boot of a peer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Window {
     /// The highest counter accepted; 0 before the first. Counters start at 1.
@@ -87,7 +87,7 @@ mod tests {
             let mut window = Window::default();
             assert!(window.accept(10));
             assert_eq!(window.accept(far), far == 10 + SIZE);
-            assert!(!window.accept(far), "nor does it when it comes twice");
+            assert!(!window.accept(far), "a duplicate does not move the window");
             assert!(window.accept(11), "after {far}");
         }
     }

@@ -9,22 +9,22 @@ use mvcc::{Attached, Budget, KeyRange, Store};
 
 use super::users::{Users, has_role};
 
-/// The user of a request, as the member that received it has found.
+/// The authenticated user of a request, as resolved by the member that received the request.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct AuthInfo {
-    /// The user; empty if nobody has logged in.
+    /// The user's name; empty without a login.
     #[prost(string, tag = "1")]
     pub(crate) user: String,
-    /// The revision of users and roles at which the user was found; 0 if nobody has logged in.
+    /// The auth revision at which the user was authenticated; 0 without a login.
     #[prost(uint64, tag = "2")]
     pub(crate) revision: u64,
-    /// Whether a member has made the request itself, and not for a client.
+    /// Whether the request is internal: a member has made it, and not a client.
     #[prost(bool, tag = "3")]
     pub(crate) member: bool,
 }
 
 impl AuthInfo {
-    /// The user of a request that a member makes itself.
+    /// The identity for internal requests, which skip permission checks.
     pub(crate) fn member() -> Self {
         Self { member: true, ..Self::default() }
     }
@@ -33,7 +33,6 @@ impl AuthInfo {
 use PermissionType::{Read, Write};
 
 impl Users {
-    /// Whether permissions are to be checked for this user.
     fn must_check(&self, who: &AuthInfo) -> bool {
         self.is_enabled() && !who.member
     }
@@ -67,7 +66,7 @@ impl Users {
             {
                 Ok(())
             }
-            // All other requests are for `root` alone.
+            // All other requests need the role `root`.
             _ => self.check_root(who),
         }
     }
@@ -117,12 +116,12 @@ impl Users {
         })
     }
 
-    /// Refuses keys that the user may not read or write. Also refuses a user who was found before
-    /// the last change of users and roles.
+    /// Rejects keys that the user may not read or write. Also rejects a user who was authenticated
+    /// at an older auth revision.
     pub(crate) fn check_keys(
         &self,
         who: &AuthInfo,
-        what: PermissionType,
+        access: PermissionType,
         key: &Bytes,
         range_end: &Bytes,
     ) -> Result<()> {
@@ -135,7 +134,7 @@ impl Users {
         }
         let user = self.user(&who.user).ok_or(Error::PermissionDenied)?;
         match has_role(user, ROOT)
-            || covers(self.granted(user, what), &KeyRange::new(key, range_end))
+            || covers(self.granted(user, access), &KeyRange::new(key, range_end))
         {
             true => Ok(()),
             false => Err(Error::PermissionDenied),
@@ -143,15 +142,17 @@ impl Users {
     }
 
     /// The key ranges that a user may read or write.
-    fn granted(&self, user: &User, what: PermissionType) -> impl Iterator<Item = KeyRange> {
+    fn granted(&self, user: &User, access: PermissionType) -> impl Iterator<Item = KeyRange> {
         let roles = user.roles.iter().filter_map(|role| self.role(role));
-        let all = roles.flat_map(|role| &role.key_permission);
-        let fits = move |allowed| allowed == what || allowed == PermissionType::ReadWrite;
-        all.filter(move |perm| fits(perm.perm_type()))
+        let permissions = roles.flat_map(|role| &role.key_permission);
+        let grants_access =
+            move |allowed| allowed == access || allowed == PermissionType::ReadWrite;
+        permissions
+            .filter(move |perm| grants_access(perm.perm_type()))
             .map(|perm| KeyRange::new(&perm.key, &perm.range_end))
     }
 
-    /// The leases whose keys the user must be allowed to read or write, if there are any. Renewing
+    /// Prepares the permission check for the keys of a request's leases, if it needs one. Renewing
     /// or revoking a lease affects all of its keys.
     pub(crate) fn lease_keys(
         &self,
@@ -162,7 +163,7 @@ impl Users {
         if !self.must_check(who) {
             return None;
         }
-        let (what, mut leases) = match request {
+        let (access, mut leases) = match request {
             Request::Put(put) => (Write, vec![put.lease]),
             Request::Txn(txn) => (Write, leases_of(txn)),
             Request::LeaseRevoke(revoke) => (Write, vec![revoke.id]),
@@ -176,7 +177,7 @@ impl Users {
         if leases.is_empty() || user.is_some_and(|user| has_role(user, ROOT)) {
             return None;
         }
-        let allowed = user.into_iter().flat_map(|user| self.granted(user, what)).collect();
+        let allowed = user.into_iter().flat_map(|user| self.granted(user, access)).collect();
         Some(LeaseKeys { leases, keys: None, allowed })
     }
 }
@@ -191,14 +192,14 @@ fn leases_of(txn: &TxnRequest) -> Vec<i64> {
     .collect()
 }
 
-/// Whether several ranges together contain all keys of another one.
+/// Whether the union of the `allowed` ranges contains all keys of `wanted`.
 fn covers(mut allowed: impl Iterator<Item = KeyRange>, wanted: &KeyRange) -> bool {
     if let KeyRange::Key(key) = wanted {
         return allowed.any(|range| range.contains(key));
     }
-    let mut allowed: Vec<(Bytes, Option<Bytes>)> = allowed.map(ends).collect();
+    let mut allowed: Vec<(Bytes, Option<Bytes>)> = allowed.map(bounds).collect();
     allowed.sort_unstable();
-    let (mut next, end) = ends(wanted.clone());
+    let (mut next, end) = bounds(wanted.clone());
     for (from, to) in allowed {
         if from > next {
             return false;
@@ -212,8 +213,8 @@ fn covers(mut allowed: impl Iterator<Item = KeyRange>, wanted: &KeyRange) -> boo
     false
 }
 
-/// The first key of a range, and the first key after it, if it has an end.
-fn ends(range: KeyRange) -> (Bytes, Option<Bytes>) {
+/// The inclusive start of a range, and its exclusive end, if it has one.
+fn bounds(range: KeyRange) -> (Bytes, Option<Bytes>) {
     match range {
         KeyRange::Key(key) => {
             let after = [&key[..], &[0]].concat();
@@ -224,11 +225,11 @@ fn ends(range: KeyRange) -> (Bytes, Option<Bytes>) {
     }
 }
 
-/// Checks the keys of leases against the allowed ranges, in slices.
+/// An incremental check of the keys of leases against the allowed ranges.
 #[derive(Debug)]
 pub(crate) struct LeaseKeys {
     leases: Vec<i64>,
-    /// The progress through the keys of the last lease.
+    /// The cursor over the keys of the last lease in `leases`.
     keys: Option<Attached>,
     allowed: Vec<KeyRange>,
 }

@@ -6,12 +6,12 @@
 //!  request, token ──► tokens: the user ──► access: allowed ──► proposed, with its user
 //!                                            │ refused        └─► access, when it is applied
 //!                                            ▼
-//!                    checked again once this member has applied all that the leader has
+//!                    checked again once this member has caught up with the leader
 //! ```
 //!
-//! Users and roles are replicated. A token is known to each member that has applied the entry of
-//! its login, until it expires without use. If the host signs tokens, they contain all that a
-//! member needs to know.
+//! Users and roles are replicated. A token is valid on each member that has applied the entry of
+//! its login, until it has been idle for its TTL. Signed tokens contain their user, so members
+//! store nothing for them.
 
 mod access;
 mod passwords;

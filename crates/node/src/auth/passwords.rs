@@ -22,7 +22,7 @@ use crate::caller::Caller;
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(&BCRYPT, NO_PAD);
 
-/// The costs that bcrypt allows. Each doubles the time.
+/// The costs that bcrypt allows. Each step doubles the time.
 pub(crate) const COSTS: RangeInclusive<u32> = 4..=31;
 
 /// The number of bytes of a password that bcrypt uses.
@@ -30,10 +30,10 @@ const PASSWORD_BYTES: usize = 72;
 pub(super) const SALT_BYTES: usize = 16;
 /// The number of bytes in a bcrypt hash: the last of 24 is left out.
 const HASH_BYTES: usize = 23;
-/// The text that bcrypt encrypts, …
-const TEXT: &[u8; 24] = b"OrpheanBeholderScryDoubt";
-/// … and the number of times that it does so.
-const TIMES: usize = 64;
+/// The fixed plaintext that bcrypt encrypts.
+const PLAINTEXT: &[u8; 24] = b"OrpheanBeholderScryDoubt";
+/// The number of times that bcrypt encrypts the plaintext.
+const ENCRYPTIONS: usize = 64;
 
 /// The hashing of a password, in progress.
 #[derive(Clone)]
@@ -44,8 +44,7 @@ pub struct Hashing {
     key: Vec<u8>,
     salt: [u8; SALT_BYTES],
     cost: u32,
-    /// The number of rounds that are left.
-    left: u64,
+    rounds_left: u64,
 }
 
 impl Hashing {
@@ -55,34 +54,34 @@ impl Hashing {
         key.truncate(PASSWORD_BYTES);
         let mut cipher = Box::new(Blowfish::bc_init_state());
         cipher.salted_expand_key(&salt, &key);
-        Self { id, cipher, key, salt, cost, left: 1 << cost }
+        Self { id, cipher, key, salt, cost, rounds_left: 1 << cost }
     }
 
-    /// Hashes a password at once.
+    /// Hashes a password in one blocking call.
     pub(crate) fn whole(password: &str, salt: [u8; SALT_BYTES], cost: u32) -> String {
         let mut hashing = Self::new(0, password, salt, cost);
         while !hashing.step(u64::MAX) {}
-        hashing.text()
+        hashing.encode()
     }
 
-    /// Runs up to `rounds` rounds. One takes about 50 µs, and the default cost has about a
-    /// thousand. Returns true once none are left. Then the host returns the hashing to the node.
+    /// Runs up to `rounds` rounds. A round takes about 50 µs, and the default cost needs about a
+    /// thousand. Returns true when finished; the host then passes the hashing back to the node.
     pub fn step(&mut self, rounds: u64) -> bool {
-        let rounds = self.left.min(rounds.max(1));
+        let rounds = self.rounds_left.min(rounds.max(1));
         for _ in 0..rounds {
             self.cipher.bc_expand_key(&self.key);
             self.cipher.bc_expand_key(&self.salt);
         }
-        self.left -= rounds;
-        self.left == 0
+        self.rounds_left -= rounds;
+        self.rounds_left == 0
     }
 
     /// The hash as it is stored: `$2a$COST$`, salt and hash.
-    fn text(&self) -> String {
-        let words = TEXT.as_chunks::<4>().0.iter().map(|word| u32::from_be_bytes(*word));
+    fn encode(&self) -> String {
+        let words = PLAINTEXT.as_chunks::<4>().0.iter().map(|word| u32::from_be_bytes(*word));
         let mut words: Vec<u32> = words.collect();
         for pair in words.as_chunks_mut::<2>().0 {
-            for _ in 0..TIMES {
+            for _ in 0..ENCRYPTIONS {
                 *pair = self.cipher.bc_encrypt(*pair);
             }
         }
@@ -95,13 +94,13 @@ impl Hashing {
 /// Does not show the password.
 impl fmt::Debug for Hashing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Hashing({}, {} rounds left)", self.id, self.left)
+        write!(f, "Hashing({}, {} rounds left)", self.id, self.rounds_left)
     }
 }
 
-/// The cost and the salt of a stored hash. Hashes of other programs may have another version in
-/// front.
-fn parts(hash: &str) -> Option<(u32, [u8; SALT_BYTES])> {
+/// Parses the cost and the salt of a stored hash. Accepts any bcrypt version prefix, because other
+/// programs write other ones.
+fn parse_hash(hash: &str) -> Option<(u32, [u8; SALT_BYTES])> {
     let mut parts = hash.strip_prefix("$2")?.splitn(3, '$');
     let (_, cost, rest) = (parts.next()?, parts.next()?, parts.next()?);
     let salt = BASE64.decode(rest.get(..22)?).ok()?;
@@ -119,12 +118,11 @@ pub(crate) struct WithPassword {
 /// The requests of this member's clients whose passwords are being hashed.
 #[derive(Default)]
 pub(crate) struct Passwords {
-    last: u64,
+    last_id: u64,
     waiting: LiteMap<u64, WithPassword>,
 }
 
 impl Passwords {
-    /// Whether no request waits.
     pub(crate) fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
@@ -140,35 +138,35 @@ impl Passwords {
         if self.waiting.len() >= limits::PASSWORDS_IN_FLIGHT {
             return Err(Error::TooManyRequests);
         }
-        let (password, known) = match &waiting.request {
+        let (password, stored) = match &waiting.request {
             Request::Authenticate(login) => (&login.password, Some(&login.hashed_password)),
             Request::UserAdd(add) => (&add.password, None),
             Request::UserChangePassword(change) => (&change.password, None),
             _ => return Err(Error::Invalid("kvorum: a request without a password".into())),
         };
-        if password.len() > PASSWORD_BYTES && known.is_none() {
+        if password.len() > PASSWORD_BYTES && stored.is_none() {
             return Err(Error::PasswordTooLong);
         }
-        let (cost, salt) = match known {
+        let (cost, salt) = match stored {
             // The stored text is not a hash if the user's password was removed.
-            Some(known) => parts(known).ok_or(Error::AuthFailed)?,
+            Some(stored) => parse_hash(stored).ok_or(Error::AuthFailed)?,
             None => (cost, secret.salt()),
         };
-        self.last += 1;
-        let hashing = Hashing::new(self.last, password, salt, cost);
-        self.waiting.insert(self.last, waiting);
+        self.last_id += 1;
+        let hashing = Hashing::new(self.last_id, password, salt, cost);
+        self.waiting.insert(self.last_id, waiting);
         Ok(hashing)
     }
 
-    /// Ends the hashing. Returns the request, with an error if the password of a login is wrong.
+    /// Finishes a hashing. Returns its request, with an error if the password of a login is wrong.
     pub(crate) fn end(&mut self, hashing: &Hashing) -> Option<(WithPassword, Result<()>)> {
         let mut waiting = self.waiting.remove(&hashing.id)?;
-        let hash = hashing.text();
+        let hash = hashing.encode();
         let mut result = Ok(());
         match &mut waiting.request {
             Request::Authenticate(login) => {
                 login.password.clear();
-                if tail(&hash) != tail(&login.hashed_password) {
+                if salt_and_hash(&hash) != salt_and_hash(&login.hashed_password) {
                     result = Err(Error::AuthFailed);
                 }
             }
@@ -196,8 +194,8 @@ pub(crate) fn has_password(request: &Request) -> bool {
     }
 }
 
-/// The salt and the hash alone. The part before them differs between programs.
-fn tail(hash: &str) -> Option<&str> {
+/// Strips the version and the cost from a hash, because programs differ in the version prefix.
+fn salt_and_hash(hash: &str) -> Option<&str> {
     hash.rsplit('$').next()
 }
 
@@ -205,17 +203,17 @@ fn tail(hash: &str) -> Option<&str> {
 mod tests {
     use super::*;
 
-    fn hash(password: &str, like: &str) -> String {
-        let (cost, salt) = parts(like).expect("it is a hash");
+    fn hash(password: &str, template: &str) -> String {
+        let (cost, salt) = parse_hash(template).expect("parse the hash");
         let mut hashing = Hashing::new(1, password, salt, cost);
         while !hashing.step(7) {}
-        hashing.text()
+        hashing.encode()
     }
 
-    /// These hashes were published, and other programs compute the same.
+    /// The expected hashes are published bcrypt test vectors.
     #[test]
     fn hashes_equal_published_ones() {
-        for (password, known) in [
+        for (password, stored) in [
             ("", "$2a$06$DCq7YPn5Rq63x1Lad4cll.TV4S6ytwfsfvkgY8jIucDrjc8deX1s."),
             ("a", "$2a$06$m0CrhHm10qJ3lXRY.5zDGO3rS2KdeeWLuGmsfGlMfOxih58VYVfxe"),
             ("abc", "$2a$06$If6bvum7DFjUnE9p2uDeDu0YHzrHM6tf.iqN8.yx.jNN1ILEf7h0i"),
@@ -224,14 +222,14 @@ mod tests {
                 "$2a$06$.rCVZVOThsIa97pEDOxvGuRRgzG64bvtJ0938xuqzv18d3ZpQhstC",
             ),
         ] {
-            assert_eq!(hash(password, known), known);
+            assert_eq!(hash(password, stored), stored);
         }
     }
 
     #[test]
     fn invalid_hashes_are_refused() {
         for text in ["", "$2a$", "$2a$10$short", "$2a$32$DCq7YPn5Rq63x1Lad4cll.TV4S6ytwfsfv"] {
-            assert_eq!(parts(text), None, "{text}");
+            assert_eq!(parse_hash(text), None, "{text}");
         }
     }
 }

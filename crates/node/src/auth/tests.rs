@@ -1,4 +1,4 @@
-//! Permission checks, with a test for each published mistake of etcd.
+//! Tests of permission checks, including one for each published auth vulnerability of etcd.
 
 use api::auth::{
     AuthEnableRequest, AuthRoleAddRequest, AuthRoleGetRequest, AuthRoleGrantPermissionRequest,
@@ -27,18 +27,18 @@ use super::{AuthInfo, Users};
 fn users() -> Users {
     let mut users = Users::default();
     let mut apply = |request: Request| {
-        users.apply(&request).expect("it is about users").expect("it is right");
+        users.apply(&request).expect("an auth request").expect("apply the request");
     };
     for name in [ROOT, "ann"] {
         apply(AuthUserAddRequest { name: name.into(), ..<_>::default() }.into());
     }
     apply(AuthRoleAddRequest { name: "team".into() }.into());
-    for (what, key, range_end) in [
+    for (access, key, range_end) in [
         (PermissionType::ReadWrite, "a", "c"),
         (PermissionType::Read, "r", ""),
         (PermissionType::Write, "w", ""),
     ] {
-        let perm_type = what.into();
+        let perm_type = access.into();
         let perm = Some(Permission { perm_type, key: key.into(), range_end: range_end.into() });
         apply(AuthRoleGrantPermissionRequest { name: "team".into(), perm }.into());
     }
@@ -61,7 +61,7 @@ fn get(key: &'static str) -> RangeRequest {
     RangeRequest { key: key.into(), ..RangeRequest::default() }
 }
 
-fn then(ops: Vec<RequestOp>) -> TxnRequest {
+fn txn_of(ops: Vec<RequestOp>) -> TxnRequest {
     TxnRequest { success: ops, ..TxnRequest::default() }
 }
 
@@ -75,19 +75,19 @@ fn nested_operations_are_checked() {
     let delete = |key: &'static str, prev_kv| {
         RequestOp::DeleteRange(DeleteRangeRequest { key: key.into(), prev_kv, ..<_>::default() })
     };
-    assert_eq!(check(then(vec![put("a").into(), get("b").into(), delete("b", true)])), Ok(()));
+    assert_eq!(check(txn_of(vec![put("a").into(), get("b").into(), delete("b", true)])), Ok(()));
     for op in [put("r").into(), get("w").into(), delete("r", false), delete("w", true)] {
-        let inner = then(vec![op]);
+        let inner = txn_of(vec![op]);
         assert_eq!(check(inner.clone()), DENIED, "{inner:?}");
         let other = TxnRequest { failure: inner.success.clone(), ..TxnRequest::default() };
         assert_eq!(check(other), DENIED, "the branch that is not taken is checked, too");
-        assert_eq!(check(then(vec![then(vec![inner.clone().into()]).into()])), DENIED);
+        assert_eq!(check(txn_of(vec![txn_of(vec![inner.clone().into()]).into()])), DENIED);
     }
     let version = TargetUnion::Version(0);
     let compare = vec![Compare::new("w", CompareResult::Equal, version)];
     let txn = TxnRequest { compare, ..TxnRequest::default() };
     assert_eq!(check(txn.clone()), DENIED, "a comparison reads");
-    assert_eq!(check(then(vec![txn.into()])), DENIED);
+    assert_eq!(check(txn_of(vec![txn.into()])), DENIED);
 }
 
 /// etcd 3.6.11: in transactions, `prev_kv` returned values that the user may not read.
@@ -96,7 +96,7 @@ fn prev_kv_needs_permission_to_read() {
     let users = users();
     let put = PutRequest { prev_kv: true, ..put("w") };
     assert_eq!(users.check(&ann(&users), &put.clone().into()), DENIED);
-    assert_eq!(users.check(&ann(&users), &then(vec![put.into()]).into()), DENIED);
+    assert_eq!(users.check(&ann(&users), &txn_of(vec![put.into()]).into()), DENIED);
 }
 
 /// etcd's CVE-2026-33413: several calls were answered without a login.
@@ -131,9 +131,9 @@ fn requests_without_a_login_are_refused() {
         RangePartRequest { range: get("a") }.into(),
         TxnRequest::default().into(),
     ];
-    let (nobody, ann) = (AuthInfo::default(), ann(&users));
+    let (anonymous, ann) = (AuthInfo::default(), ann(&users));
     for request in login.iter().chain(&root).chain(&keys) {
-        assert_eq!(users.check(&nobody, request), Err(Error::UserEmpty), "{request:?}");
+        assert_eq!(users.check(&anonymous, request), Err(Error::UserEmpty), "{request:?}");
     }
     for request in open.iter().chain(&login).chain(&keys) {
         assert_eq!(users.check(&ann, request), Ok(()), "{request:?}");
@@ -141,7 +141,7 @@ fn requests_without_a_login_are_refused() {
     for request in &root {
         assert_eq!(users.check(&ann, request), DENIED, "{request:?}");
     }
-    assert_eq!(users.check(&nobody, &open[0]), Ok(()));
+    assert_eq!(users.check(&anonymous, &open[0]), Ok(()));
 }
 
 /// etcd's GHSA-xg4h-6gfc-h4m8: a range without an end was treated as a single key.
@@ -162,8 +162,8 @@ fn leases_need_permission_for_their_keys() {
     let users = users();
     let mut store = Store::new();
     for (id, key) in [(1, "a"), (2, "r"), (3, "w")] {
-        store.grant(&LeaseGrantRequest { id, ttl: 60 }).expect("it is new");
-        store.put(&PutRequest { lease: id, ..put(key) }).expect("the lease is there");
+        store.grant(&LeaseGrantRequest { id, ttl: 60 }).expect("grant the lease");
+        store.put(&PutRequest { lease: id, ..put(key) }).expect("attach a key");
     }
     let check = |request: Request| {
         let keys = users.lease_keys(&ann(&users), &request, &store);
@@ -175,7 +175,7 @@ fn leases_need_permission_for_their_keys() {
         assert_eq!(&check(LeaseRevokeRequest { id }.into()), may_write, "{id}");
         assert_eq!(&check(LeaseKeepAliveRequest { id }.into()), may_write, "{id}");
         assert_eq!(&check(attach(id).into()), may_write, "{id}");
-        assert_eq!(&check(then(vec![then(vec![attach(id).into()]).into()]).into()), may_write);
+        assert_eq!(&check(txn_of(vec![txn_of(vec![attach(id).into()]).into()]).into()), may_write);
         assert_eq!(&check(LeaseTimeToLiveRequest { id, keys: true }.into()), may_read, "{id}");
         assert_eq!(check(LeaseTimeToLiveRequest { id, keys: false }.into()), None);
     }
@@ -187,11 +187,11 @@ fn leases_need_permission_for_their_keys() {
 
 /// The permissions of a user are checked again after users or roles have changed.
 #[test]
-fn a_user_found_at_an_old_revision_is_refused() {
+fn a_user_authenticated_at_an_old_revision_is_refused() {
     let mut users = users();
     let who = ann(&users);
     let role = AuthRoleAddRequest { name: "another".into() };
-    users.apply(&role.into()).expect("it is about users").expect("it is new");
+    users.apply(&role.into()).expect("an auth request").expect("add the role");
     assert_eq!(users.check(&who, &put("a").into()), Err(Error::AuthOldRevision));
     assert_eq!(users.check(&ann(&users), &put("a").into()), Ok(()));
 }
@@ -201,11 +201,11 @@ fn the_size_of_users_and_roles_is_limited() {
     let mut users = users();
     let mut add = |n: usize, length| {
         let name = format!("{n:0length$}");
-        let added = users.apply(&AuthRoleAddRequest { name }.into()).expect("it is about roles");
+        let added = users.apply(&AuthRoleAddRequest { name }.into()).expect("an auth request");
         added.map(|_| users.encoded_len())
     };
-    let full = (0..).find_map(|n| add(n, 10_000).err()).expect("it has an end");
+    let full = (0..).find_map(|n| add(n, 10_000).err()).expect("reach the limit");
     assert!(full.text().contains("more than 524288 bytes"), "{full}");
-    let size = add(1, 1).expect("there is room for a short one");
+    let size = add(1, 1).expect("a short name still fits");
     assert!(size <= limits::USERS_BYTES && size + 20_000 > limits::USERS_BYTES, "{size}");
 }

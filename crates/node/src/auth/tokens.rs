@@ -8,20 +8,21 @@ use sha2::{Digest, Sha256};
 
 use super::passwords::SALT_BYTES;
 
-/// Creates and verifies tokens that contain their user, such as JWTs. They expire at a date, which
-/// a node does not know, so the host implements this.
+/// Creates and verifies tokens that contain their user, such as JWTs. The host implements this,
+/// because they expire by the wall clock, which a node cannot read.
 pub trait SignedTokens: Send + Sync {
-    /// Makes a token for this user, who has logged in at this revision of users and roles.
+    /// Signs a token for a user who has logged in at this auth revision.
     ///
     /// # Errors
-    /// If this member can only read tokens.
+    /// Fails if this member can only verify tokens.
     fn sign(&self, user: &str, revision: u64) -> Result<String>;
 
-    /// Reads the user and the revision from a token; `None` if it is invalid or has expired.
+    /// Verifies a token, and returns its user and auth revision; `None` if it is invalid or
+    /// expired.
     fn read(&self, token: &str) -> Option<(String, u64)>;
 }
 
-/// The source of secret random values: tokens, keys, and the salt of passwords.
+/// A generator of unpredictable values: tokens, invitation keys and password salts.
 #[derive(Clone)]
 pub(crate) struct Secret {
     seed: u128,
@@ -29,7 +30,7 @@ pub(crate) struct Secret {
 }
 
 impl Secret {
-    /// Begins with a random number that the host keeps secret.
+    /// The host must draw `seed` at random and keep it secret.
     pub(crate) fn new(seed: u128) -> Self {
         Self { seed, count: 0 }
     }
@@ -53,7 +54,7 @@ impl Secret {
         Bytes::copy_from_slice(&self.next()[..Invitation::KEY_BYTES])
     }
 
-    /// The random letters with which a token begins, as many as in etcd.
+    /// The random prefix of a token: 16 letters, as in etcd.
     pub(crate) fn letters(&mut self) -> String {
         let pairs = self.next();
         let letter = |pair: &[u8; 2]| {
@@ -64,50 +65,48 @@ impl Secret {
     }
 }
 
-/// The simple tokens that this member knows, with their users.
+/// etcd's "simple" tokens: random strings that each member maps to their users.
 #[derive(Default)]
 pub(crate) struct Tokens {
-    known: BTreeMap<String, Token>,
-    /// The last entry of the log whose login creates no token, because it belongs to an earlier
-    /// run.
-    void: u64,
+    by_token: BTreeMap<String, Token>,
+    /// Logins up to this log index create no token, because they belong to an earlier boot.
+    ignored_up_to: u64,
 }
 
 struct Token {
     user: String,
     /// The time at which the token expires, unless it is used before.
-    until: u64,
+    expires_at: u64,
 }
 
 impl Tokens {
-    /// Ignores the logins up to this entry of the log, which are applied again after a restart.
+    /// Ignores the logins up to this log index, which are replayed after a restart.
     pub(crate) fn void(&mut self, last: u64) {
-        self.void = last;
+        self.ignored_up_to = last;
     }
 
-    /// Adds the token of a user who has logged in by this entry of the log.
-    pub(crate) fn add(&mut self, index: u64, token: String, user: &str, (now, millis): (u64, u64)) {
-        self.known.retain(|_, token| token.until > now);
-        if index > self.void {
-            self.known.insert(token, Token { user: user.to_owned(), until: now + millis });
+    /// Adds the token of the login at log index `index`. It expires after `ttl_ms` without use.
+    pub(crate) fn add(&mut self, index: u64, token: String, user: &str, (now, ttl_ms): (u64, u64)) {
+        self.by_token.retain(|_, token| token.expires_at > now);
+        if index > self.ignored_up_to {
+            self.by_token.insert(token, Token { user: user.to_owned(), expires_at: now + ttl_ms });
         }
     }
 
-    /// The user of a token, which stays valid for another `millis` milliseconds.
-    pub(crate) fn user(&mut self, token: &str, now: u64, millis: u64) -> Option<&str> {
-        let token = self.known.get_mut(token).filter(|token| token.until > now)?;
-        token.until = now + millis;
+    /// Looks up the user of a token, and extends the token's life to `ttl_ms` from now.
+    pub(crate) fn user(&mut self, token: &str, now: u64, ttl_ms: u64) -> Option<&str> {
+        let token = self.by_token.get_mut(token).filter(|token| token.expires_at > now)?;
+        token.expires_at = now + ttl_ms;
         Some(&token.user)
     }
 
     /// Removes the tokens of a user, who has to log in again.
     pub(crate) fn forget(&mut self, user: &str) {
-        self.known.retain(|_, token| token.user != user);
+        self.by_token.retain(|_, token| token.user != user);
     }
 
-    /// Removes all tokens.
     pub(crate) fn clear(&mut self) {
-        self.known.clear();
+        self.by_token.clear();
     }
 }
 
@@ -123,13 +122,13 @@ mod tests {
         assert_eq!(tokens.user("t", 18, 10), Some("ann"));
         assert_eq!(tokens.user("t", 28, 10), None);
         tokens.add(2, "u".into(), "bob", (28, 10));
-        assert_eq!(tokens.known.len(), 1, "the invalid token is removed");
+        assert_eq!(tokens.by_token.len(), 1, "the invalid token is removed");
         tokens.forget("bob");
         assert_eq!(tokens.user("u", 28, 10), None);
     }
 
     #[test]
-    fn a_login_of_an_earlier_run_gives_no_token() {
+    fn a_login_of_an_earlier_boot_gives_no_token() {
         let mut tokens = Tokens::default();
         tokens.void(7);
         tokens.add(7, "t".into(), "ann", (0, 10));

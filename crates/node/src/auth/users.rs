@@ -64,39 +64,39 @@ impl Users {
         Self { enabled, changes: revision.saturating_sub(1), users, roles }
     }
 
-    /// Whether users and roles were never changed.
+    /// Whether users and roles have never been changed.
     pub(crate) fn is_untouched(&self) -> bool {
         self.changes == 0
     }
 
-    /// The revision of users and roles. It counts their changes, from 1 as in etcd.
+    /// The auth revision. It counts the changes of users and roles, from 1 as in etcd.
     pub(crate) fn revision(&self) -> u64 {
         self.changes + 1
     }
 
     pub(crate) fn user(&self, name: &str) -> Option<&User> {
-        self.user_at(name).ok().map(|at| &self.users[at])
+        self.user_index(name).ok().map(|at| &self.users[at])
     }
 
-    fn user_at(&self, name: &str) -> Result<usize, usize> {
+    fn user_index(&self, name: &str) -> Result<usize, usize> {
         self.users.binary_search_by(|user| user.name.as_str().cmp(name))
     }
 
     fn user_mut(&mut self, name: &str) -> Result<&mut User> {
-        let at = self.user_at(name).map_err(|_| Error::UserNotFound)?;
+        let at = self.user_index(name).map_err(|_| Error::UserNotFound)?;
         Ok(&mut self.users[at])
     }
 
     pub(super) fn role(&self, name: &str) -> Option<&Role> {
-        self.role_at(name).ok().map(|at| &self.roles[at])
+        self.role_index(name).ok().map(|at| &self.roles[at])
     }
 
-    fn role_at(&self, name: &str) -> Result<usize, usize> {
+    fn role_index(&self, name: &str) -> Result<usize, usize> {
         self.roles.binary_search_by(|role| role.name.as_str().cmp(name))
     }
 
     fn role_mut(&mut self, name: &str) -> Result<&mut Role> {
-        let at = self.role_at(name).map_err(|_| Error::RoleNotFound)?;
+        let at = self.role_index(name).map_err(|_| Error::RoleNotFound)?;
         Ok(&mut self.roles[at])
     }
 
@@ -143,7 +143,7 @@ impl Users {
             }
             Request::RoleGet(get) => self.role(&get.role).ok_or(Error::RoleNotFound).map(|role| {
                 let perm = match role.name.as_str() {
-                    ROOT => vec![everything()],
+                    ROOT => vec![root_permission()],
                     _ => role.key_permission.clone(),
                 };
                 AuthRoleGetResponse { perm, ..<_>::default() }.into()
@@ -191,7 +191,7 @@ impl Users {
         if add.name.is_empty() {
             return Err(Error::UserEmpty);
         }
-        let Err(at) = self.user_at(&add.name) else { return Err(Error::UserAlreadyExist) };
+        let Err(at) = self.user_index(&add.name) else { return Err(Error::UserAlreadyExist) };
         let user = User {
             name: add.name.clone(),
             password: add.hashed_password.clone(),
@@ -207,7 +207,7 @@ impl Users {
         if self.enabled && name == ROOT {
             return Err(Error::InvalidAuthMgmt);
         }
-        let at = self.user_at(name).map_err(|_| Error::UserNotFound)?;
+        let at = self.user_index(name).map_err(|_| Error::UserNotFound)?;
         self.users.remove(at);
         self.changes += 1;
         Ok(AuthUserDeleteResponse::default().into())
@@ -251,7 +251,7 @@ impl Users {
         if name.is_empty() {
             return Err(Error::RoleEmpty);
         }
-        let Err(at) = self.role_at(name) else { return Err(Error::RoleAlreadyExist) };
+        let Err(at) = self.role_index(name) else { return Err(Error::RoleAlreadyExist) };
         self.roles.insert(at, Role { name: name.to_owned(), key_permission: Vec::new() });
         self.changes += 1;
         Ok(AuthRoleAddResponse::default().into())
@@ -261,7 +261,7 @@ impl Users {
         if self.enabled && name == ROOT {
             return Err(Error::InvalidAuthMgmt);
         }
-        let at = self.role_at(name).map_err(|_| Error::RoleNotFound)?;
+        let at = self.role_index(name).map_err(|_| Error::RoleNotFound)?;
         self.roles.remove(at);
         for user in &mut self.users {
             user.roles.retain(|role| role != name);
@@ -300,7 +300,7 @@ pub(super) fn has_role(user: &User, role: &str) -> bool {
 }
 
 /// The permission of the role `root`, as etcd shows it.
-fn everything() -> Permission {
+fn root_permission() -> Permission {
     Permission {
         perm_type: PermissionType::ReadWrite.into(),
         key: Bytes::new(),

@@ -1,5 +1,4 @@
-//! Decides which peers are greeted: members, those that are to become one, and those that show an
-//! invitation.
+//! Decides which peers get a handshake: members, pending members, and peers with an invitation.
 
 use api::frame::{Hello, MemberIdentity};
 
@@ -13,8 +12,8 @@ impl Greeting<'_> {
         identity.formed.is_some_and(removed)
     }
 
-    /// Whether a peer may be greeted: it is a member, is to become one, or did so after this
-    /// member's log ends.
+    /// Whether a peer may be greeted: it is a member, is about to become one, or has become one in
+    /// an entry that this member lacks. Adds an unknown peer to the table of peers.
     pub(crate) fn may_greet(&mut self, identity: &MemberIdentity) -> bool {
         if identity.name == self.identity.name() {
             return false;
@@ -30,18 +29,18 @@ impl Greeting<'_> {
         }
     }
 
-    /// Whether a peer shows an invitation. It then gets an answer, even if the invitation is no
+    /// Whether a peer presents an invitation. It then gets an answer, even if the invitation is no
     /// longer valid.
     pub(super) fn is_invited(&mut self, hello: &Hello) -> bool {
         let (name, formed) = (hello.me.name.as_str(), hello.me.formed);
-        let shows = !hello.invitation.is_empty() && formed.is_none();
-        shows
+        let has_invitation = !hello.invitation.is_empty() && formed.is_none();
+        has_invitation
             && self.identity.formed().is_some()
             && name != self.identity.name()
             && self.peers.add_unknown_peer(name)
     }
 
-    /// The reason why a peer is refused that may not be greeted.
+    /// The message for a peer that fails [`Self::may_greet`].
     pub(crate) fn refusal_reason(&self, name: &str) -> String {
         match self.identity.formed() {
             None => format!(

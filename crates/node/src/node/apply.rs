@@ -44,20 +44,20 @@ pub(super) fn apply(store: &mut Store, alarms: &mut Alarms, request: &Request) -
             response.header.revision = store.revision();
             Ok(Response::Alarm(response))
         }
-        _ => Err(Error::Damaged(format!("an entry holds what is not a change: {request:?}"))),
+        _ => Err(Error::Damaged(format!("an entry's request is not a write: {request:?}"))),
     }
 }
 
-/// Builds below this level hold at most [`FEW_LEASES`] leases.
+/// Builds below this level hold at most [`OLD_MAX_LEASES`] leases.
 const LEVEL_OF_MANY_LEASES: u32 = 4;
-const FEW_LEASES: usize = 250_000;
+const OLD_MAX_LEASES: usize = 250_000;
 
 impl State {
     fn begin(&mut self, who: &AuthInfo, request: Request) -> Work {
-        let refused = self.alarms.check(&request, self.level.agreed);
-        let refused = refused.and_then(|()| self.followed.check(&request));
-        let refused = refused.and_then(|()| self.users.check(who, &request));
-        match (refused, self.users.lease_keys(who, &request, &self.store)) {
+        let checked = self.alarms.check(&request, self.level.agreed);
+        let checked = checked.and_then(|()| self.followed.check(&request));
+        let checked = checked.and_then(|()| self.users.check(who, &request));
+        match (checked, self.users.lease_keys(who, &request, &self.store)) {
             (Err(error), _) => Work::Done(Err(error)),
             (Ok(()), Some(keys)) => Work::Check(keys, request),
             (Ok(()), None) => self.begin_allowed(request),
@@ -75,10 +75,11 @@ impl State {
             Request::Txn(txn) => Work::Write(WriteTxn::txn(store, txn)),
             Request::LeaseRevoke(revoke) => Work::Write(WriteTxn::revoke(revoke.id)),
             Request::LeaseGrant(_)
-                if level.agreed < LEVEL_OF_MANY_LEASES && store.leases().len() >= FEW_LEASES =>
+                if level.agreed < LEVEL_OF_MANY_LEASES
+                    && store.leases().len() >= OLD_MAX_LEASES =>
             {
                 Work::Done(Err(Error::Invalid(format!(
-                    "kvorum: there are {FEW_LEASES} leases; for more, all members must run a newer \
+                    "kvorum: there are {OLD_MAX_LEASES} leases; for more, all members must run a newer \
                      version"
                 ))))
             }
@@ -86,7 +87,7 @@ impl State {
         }
     }
 
-    /// Takes over a part of the history of the followed cluster.
+    /// Applies a part of the followed cluster's history.
     fn follow(&mut self, part: FollowRequest) -> Result<Response> {
         let is_fresh = self.store.revision() == Store::new().revision();
         let mut followed = self.followed;
@@ -97,7 +98,7 @@ impl State {
         }
         self.followed = followed;
         if part.finished {
-            // Leases did not expire meanwhile. Each one now gets its whole TTL.
+            // Leases did not expire while following. Each one now gets its whole TTL.
             self.leases = Leases::default();
         }
         if let Some(auth) = part.auth {
@@ -110,28 +111,27 @@ impl State {
 }
 
 impl Node {
-    /// Handles what raft has ready, until there is no more, or until the budget of this turn is
-    /// spent.
+    /// Handles raft's `Ready`s until there are no more, or the budget of this turn is spent.
     pub(super) fn run_raft(&mut self) {
         self.update_admission();
         let mut budget = Budget::new(self.config.limits.apply_entries);
-        if let Err(reason) = self.run_budget(&mut budget) {
+        if let Err(reason) = self.run_raft_within(&mut budget) {
             return self.halt(reason);
         }
         let ready = self.raft.as_ref().is_some_and(RaftNode::has_ready);
         self.clock.entries_wait = ready || !self.state.committed.is_empty();
     }
 
-    fn run_budget(&mut self, budget: &mut Budget) -> Result<(), String> {
+    fn run_raft_within(&mut self, budget: &mut Budget) -> Result<(), String> {
         loop {
             self.apply_committed(budget)?;
-            // The rest is applied in the next turn. Batches for the log and messages to peers do
-            // not wait for that.
-            let over = budget.is_spent();
-            if over && !self.raft.as_ref().is_some_and(RaftNode::has_more_than_commits) {
+            // The remaining entries are applied in the next turn. Batches for the log and messages
+            // to peers are not delayed until then.
+            let is_spent = budget.is_spent();
+            if is_spent && !self.raft.as_ref().is_some_and(RaftNode::has_more_than_commits) {
                 return Ok(());
             }
-            if !self.step_raft()? || over {
+            if !self.step_raft()? || is_spent {
                 return Ok(());
             }
         }
@@ -143,11 +143,11 @@ impl Node {
             return Ok(false);
         };
         let step = raft.step_ready(self.outbox.batch());
-        self.take_step(step)?;
+        self.handle_step(step)?;
         Ok(true)
     }
 
-    fn take_step(&mut self, step: Step) -> Result<(), String> {
+    fn handle_step(&mut self, step: Step) -> Result<(), String> {
         let mut records = step.records;
         if let Some(position) = step.snapshot {
             // This is one batch: the log continues after the snapshot, and names the generation
@@ -165,7 +165,7 @@ impl Node {
         Ok(())
     }
 
-    /// Applies what is committed, in order, as far as the budget allows.
+    /// Applies committed entries in order, as far as the budget allows.
     fn apply_committed(&mut self, budget: &mut Budget) -> Result<(), String> {
         while !budget.is_spent() {
             let under_way = self.state.committed.under_way.take();
@@ -228,9 +228,9 @@ impl Node {
                 Work::Done(self.change_members(id, &who.unwrap_or_default(), request))
             }
             _ if claim.is_some() || standing.is_some() => {
-                let claimed = claim.map_or(Ok(()), |claim| self.claimed(claim));
-                let stands = standing.map_or(Ok(()), |standing| self.stands(standing));
-                let done = claimed.and(stands).map(|()| Response::Nothing);
+                let claim_result = claim.map_or(Ok(()), |claim| self.claimed(claim));
+                let status_result = standing.map_or(Ok(()), |standing| self.stands(standing));
+                let done = claim_result.and(status_result).map(|()| Response::Nothing);
                 Work::Done(done.map_err(Error::Damaged))
             }
             _ => self.state.begin(&who.unwrap_or_default(), request),
@@ -250,7 +250,7 @@ impl Node {
         }
         let result = match &mut work {
             Work::Done(result) => Some(std::mem::replace(result, Ok(Response::Nothing))),
-            Work::Write(writing) => writing.step(&mut self.state.store, budget).transpose(),
+            Work::Write(write) => write.step(&mut self.state.store, budget).transpose(),
             Work::Check(..) => None,
         };
         let Some(result) = result else {
@@ -285,7 +285,6 @@ impl Node {
         Ok(())
     }
 
-    /// Records that all entries up to this one are applied.
     fn passed(&mut self, position: LogPosition) {
         self.state.applied = position.index;
         self.state.proposals.term_applied(position.term);
@@ -294,10 +293,10 @@ impl Node {
         }
     }
 
-    /// The caller of a request, if this member has received it in this run.
+    /// The caller of a request, if this member has received it in this boot.
     fn caller_of(&mut self, id: RequestId) -> Option<Caller> {
-        let mine = self.me().is_some_and(|(_, me)| me == id.raft);
-        if !mine || id.nonce != self.identity.boot().nonce {
+        let is_own = self.me().is_some_and(|(_, me)| me == id.raft);
+        if !is_own || id.nonce != self.identity.boot().nonce {
             return None;
         }
         self.state.proposals.take_caller(id.sequence)

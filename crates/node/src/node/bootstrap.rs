@@ -1,4 +1,4 @@
-//! Proposes the list that forms the cluster, and votes on it, by the rules of [`crate::bootstrap`].
+//! Runs the ballot on the list of initial members, by the rules of [`crate::bootstrap`].
 
 use api::bootstrap::{Proposal, Vote};
 use api::frame::PeerBody;
@@ -10,7 +10,7 @@ use crate::phase::Phase;
 
 /// The number of election timeouts for which a majority waits for the other initial members before
 /// it forms the cluster without them.
-const PATIENCE_TIMEOUTS: u64 = 2;
+const WAIT_ELECTION_TIMEOUTS: u64 = 2;
 
 impl Node {
     /// Whether this member takes part in forming a cluster.
@@ -19,21 +19,22 @@ impl Node {
         is_new && matches!(self.phase, Phase::Forming) && self.config.initial.len() > 1
     }
 
-    /// Proposes a list, if it is this member's turn.
+    /// Proposes a list of initial members, if this member is the proposer and a ballot is due.
     pub(super) fn bootstrap_if_due(&mut self) {
         if !self.is_forming() {
             return;
         }
-        let (who, vote) = (self.attendance(), self.identity.vote());
+        let (connectivity, vote) = (self.attendance(), self.identity.vote());
         let mut bootstrap = std::mem::take(&mut self.bootstrap);
-        let times = (self.clock.now, PATIENCE_TIMEOUTS * self.config.timing.election_ms);
+        let times = (self.clock.now, WAIT_ELECTION_TIMEOUTS * self.config.timing.election_ms);
         let list = self.greeting().list();
         // If some member runs an older build without ballots, the first member decides alone, once
-        // all are here.
-        let knows_ballots = list.level >= crate::bootstrap::LEVEL;
+        // all are connected.
+        let supports_ballots = list.level >= crate::bootstrap::LEVEL;
         let name = self.config.name.as_str();
-        let proposal =
-            knows_ballots.then(|| bootstrap.propose(times, who, (name, &vote), || list)).flatten();
+        let proposal = supports_ballots
+            .then(|| bootstrap.propose(times, connectivity, (name, &vote), || list))
+            .flatten();
         self.bootstrap = bootstrap;
         if let Some(proposal) = proposal {
             self.put_to_vote(proposal);
@@ -74,13 +75,12 @@ impl Node {
         self.act([action]);
     }
 
-    /// Counts the vote of a member.
     pub(super) fn count_vote(&mut self, from: &str, vote: Vote) {
         if !self.is_forming() || !self.config.initial.iter().any(|name| name == from) {
             return;
         }
-        let (who, list) = (self.attendance(), self.greeting().list());
-        match self.bootstrap.count(who, (from, vote), || list) {
+        let (connectivity, list) = (self.attendance(), self.greeting().list());
+        match self.bootstrap.count(connectivity, (from, vote), || list) {
             Outcome::Open => {}
             Outcome::Propose(proposal) => self.put_to_vote(proposal),
             Outcome::Decided(list) => {
@@ -88,8 +88,8 @@ impl Node {
                 if list.members.iter().any(|member| member.incarnation == me) {
                     return self.form(list);
                 }
-                // The list was proposed before this member came. Once the others have it, they give
-                // this member the place that is reserved for it.
+                // The list was proposed before this member connected, so it names this member as
+                // absent. Send it to the listed members, which then admit this one.
                 for (name, link) in self.peers.unformed() {
                     if list.member(&name).is_some() {
                         let body = PeerBody::Formation(list.clone());

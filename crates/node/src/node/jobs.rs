@@ -56,8 +56,9 @@ impl Node {
         }
         self.snapshot_job().or_else(|| self.flush_job()).or_else(|| self.purge_job()).or_else(
             || {
-                let (base, least) = (self.state.store.base()?, self.config.limits.rewrite_bytes);
-                self.scheduler.copy_job(base, least, self.clock.now)
+                let (base, min_bytes) =
+                    (self.state.store.base()?, self.config.limits.rewrite_bytes);
+                self.scheduler.copy_job(base, min_bytes, self.clock.now)
             },
         )
     }
@@ -68,7 +69,7 @@ impl Node {
             let job = self.scheduler.again.take_if(|_| due)?;
             return Some((Kind::Flush, job));
         }
-        if !self.wants_flush() {
+        if !self.is_flush_due() {
             return None;
         }
         let term = self.raft.as_ref()?.term_of(self.state.applied)?;
@@ -76,14 +77,15 @@ impl Node {
         let (alarms, level) = (self.state.alarms.clone(), self.state.level.agreed);
         let users = Some(&self.state.users).filter(|users| !users.is_untouched()).cloned();
         let members = self.changed_members();
-        let followed = Some(self.state.followed).filter(|it| *it != Followed::default());
+        let followed =
+            Some(self.state.followed).filter(|followed| *followed != Followed::default());
         let applied_state = AppliedState { applied, alarms, users, level, members, followed };
         let applied_state = applied_state.encode_to_vec();
         let layer = self.state.store.freeze(Bytes::from(applied_state))?;
         Some((Kind::Flush, Job::Flush { generation: self.scheduler.own_generation(), layer }))
     }
 
-    fn wants_flush(&self) -> bool {
+    fn is_flush_due(&self) -> bool {
         let (store, limits) = (&self.state.store, &self.config.limits);
         let weight = store.weight();
         let base = store.base().map(|base| base.summary());
@@ -99,21 +101,24 @@ impl Node {
     fn purge_job(&self) -> Option<(Kind, Job)> {
         let idle =
             self.scheduler.next == Next::None && self.clock.now >= self.scheduler.space_retry_at;
-        // A purge makes followers that receive a snapshot start over. That is accepted only if an
+        // A purge makes followers that receive a snapshot start over. That is worth it only if an
         // alarm is raised, or a caller waits for the purge.
         let needed = !self.state.alarms.is_empty() || !self.waits.is_empty();
-        // Backups and archives read the history part by part.
+        // Backups and archives read the history in several requests, which a purge would break.
         let is_read = self.clock.now < self.scheduler.history_until;
         let due = idle && (needed || !is_read && !self.snapshots.are_sent(self.clock.now));
         let base = self.state.store.base().filter(|_| due)?;
-        let is_kept = base.summary().next_purge() > self.scheduler.archived && !self.is_crowded();
-        (base.summary().wants_purge() && !is_kept).then_some((Kind::Purge, Job::Purge))
+        let awaits_archive =
+            base.summary().next_purge() > self.scheduler.archived && !self.is_short_of_space();
+        (base.summary().wants_purge() && !awaits_archive).then_some((Kind::Purge, Job::Purge))
     }
 
-    /// Whether history takes room that writes may need soon.
-    fn is_crowded(&self) -> bool {
-        let most = self.config.limits.quota_bytes / 4 * 3;
-        !self.state.alarms.is_empty() || self.space.is_disk_low() || self.state.store.bytes() > most
+    /// Whether the disk or the quota is nearly full, so that purges must not wait for the archive.
+    fn is_short_of_space(&self) -> bool {
+        let threshold = self.config.limits.quota_bytes / 4 * 3;
+        !self.state.alarms.is_empty()
+            || self.space.is_disk_low()
+            || self.state.store.bytes() > threshold
     }
 
     /// Handles the result of a job.
@@ -148,7 +153,7 @@ impl Node {
                 if let Some(base) = base {
                     self.state.store.replace_base(base);
                 }
-                self.no_space_for(kind, why);
+                self.handle_no_space(kind, why);
             }
             // The next generation is invalid: a peer has sent invalid pieces, or a copy differs
             // from its original.
@@ -159,24 +164,24 @@ impl Node {
                     _ => self.snapshots.drop_incoming(),
                 }
             }
-            _ => self.halt("the host did another job than it was given".into()),
+            _ => self.halt("the host's result does not match the running job".into()),
         }
     }
 
-    fn no_space_for(&mut self, kind: Kind, why: String) {
+    fn handle_no_space(&mut self, kind: Kind, reason: String) {
         self.scheduler.space_retry_at = self.clock.now + RETRY_MS;
         match kind {
             // The changes stay in memory until the flush succeeds.
             Kind::Flush => {
-                self.scheduler.again = self.last_flush();
+                self.scheduler.again = self.retry_flush_job();
                 self.space.set_store_full(true);
             }
             Kind::Purge => self.space.set_store_full(true),
             Kind::Switch | Kind::Abandon => {}
-            // Without a copy the file only stays large.
+            // A failed copy is harmless: the file just stays large.
             Kind::Begin(Source::Here) | Kind::Copy | Kind::Finish(Source::Here) => {
                 self.scheduler.next = Next::None;
-                self.scheduler.give_up_copy(self.clock.now, why);
+                self.scheduler.give_up_copy(self.clock.now, reason);
             }
             Kind::Begin(Source::Peer) | Kind::Fill | Kind::Finish(Source::Peer) => {
                 self.scheduler.next = Next::None;
@@ -186,7 +191,7 @@ impl Node {
         }
     }
 
-    fn last_flush(&self) -> Option<Job> {
+    fn retry_flush_job(&self) -> Option<Job> {
         let layer = self.state.store.flushing()?.clone();
         Some(Job::Flush { generation: self.scheduler.own_generation(), layer })
     }
@@ -223,23 +228,23 @@ impl Node {
         self.wait(caller, u64::MAX, Error::Timeout, move |node| node.scheduler.copied(generation));
     }
 
-    /// Whether everything is deleted that the compaction at a revision deletes.
+    /// Whether the revisions that a compaction at `revision` drops are all purged.
     pub(super) fn is_purged(&self, revision: i64) -> bool {
         let purge = self.state.store.base().map(|base| base.summary().purge);
         purge.is_some_and(|purge| purge.target >= revision && purge.next.is_none())
     }
 
-    /// Truncates the log up to the last entry that the base holds, and records which generation
-    /// that is.
+    /// Truncates the log, at most up to the last entry in the base, and records the base's
+    /// generation.
     pub(super) fn cut_log(&mut self) {
-        // The log names the next generation already, so it is truncated after the switch.
+        // The log already points to the next generation, so it is truncated after the switch.
         if matches!(self.scheduler.next, Next::Named { .. }) {
             return;
         }
         let base = (self.state.flushed, &self.state.flushed_conf);
-        let held = self.snapshots.held_entry(self.clock.now);
+        let pinned = self.snapshots.held_entry(self.clock.now);
         let Some(raft) = &mut self.raft else { return };
-        let cut = raft.cut(base, held, &self.config.limits);
+        let cut = raft.cut(base, pinned, &self.config.limits);
         let anchor = cut.unwrap_or_else(|| raft.anchor());
         let stored = Stored { generation: self.scheduler.generation, anchor };
         if cut.is_some() || self.scheduler.named != Some(stored) {

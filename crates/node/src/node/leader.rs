@@ -13,8 +13,8 @@ use crate::leader_requests::is_leader_request;
 use crate::raft_node::RaftNode;
 use crate::read::{Read, ReadRequest};
 
-/// The pause after a transfer of leadership, successful or not. Writes wait during a transfer.
-const TRANSFER_EVERY_MS: u64 = 10_000;
+/// The minimum time between leadership transfers to a server, because writes wait during each.
+const TRANSFER_INTERVAL_MS: u64 = 10_000;
 
 impl Node {
     /// The leader, if it is reachable, and its term.
@@ -31,10 +31,13 @@ impl Node {
     /// member. Members behind different relays do not reach each other, but voting servers are
     /// connected to all relays.
     pub(super) fn transfer_to_server(&mut self) {
-        let (now, own) = (self.clock.now, self.config.urls.get(&self.config.name));
-        let is_soon = self.clock.transferred_at.is_some_and(|at| now < at + TRANSFER_EVERY_MS);
+        let (now, own_urls) = (self.clock.now, self.config.urls.get(&self.config.name));
+        let is_too_soon =
+            self.clock.transferred_at.is_some_and(|at| now < at + TRANSFER_INTERVAL_MS);
         let Some(raft) = self.raft.as_mut().filter(|raft| raft.is_leader()) else { return };
-        if own.is_some_and(|urls| !urls.client.is_empty()) || is_soon || !self.peers.misses_member()
+        if own_urls.is_some_and(|urls| !urls.client.is_empty())
+            || is_too_soon
+            || !self.peers.misses_member()
         {
             return;
         }
@@ -87,8 +90,8 @@ impl Node {
         }
     }
 
-    /// Adds a member's request as a linearizable read. If that is not possible now, the request is
-    /// dropped: the member repeats it.
+    /// Queues a member's request as a linearizable read. If that is not possible now, the request
+    /// is dropped, and the member retries it.
     fn leader_request(&mut self, from: RaftId, Call { id, request, .. }: Call) {
         let leads = self.raft.as_ref().is_some_and(RaftNode::is_leader);
         if !leads || !is_leader_request(&request) {
@@ -102,7 +105,7 @@ impl Node {
         let _ = self.state.reads.add(read);
     }
 
-    /// Answers a member's request as the leader. Without an answer, the member repeats its request.
+    /// Answers a member's request as the leader. Without an answer, the member retries.
     pub(super) fn answer_as_leader(&mut self, caller: Caller, request: &Request) {
         let leads = self.raft.as_ref().filter(|raft| raft.is_leader()).map(RaftNode::term);
         let State { leases, store, .. } = &mut self.state;
@@ -113,7 +116,7 @@ impl Node {
 
     /// Sends a member the answer to its request.
     pub(super) fn answer_member(&mut self, to: RaftId, id: u64, result: Result<Response>) {
-        // The other member knows the deadline of its client, and repeats the request until then.
+        // The sender retries until its own client's deadline.
         if matches!(result, Err(Error::Timeout)) {
             return;
         }

@@ -1,4 +1,4 @@
-//! Determines and raises the cluster's level.
+//! Checks and raises the cluster's level, which [`crate::level`] explains.
 
 use api::identity::ClusterId;
 use api::session::Request;
@@ -10,7 +10,7 @@ use crate::level::{LEVEL, Level, LevelChange, level_of};
 use crate::membership::Rules;
 
 impl Node {
-    /// Refuses a request that some member's build may not know.
+    /// Rejects a request that some member's build may not support.
     pub(super) fn check_level(&self, request: &Request) -> Result<()> {
         let agreed = self.state.level.agreed;
         match agreed >= LEVEL || level_of(request) <= agreed {
@@ -28,7 +28,7 @@ impl Node {
         Ok(())
     }
 
-    /// If this member leads, proposes the highest level that every member's build knows.
+    /// If this member leads, proposes the highest level that every member's build supports.
     pub(super) fn raise_level(&mut self) {
         let Level { agreed, proposed } = self.state.level;
         let Some(raft) = self.raft.as_mut().filter(|_| agreed < self.config.level) else { return };
@@ -36,8 +36,8 @@ impl Node {
         // returns, and an older build refuses to start.
         let rules = Rules::new(self.identity.formed().map_or(ClusterId(0), |(id, _)| id), LEVEL);
         let members = &self.state.members;
-        let is_awaited = |id| members.get(id).is_none_or(|member| !rules.is_guest(member));
-        let level = self.peers.level(is_awaited).min(self.config.level);
+        let is_required = |id| members.get(id).is_none_or(|member| !rules.is_guest(member));
+        let level = self.peers.level(is_required).min(self.config.level);
         let proposal = (raft.term(), level);
         if level <= agreed || proposal == proposed {
             return;

@@ -10,12 +10,12 @@ use crate::outbox::OnDurable;
 use crate::phase::Phase;
 use crate::raft_node::RaftNode;
 
-/// The time to transfer leadership. After that the member leaves anyway.
-const HAND_OVER_MS: u64 = 1000;
+/// The time that a leaving member has to transfer leadership.
+const TRANSFER_TIMEOUT_MS: u64 = 1000;
 
-/// The time to answer waiting clients. After that the member leaves anyway. It covers an election
-/// with the default timeout.
-const ANSWERS_MS: u64 = 2000;
+/// The time that a leaving member has to answer pending requests. It covers an election with the
+/// default timeout.
+const DRAIN_TIMEOUT_MS: u64 = 2000;
 
 impl Node {
     pub(super) fn persisted(&mut self, number: u64) {
@@ -37,14 +37,14 @@ impl Node {
             return self.formed();
         }
         match self.greeting().decide() {
-            // Only a cluster with a single initial member forms here. It registers at relays after
-            // that.
+            // Only a cluster with a single initial member forms here. It registers at relays once
+            // the list is durable.
             Some(list) => self.form(list),
             None => self.register_all(),
         }
     }
 
-    /// The list of members is durable: starts raft.
+    /// Starts raft, once the list of initial members is durable.
     fn formed(&mut self) {
         if self.is_refused() {
             return;
@@ -89,26 +89,27 @@ impl Node {
         }
         match (&self.phase, &mut self.raft) {
             (Phase::Running, Some(raft)) => {
-                let hands_over = raft.is_leader() && raft.hand_over(&self.peers.up());
-                let hand_over_until = if hands_over { now + HAND_OVER_MS } else { now };
-                let answers_until = now + ANSWERS_MS;
-                self.phase = Phase::Leaving { hand_over_until, answers_until };
+                let is_transferring = raft.is_leader() && raft.hand_over(&self.peers.up());
+                let transfer_deadline =
+                    if is_transferring { now + TRANSFER_TIMEOUT_MS } else { now };
+                let drain_deadline = now + DRAIN_TIMEOUT_MS;
+                self.phase = Phase::Leaving { transfer_deadline, drain_deadline };
             }
             (Phase::Leaving { .. }, _) => {}
-            _ => self.phase = Phase::Leaving { hand_over_until: now, answers_until: now },
+            _ => self.phase = Phase::Leaving { transfer_deadline: now, drain_deadline: now },
         }
-        // With this record the member can serve all that is committed now at once after its next
-        // start.
+        // Persist the commit index, so that after a restart the member serves all committed entries
+        // at once.
         let commit = self.raft.as_mut().and_then(RaftNode::take_hard_state);
         self.outbox.record_raft(commit.into_iter().collect());
     }
 
     /// True once a leaving member has nothing left to do.
     pub(super) fn may_leave(&self) -> bool {
-        let Phase::Leaving { hand_over_until, answers_until } = self.phase else { return false };
+        let Phase::Leaving { transfer_deadline, drain_deadline } = self.phase else { return false };
         let leads = self.raft.as_ref().is_some_and(RaftNode::is_leader);
-        (!leads || hand_over_until <= self.clock.now)
-            && (!self.has_waiting_clients() || answers_until <= self.clock.now)
+        (!leads || transfer_deadline <= self.clock.now)
+            && (!self.has_waiting_clients() || drain_deadline <= self.clock.now)
     }
 
     /// Whether clients of this member wait for answers.

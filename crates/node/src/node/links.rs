@@ -1,4 +1,5 @@
-//! Handles links and the frames that arrive on them.
+//! Handles links to peers and relays, and the frames that arrive on them. Also starts early
+//! elections when the leader is known to be unreachable.
 
 use api::error::Code;
 use api::frame::{ClientKind, CloseCode, Frame, MemberIdentity, PeerBody, Register, Route};
@@ -16,8 +17,8 @@ use crate::phase::Phase;
 use crate::raft_node::RaftNode;
 use crate::sessions::lost;
 
-/// The number of times that the pause before another candidacy doubles. It is then longer than an
-/// election timeout.
+/// The number of times that the delay between campaigns doubles. It is then longer than an election
+/// timeout.
 const CAMPAIGN_BACKOFF_STEPS: u32 = 3;
 
 impl Node {
@@ -73,7 +74,8 @@ impl Node {
             return;
         }
         match Frame::decode(bytes) {
-            // This member may not send anything yet. It keeps only frames that peers do not repeat.
+            // A starting member may not send yet. It keeps only the frames that peers do not
+            // resend.
             Ok(frame) if matches!(self.phase, Phase::Starting) => match frame {
                 Frame::Present(identity) if self.peers.is_direct(link) => {
                     self.peers.keep_early(link, identity);
@@ -99,8 +101,8 @@ impl Node {
         }
     }
 
-    /// The peer at the other end has identified itself. If the same run has several links, the
-    /// newest is used.
+    /// Handles the identity that a peer sends on a direct link. If the same boot has several links,
+    /// the newest is used.
     fn identify_peer(&mut self, link: LinkId, identity: MemberIdentity) {
         let mut greeting = self.greeting();
         if greeting.was_removed(&identity) {
@@ -140,7 +142,7 @@ impl Node {
                 None => self.cannot_read(&route),
             },
             Frame::Client { session, .. } if self.peers.encrypts(link) => {
-                self.outbox.push(lost(Origin::Link(link), session, private()));
+                self.outbox.push(lost(Origin::Link(link), session, private_cluster_error()));
             }
             Frame::Client { session, body } => self.client(Origin::Link(link), session, body),
             Frame::Refused { code, reason } => self.refused_by_relay(code, reason),
@@ -154,12 +156,12 @@ impl Node {
         }
     }
 
-    /// A run of a peer is reachable by this link.
+    /// Handles a peer that has become reachable by this link.
     fn present(&mut self, link: LinkId, identity: MemberIdentity) {
         let is_new = self.me().is_none() && identity.formed.is_none();
         if is_new && self.is_refused() && self.peers.is_direct(link) {
-            // A member of an earlier cluster had refused this one. Now a new member has the same
-            // address.
+            // A member of an earlier cluster refused this member, but a new unformed peer now has
+            // its address.
             self.phase = Phase::Forming;
         }
         let is_refused = self.is_refused();
@@ -167,15 +169,15 @@ impl Node {
         self.act(action);
     }
 
-    /// A relay has reported that a member is gone. If it led, its followers need not wait for a
-    /// timeout.
+    /// Handles a relay's report that a peer has disconnected.
     fn gone(&mut self, link: LinkId, identity: &MemberIdentity) {
         if let Some(id) = self.peers.part(link, identity) {
             self.lost(id);
         }
     }
 
-    /// A member is certainly unreachable. If it led, this member prepares to stand for election.
+    /// Handles the loss of the last link to a member. If it led, schedules a campaign without
+    /// waiting for the election timeout.
     fn lost(&mut self, id: RaftId) {
         let Some(raft) = self.raft.as_mut().filter(|raft| raft.leader() == id.0) else { return };
         raft.forget_leader();
@@ -183,8 +185,8 @@ impl Node {
         self.clock.campaign_at = Some(self.clock.now + pause);
     }
 
-    /// A frame of a private cluster cannot be decrypted. If this member is to join that cluster, it
-    /// lacks the key, and is refused.
+    /// Handles a frame that cannot be decrypted. A member that joins a private cluster without its
+    /// key is refused.
     fn cannot_read(&mut self, route: &Route) {
         let Route::Names { from, .. } = route else { return };
         let may_refuse = self.peers.may_refuse(from, None) && self.peers.lacks_key();
@@ -217,7 +219,7 @@ impl Node {
         }
     }
 
-    /// Handles frames that are addressed by name: hellos, and those that follow from them.
+    /// Handles frames that are addressed by name: hellos, ballots, admissions and refusals.
     fn named(&mut self, link: LinkId, from: &str, body: PeerBody<'_>) {
         match body {
             PeerBody::Hello(hello) if hello.me.name == from => {
@@ -315,7 +317,7 @@ impl Node {
     fn refused_by_relay(&mut self, code: CloseCode, reason: String) {
         match code {
             CloseCode::Foreign | CloseCode::NameTaken | CloseCode::Rebound => self.refused(reason),
-            // A member that has joined stays connected: the relay's server has only not applied its
+            // A member that has joined is not refused: the relay's server just has not applied its
             // admission yet.
             CloseCode::Uninvited if self.identity.formation().is_none() => self.refused(reason),
             // These codes concern the link or the page, not the member.
@@ -390,7 +392,7 @@ impl Node {
         }
     }
 
-    /// A running cluster has admitted this directory. raft starts once that is recorded durably.
+    /// Records that a running cluster has admitted this member. raft starts once that is durable.
     fn join(&mut self, list: Formation, id: RaftId) {
         self.config.token.clone_from(&list.token);
         self.peers.set_key(list.cluster_key());
@@ -465,10 +467,10 @@ impl Node {
         }
         // With slow disks, candidates that retry after the same short pause would collide each
         // time.
-        let longer = self.clock.campaigns.min(CAMPAIGN_BACKOFF_STEPS);
+        let backoff = self.clock.campaigns.min(CAMPAIGN_BACKOFF_STEPS);
         let timing = self.config.timing;
         let mut pause = |low, high| timing.pause(&mut self.seed, low, high);
-        let (low, high) = (100 << longer, 300 << longer);
+        let (low, high) = (100 << backoff, 300 << backoff);
         let term_before = std::mem::replace(&mut self.clock.campaign_term, raft.term());
         let new_term = term_before != raft.term();
         if new_term {
@@ -484,14 +486,14 @@ impl Node {
                 // A leader that leaves has transferred leadership to this member.
                 now + pause(low, high)
             } else if raft.led_last() {
-                // The others wait for the new leader's candidate, because two candidates at once
-                // may both lose.
+                // The former leader campaigns first, and the others wait, because two candidates at
+                // once may split the vote.
                 now
             } else {
                 now + pause(20, 150)
             }
         });
-        // While the disk is behind, the candidacy stays due.
+        // While the log has unsynced batches, the campaign stays due.
         if at <= now && raft.campaign() {
             self.clock.campaigns += 1;
             self.clock.campaign_at = Some(now + pause(low, high));
@@ -501,7 +503,7 @@ impl Node {
 
 /// The error for a client behind a relay of a private cluster. The relay's operator could pretend
 /// to be such a client.
-fn private() -> Error {
+fn private_cluster_error() -> Error {
     let text = "kvorum: this cluster is private: its members answer no clients behind this hub. \
     Ask one directly: in a page that runs one, or at a server that is one";
     Error::Other(Code::PermissionDenied, text.into())

@@ -32,14 +32,14 @@ impl State {
 }
 
 impl Node {
-    /// Makes the tokens of earlier runs invalid, as a restart of etcd does. Members in browsers do
+    /// Makes the tokens of earlier boots invalid, as a restart of etcd does. Members in browsers do
     /// not call this, because they restart often. Call it before the first input.
     pub fn void_earlier_logins(&mut self) {
         let start = self.raft_start.as_ref();
         self.state.tokens.void(start.map_or(0, RaftStart::last_index));
     }
 
-    /// The user who sends a request in a session.
+    /// Resolves the credentials of a request to a user.
     pub(super) fn who(
         &mut self,
         session: u64,
@@ -54,17 +54,17 @@ impl Node {
             return Ok(AuthInfo::member());
         }
         let Some(credentials) = credentials else { return Ok(AuthInfo::default()) };
-        let now = self.state.users.revision();
+        let auth_revision = self.state.users.revision();
         let (user, revision) = match &credentials.token {
             token if token.is_empty() && !credentials.user.is_empty() => {
-                (credentials.user.clone(), now)
+                (credentials.user.clone(), auth_revision)
             }
             token => self.user_of(token).ok_or(Error::InvalidAuthToken)?,
         };
         Ok(AuthInfo { user, revision, member: false })
     }
 
-    /// The user of a token, and the revision of users and roles for which it is valid.
+    /// The user of a token, and the auth revision for which the token is valid.
     fn user_of(&mut self, token: &str) -> Option<(String, u64)> {
         let Logins { signed, token_ms, .. } = &self.config.logins;
         if let Some(signed) = signed {
@@ -74,7 +74,7 @@ impl Node {
         Some((user.to_owned(), self.state.users.revision()))
     }
 
-    /// Returns the user who sends a request, or an error if the user may not make it.
+    /// Authenticates a request, and checks its user's permissions.
     pub(super) fn admit(
         &mut self,
         session: u64,
@@ -128,7 +128,7 @@ impl Node {
         Ok(())
     }
 
-    /// A password is hashed: proposes its request, unless the password of a login is wrong.
+    /// Proposes a request whose password is now hashed, unless the password of a login is wrong.
     pub(super) fn hashed(&mut self, hashing: &Hashing) {
         let Some((waiting, result)) = self.passwords.end(hashing) else { return };
         let WithPassword { caller, mut request, who } = waiting;
@@ -140,7 +140,7 @@ impl Node {
         }
     }
 
-    /// Applies the login of a user whose password was right, as every member does.
+    /// Applies a login whose password was verified before it was proposed.
     pub(super) fn log_in(&mut self, index: u64, login: &AuthenticateRequest) -> Result<Response> {
         let State { users, tokens, store, .. } = &mut self.state;
         if !users.is_enabled() {
@@ -153,8 +153,8 @@ impl Node {
             signed.sign(&login.name, users.revision())?
         } else {
             let token = format!("{}.{index}", login.simple_token);
-            let lasts = (self.clock.now, self.config.logins.token_ms);
-            tokens.add(index, token.clone(), &login.name, lasts);
+            let lifetime = (self.clock.now, self.config.logins.token_ms);
+            tokens.add(index, token.clone(), &login.name, lifetime);
             token
         };
         let mut response = AuthenticateResponse { token, ..AuthenticateResponse::default() };

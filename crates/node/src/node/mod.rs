@@ -64,9 +64,9 @@ use crate::space::Space;
 use crate::status::Reporter;
 use crate::waits::Waits;
 
-/// The fraction of the reads' budget that counting keys gets in a turn. It is small, because no
-/// caller waits for the counts.
-const COUNTS_OF_READS: usize = 8;
+/// Counting keys gets the budget of reads divided by this. The share is small, because no caller
+/// waits for the counts.
+const KEY_COUNT_BUDGET_DIVISOR: usize = 8;
 
 /// One running member.
 pub struct Node {
@@ -80,7 +80,7 @@ pub struct Node {
     bootstrap: Bootstrap,
     /// `None` before [`Phase::Running`].
     raft: Option<RaftNode>,
-    /// The state from which raft starts; taken when it does.
+    /// The state from which raft starts; `None` once it has started.
     raft_start: Option<RaftStart>,
     state: State,
     scheduler: StoreScheduler,
@@ -91,7 +91,7 @@ pub struct Node {
     outbox: Outbox,
     reporter: Reporter,
     sidecar: sidecar::Sidecar,
-    /// Whether leases keep their time to live, as in a branch.
+    /// Whether leases never expire: see [`Self::freeze_leases`].
     has_frozen_leases: bool,
 }
 
@@ -103,7 +103,7 @@ struct State {
     /// Empty until the cluster has formed.
     members: Members,
     followed: Followed,
-    /// Not replicated: each member derives them from the logins that it applies.
+    /// Not replicated: each member derives the tokens from the logins that it applies.
     tokens: Tokens,
     level: Level,
     /// The index of the last applied entry.
@@ -249,7 +249,7 @@ impl Node {
         matches!(self.phase, Phase::Left | Phase::Halted(_))
     }
 
-    /// Stops this member for good, with a reason.
+    /// Stops this member permanently.
     fn halt(&mut self, reason: String) {
         self.phase = Phase::Halted(reason.clone());
         self.report();
@@ -261,7 +261,6 @@ impl Node {
         self.identity.formed()
     }
 
-    /// The fields of this member in the headers of answers.
     fn header_fields(&self) -> HeaderFields {
         let formed = self.me();
         HeaderFields {
@@ -282,8 +281,8 @@ impl Node {
         self.state.sessions.deliver(caller.session, message, &mut self.outbox);
     }
 
-    /// The host reports that the queue of a link is full, or can take more again. While it is full,
-    /// the watches behind the link fall behind, and its reads wait.
+    /// Records whether the queue of a link is full. While it is, the watches and reads of the
+    /// link's clients are paused.
     fn hold_link(&mut self, link: LinkId, full: bool) {
         for session in self.state.sessions.hold(link, full) {
             self.state.watchers.hold(session, full);
@@ -303,7 +302,7 @@ impl Node {
         self.ask_leader();
         self.begin_read();
         self.run_raft();
-        // Answered writes have freed space for others.
+        // Answered writes no longer count against the limit of forwarded bytes.
         self.forward_waiting();
         self.answer_reads();
         self.resume_reads();
@@ -327,16 +326,16 @@ impl Node {
         if !raft.may_read() {
             return;
         }
-        let (term, patience) = (raft.term(), self.config.timing.read_retry_ms());
-        if let Some(context) = self.state.reads.ask((me, nonce), self.clock.now, patience, term) {
+        let (term, timeout) = (raft.term(), self.config.timing.read_retry_ms());
+        if let Some(context) = self.state.reads.ask((me, nonce), self.clock.now, timeout, term) {
             raft.read_index(context);
         }
     }
 
-    /// Counts keys in the background where no base has saved their number.
+    /// Counts the store's keys in the background, if the base has no saved count.
     fn count_keys(&mut self) {
         if self.state.store.wants_count() {
-            let mut budget = Budget::new(self.config.limits.read_keys / COUNTS_OF_READS);
+            let mut budget = Budget::new(self.config.limits.read_keys / KEY_COUNT_BUDGET_DIVISOR);
             if let Err(error) = self.state.store.count_on(&mut budget) {
                 self.halt(error.to_string());
             }
@@ -344,7 +343,7 @@ impl Node {
     }
 
     /// Sends raft's messages, one frame to each peer. Messages to an unreachable peer are dropped,
-    /// because raft repeats them.
+    /// because raft retries.
     fn send_raft(&mut self) {
         let Some(raft) = &mut self.raft else { return };
         let (snapshots, messages): (Vec<Message>, Vec<Message>) = raft

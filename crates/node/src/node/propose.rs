@@ -29,8 +29,7 @@ impl Node {
         if !raft.is_leader() {
             return;
         }
-        // The number of writes in a turn is limited, and their bytes to one batch, so that other
-        // work is not delayed.
+        // Limit the writes of a turn by number and by bytes, so that other work is not delayed.
         let (mut bytes, mut steps) = (0, 0);
         for needs_space in [false, true] {
             loop {
@@ -38,18 +37,17 @@ impl Node {
                     self.clock.proposals_wait = true;
                     return;
                 }
-                let Some(proposed) = self.propose_in_turn(needs_space) else { break };
+                let Some(proposed) = self.propose_alternating(needs_space) else { break };
                 bytes += proposed;
                 steps += 1;
             }
         }
     }
 
-    /// Proposes a write, alternating between this member's clients and those of peers. If one side
-    /// has none, the other side is next. Returns the size of the write. The order is kept between
-    /// calls: otherwise a log that accepts one large write at a time would only accept those of one
-    /// side.
-    fn propose_in_turn(&mut self, needs_space: bool) -> Option<usize> {
+    /// Proposes a write, alternating between this member's own writes and forwarded ones. Returns
+    /// its size. The alternation is kept between calls: otherwise a log that admits one large write
+    /// at a time would starve one side.
+    fn propose_alternating(&mut self, needs_space: bool) -> Option<usize> {
         let peers_turn = self.state.proposals.peers_turn;
         let mut propose = |peers: bool| match peers {
             true => self.propose_forwarded(needs_space),
@@ -87,8 +85,8 @@ impl Node {
         Some(bytes)
     }
 
-    /// Proposes a change of members that a client of this member has asked for, or tells the client
-    /// why it is refused. Returns its size, or `None` if it has to wait.
+    /// Proposes or rejects a membership change from a client of this member. Returns its size, or
+    /// `None` if it has to wait.
     fn propose_own_member_change(&mut self, sequence: u64, command: Vec<u8>) -> Option<usize> {
         let bytes = command.len();
         match self.check_change(&command) {
@@ -103,8 +101,8 @@ impl Node {
         Some(bytes)
     }
 
-    /// Proposes the next change of members that a peer has forwarded, or tells the peer why it is
-    /// refused. Returns its size, or `None` if there is none or it has to wait.
+    /// Proposes or rejects the next membership change that a peer has forwarded. Returns its size,
+    /// or `None` if there is none or it has to wait.
     fn propose_forwarded_member_change(&mut self) -> Option<usize> {
         let raft = self.raft.as_mut()?;
         let command = raft.admission().next_forwarded(false)?.command.clone();
@@ -160,7 +158,7 @@ impl Node {
         let term = (raft.is_leader() && raft.may_read()).then(|| raft.term());
         leases.lead(term, now, grace, store);
         if followed.is_on() {
-            // Only the followed cluster ends leases.
+            // Only the followed cluster revokes leases.
             return;
         }
         while let Some(id) = leases.next_expired(now) {
@@ -175,9 +173,9 @@ impl Node {
         }
     }
 
-    /// The leader has declined a write: it has no space, or the rules for members forbid the write.
-    /// The write is in no log, so its caller can be told. In this term it was sent to this leader
-    /// only, and a copy that was sent in an earlier term is lost.
+    /// Handles a write that the leader has declined, for lack of space or by the membership rules.
+    /// The write is in no log, so it is safe to fail it: in this term it was sent to this leader
+    /// only, and a copy from an earlier term is lost.
     pub(super) fn declined(
         &mut self,
         from: RaftId,
@@ -195,33 +193,30 @@ impl Node {
         }
     }
 
-    /// Answers a write that the leader has declined.
     fn answer_declined(&mut self, sequence: u64, error: Error) {
         if let Some(caller) = self.state.proposals.take_caller(sequence) {
             self.answer(caller, Err(error));
         }
     }
 
-    /// Whether this leader refuses puts at once, so that they take no space in the log. This is so
-    /// while the NOSPACE alarm is raised and this member has applied all committed entries: then no
-    /// member has applied an entry that clears the alarm.
+    /// Whether this leader rejects puts without proposing them, so that they take no space in the
+    /// log. It does while the NOSPACE alarm is raised and it has applied all committed entries:
+    /// then no member has applied an entry that clears the alarm.
     fn refuses_puts(&self) -> bool {
-        let knows_all = |raft: &RaftNode| {
+        let is_up_to_date = |raft: &RaftNode| {
             raft.is_leader() && raft.may_read() && raft.commit() <= self.state.applied
         };
-        self.state.alarms.has(AlarmType::NoSpace) && self.raft.as_ref().is_some_and(knows_all)
+        self.state.alarms.has(AlarmType::NoSpace) && self.raft.as_ref().is_some_and(is_up_to_date)
     }
 
     /// Answers a write with NOSPACE. If the disk of this member is the cause, it raises the alarm.
     fn answer_no_space(&mut self, sequence: u64) {
         self.space.request_alarm_if_disk_low();
-        if let Some(caller) = self.state.proposals.take_caller(sequence) {
-            self.answer(caller, Err(Error::NoSpace));
-        }
+        self.answer_declined(sequence, Error::NoSpace);
     }
 
-    /// Forwards waiting writes to the leader, if another member leads: all writes that need no
-    /// space, and of the others no more bytes than a leader admits at once.
+    /// Forwards pending writes to the leader, if another member leads: all writes that need no
+    /// space, and the others up to the bytes that a leader admits at once.
     pub(super) fn forward_waiting(&mut self) {
         let Some(raft) = self.raft.as_ref().filter(|raft| !raft.is_leader()) else { return };
         let (leader, term) = (raft.leader(), raft.term());
@@ -242,8 +237,8 @@ impl Node {
         }
     }
 
-    /// Takes writes that a peer forwards to the leader of `term`. If this member does not lead in
-    /// that term it drops them: the peer sends them again when it applies an entry of a later term.
+    /// Queues writes that a peer forwards to the leader of `term`. If this member does not lead in
+    /// that term it drops them: the peer resends them when it applies an entry of a later term.
     pub(super) fn forwarded(&mut self, from: RaftId, term: u64, commands: &[&[u8]]) {
         let Some(raft) = &mut self.raft else { return };
         if !raft.is_leader() || raft.term() != term {
@@ -252,8 +247,8 @@ impl Node {
         raft.begin_admission_turn();
         for command in commands {
             let Ok(Command { request, .. }) = Command::decode(*command) else { continue };
-            // The request may use the highest limits that flags allow, because the peer's may be
-            // above this member's.
+            // Check against the highest configurable limits, because the peer's limits may be above
+            // this member's.
             if request.is_change() && check::request(&request, &RequestLimits::MAX).is_ok() {
                 let needs_space = needs_space(&request);
                 let changes_members = request.changes_members();

@@ -1,5 +1,5 @@
-//! Changes of the members. The leader checks each change by etcd's rules, and proposes one at a
-//! time, because raft silently drops a second one.
+//! Membership changes. The leader checks each change by etcd's rules, and proposes one at a time,
+//! because raft silently drops a second one.
 //!
 //! ```text
 //!  a client's request ──► its member ──► the leader checks it ─────► log ──► apply, on all members
@@ -30,7 +30,7 @@ use crate::voting::{Change, guest_before};
 
 /// The time for which the leader must have been connected to a majority before a member is added or
 /// removed: etcd's `HealthInterval`.
-const HEALTH_MS: u64 = 5000;
+const HEALTH_INTERVAL_MS: u64 = 5000;
 
 /// Refuses invalid addresses, as etcd does: they are `http://HOST:PORT` without a path.
 pub(super) fn check_urls(urls: &[String]) -> Result<()> {
@@ -48,7 +48,6 @@ pub(super) fn check_urls(urls: &[String]) -> Result<()> {
     }
 }
 
-/// The invitation that a request creates.
 fn invitation_in(request: &Request) -> Option<&Invitation> {
     match request {
         Request::MemberAdd(add) => add.invitation.as_ref(),
@@ -56,9 +55,9 @@ fn invitation_in(request: &Request) -> Option<&Invitation> {
     }
 }
 
-/// The part that every member runs when it applies an entry.
+/// Applying membership changes, on every member.
 impl Node {
-    /// Applies a change that a client has asked for.
+    /// Applies a membership change that a client has requested.
     pub(super) fn change_members(
         &mut self,
         id: RequestId,
@@ -72,16 +71,16 @@ impl Node {
             return Err(Error::LeaseNotFound);
         }
         let rules = self.rules();
-        let about = self.state.members.apply(rules, id, request)?;
+        let member_id = self.state.members.apply(rules, id, request)?;
         self.follow_members().map_err(Error::Damaged)?;
         let MemberListResponse { header, members, .. } = self.member_list();
         Ok(match request {
             Request::MemberAdd(_) => {
-                let member = members.iter().find(|member| member.id == about.0).cloned();
-                let invitation = invitation.map(|it| Invitation {
-                    id: about.0,
-                    key: self.key_of(it),
-                    ..it.clone()
+                let member = members.iter().find(|member| member.id == member_id.0).cloned();
+                let invitation = invitation.map(|invitation| Invitation {
+                    id: member_id.0,
+                    key: self.invitation_key(invitation),
+                    ..invitation.clone()
                 });
                 MemberAddResponse { header, member, members, invitation }.into()
             }
@@ -93,13 +92,12 @@ impl Node {
 
     /// The key for the link of an invitation. It includes the cluster's key, if the cluster is
     /// private.
-    fn key_of(&self, invitation: &Invitation) -> Bytes {
+    fn invitation_key(&self, invitation: &Invitation) -> Bytes {
         let cluster = self.identity.formation().map_or(&[][..], |formation| &formation.key);
         [&invitation.key, cluster].concat().into()
     }
 
-    /// Applies the claim of a directory to be a member. Each member that is connected to the
-    /// directory informs it.
+    /// Applies a claim, and notifies the admitted peer on all links to it.
     pub(super) fn claimed(&mut self, claim: Claim) -> Result<(), String> {
         let Claim { id, name, incarnation, .. } = claim.clone();
         let rules = self.rules();
@@ -108,8 +106,9 @@ impl Node {
         }
         let handshakes =
             self.peers.by_name.get(&name).into_iter().flat_map(|peer| peer.handshakes.iter());
-        let its = handshakes.filter(|(_, it)| it.identity.incarnation == incarnation);
-        let links: Vec<_> = its.map(|((_, link), _)| *link).collect();
+        let matching =
+            handshakes.filter(|(_, handshake)| handshake.identity.incarnation == incarnation);
+        let links: Vec<_> = matching.map(|((_, link), _)| *link).collect();
         for link in links {
             if let Some(action) = self.greeting().send_admission(link, &name, id) {
                 self.act([action]);
@@ -118,13 +117,12 @@ impl Node {
         self.follow_members()
     }
 
-    /// Applies a decision of the leader about a member.
     pub(super) fn stands(&mut self, standing: Standing) -> Result<(), String> {
         self.state.members.stand(standing);
         self.follow_members()
     }
 
-    /// Updates raft, the links and the host to the current members.
+    /// Propagates the current members to raft, the table of peers and the host.
     pub(super) fn follow_members(&mut self) -> Result<(), String> {
         let Some((_, me)) = self.me() else { return Ok(()) };
         if let Some(raft) = &mut self.raft {
@@ -138,17 +136,17 @@ impl Node {
         let others = self.state.members.iter().filter(is_other);
         let mut others: Vec<_> = others.map(|m| (m.name.clone(), Some(m.id))).collect();
         if self.state.members.get(me).is_none() {
-            // This member has joined, but its log does not include that yet. Its configuration has
-            // the current members.
+            // This member has joined, but has not applied its own admission yet. Its configuration
+            // lists the current members.
             let initial = self.config.initial.iter().filter(|name| **name != self.config.name);
             others.extend(initial.map(|name| (name.clone(), None)));
         }
-        let dialed = |name: &str, id| {
+        let dialable_urls = |name: &str, id| {
             let mut urls = self.peer_urls(name, id);
             urls.retain(|url| !is_relay_url(url));
             urls
         };
-        let urls = others.iter().map(|(name, id)| (name.clone(), dialed(name, *id)));
+        let urls = others.iter().map(|(name, id)| (name.clone(), dialable_urls(name, *id)));
         let has_relayed = self.state.members.has_relayed();
         let votes = self.state.members.get(me).is_some_and(|me| me.votes);
         self.outbox.push(Output::Peers {
@@ -160,8 +158,8 @@ impl Node {
         Ok(())
     }
 
-    /// Whether this member is a learner as in etcd, which refuses nearly all requests of clients. A
-    /// learner that has joined by an invitation is behind a relay, and serves clients.
+    /// Whether this member is an etcd-style learner, which rejects nearly all client requests. A
+    /// learner behind a relay has joined by an invitation, and does serve clients.
     #[must_use]
     pub fn refuses_clients_as_learner(&self) -> bool {
         let me = self.me().and_then(|(_, me)| self.state.members.get(me));
@@ -181,7 +179,7 @@ impl Node {
         }
     }
 
-    /// The members in the applied state of a base: the initial ones if it names none.
+    /// The members in the applied state of a base; the initial members if it has none.
     pub(super) fn members_in(&self, applied_state: AppliedState) -> Members {
         let (_, _, members) = applied_state.into_parts();
         match self.identity.formation().filter(|_| members.is_empty()) {
@@ -256,7 +254,7 @@ impl Node {
             return Ok(false);
         };
         match &request {
-            // An invitation is checked when a directory follows it.
+            // An invitation is checked when a peer uses it.
             Request::MemberAdd(add) if add.invitation.is_some() => {}
             Request::MemberAdd(add) => self.check_add(add.is_learner)?,
             Request::MemberPromote(promote) => {
@@ -277,7 +275,7 @@ impl Node {
                 if raft.matched(promote.id) * 10 < raft.last_index() * 9 {
                     return Err(Error::LearnerNotReady);
                 }
-                self.check_started(self.started(None) + 1, self.voters(None) + 1)?;
+                self.check_started(self.started_count(None) + 1, self.voter_count(None) + 1)?;
             }
             Request::MemberRemove(remove) if !self.state.members.has_invitation(remove.id) => {
                 return self.check_remove(RaftId(remove.id));
@@ -288,28 +286,31 @@ impl Node {
     }
 
     /// The members that have a vote or will get one, without guests.
-    fn permanent(&self) -> impl Iterator<Item = &ClusterMember> {
+    fn permanent_members(&self) -> impl Iterator<Item = &ClusterMember> {
         let rules = self.rules();
-        self.state.members.iter().filter(move |it| !it.learner && !rules.is_guest(it))
+        self.state.members.iter().filter(move |member| !member.learner && !rules.is_guest(member))
     }
 
-    /// The number of permanent members, without `without`.
-    fn voters(&self, without: Option<RaftId>) -> usize {
-        self.permanent().filter(|member| Some(member.id) != without).count()
+    /// The number of permanent members other than `except`.
+    fn voter_count(&self, except: Option<RaftId>) -> usize {
+        self.permanent_members().filter(|member| Some(member.id) != except).count()
     }
 
-    /// The number of permanent members that have started, without `without`.
-    fn started(&self, without: Option<RaftId>) -> usize {
-        let members = self.permanent().filter(|member| member.is_started());
-        members.filter(|member| Some(member.id) != without).count()
+    /// The number of started permanent members other than `except`.
+    fn started_count(&self, except: Option<RaftId>) -> usize {
+        let members = self.permanent_members().filter(|member| member.is_started());
+        members.filter(|member| Some(member.id) != except).count()
     }
 
-    /// The number of permanent members to which this one has been connected for long enough, itself
-    /// included.
-    fn connected(&self) -> usize {
+    /// The number of permanent members that have been connected for the health interval, including
+    /// this member.
+    fn connected_count(&self) -> usize {
         let me = self.me().map(|(_, me)| me);
-        let since = |id| self.peers.up_since(id).is_some_and(|at| at + HEALTH_MS < self.clock.now);
-        self.permanent().filter(|member| Some(member.id) == me || since(member.id)).count()
+        let is_healthy =
+            |id| self.peers.up_since(id).is_some_and(|at| at + HEALTH_INTERVAL_MS < self.clock.now);
+        self.permanent_members()
+            .filter(|member| Some(member.id) == me || is_healthy(member.id))
+            .count()
     }
 
     fn check_started(&self, started: usize, voters: usize) -> Result<()> {
@@ -320,13 +321,15 @@ impl Node {
     }
 
     fn check_add(&self, learner: bool) -> Result<()> {
-        let (started, voters) = (self.started(None), self.voters(None));
+        let (started, voters) = (self.started_count(None), self.voter_count(None));
         let alone = (started, voters) == (1, 1);
         if !learner && !alone {
             self.check_started(started, voters + 1)?;
         }
         // The new member is not connected yet.
-        match self.config.changes.strict && voters > 1 && self.connected() < voters.div_ceil(2) + 1
+        match self.config.changes.strict
+            && voters > 1
+            && self.connected_count() < voters.div_ceil(2) + 1
         {
             true => Err(Error::Unhealthy),
             false => Ok(()),
@@ -339,10 +342,13 @@ impl Node {
         let member = self.state.members.get(id).ok_or(Error::MemberNotFound)?;
         let me = self.me().map(|(_, me)| me);
         let is_up = Some(id) == me || self.peers.up_since(id).is_some();
-        let (votes, voters) = (member.votes, self.voters(None));
+        let (votes, voters) = (member.votes, self.voter_count(None));
         if !member.learner && !self.rules().is_guest(member) {
-            self.check_started(self.started(Some(id)), voters - 1)?;
-            if self.config.changes.strict && is_up && self.connected() - 1 < (voters - 1) / 2 + 1 {
+            self.check_started(self.started_count(Some(id)), voters - 1)?;
+            if self.config.changes.strict
+                && is_up
+                && self.connected_count() - 1 < (voters - 1) / 2 + 1
+            {
                 return Err(Error::Unhealthy);
             }
         }
@@ -352,7 +358,7 @@ impl Node {
         }
         let others = self.state.members.iter().filter(|member| member.votes && member.id != id);
         match (votes, others.count()) {
-            (true, 0) if self.started(Some(id)) == 0 => Err(Error::MemberNotEnoughStarted),
+            (true, 0) if self.started_count(Some(id)) == 0 => Err(Error::MemberNotEnoughStarted),
             // Other members will get their votes soon.
             (true, 0) => Ok(false),
             _ if Some(id) != me => Ok(true),
@@ -376,7 +382,7 @@ impl Node {
         self.propose_change(Command { claim: Some(claim), ..Command::default() });
     }
 
-    /// A command that this member proposes by itself, and not for a client.
+    /// An internal command, which no client has requested.
     pub(super) fn own_command(&self, request: Request) -> Command {
         let who = self.state.users.is_enabled().then(AuthInfo::member);
         Command { request, who, ..Command::default() }
@@ -397,7 +403,7 @@ impl Node {
         let Some((_, me)) = self.me() else { return };
         let is_all_applied =
             |raft: &RaftNode| raft.may_read() && self.state.applied >= raft.commit();
-        let has_all = self.raft.as_ref().is_some_and(is_all_applied);
+        let is_up_to_date = self.raft.as_ref().is_some_and(is_all_applied);
         let other = self.state.members.iter().find(|member| member.id != me);
         match (other.map(|other| other.id.0), self.state.members.get(me)) {
             (Some(id), _) => {
@@ -407,7 +413,7 @@ impl Node {
                 self.propose_change(self.own_command(MemberPromoteRequest { id: me.0 }.into()));
             }
             // Entries that are not applied yet may add more members.
-            (None, _) if !has_all => {}
+            (None, _) if !is_up_to_date => {}
             (None, _) => {
                 self.config.changes.alone = false;
                 self.raft.as_mut().into_iter().for_each(|raft| raft.set_alone(false));

@@ -11,7 +11,7 @@ use crate::raft_node::RaftNode;
 use crate::status::Counts;
 
 impl Node {
-    /// Numbers for metrics. They are cheap to read.
+    /// The counters for metrics. They are cheap to read.
     pub fn counts(&self) -> Counts {
         let store = &self.state.store;
         let mvcc::Changes { puts, deletes } = store.changes();

@@ -23,8 +23,8 @@ use crate::phase::Phase;
 use crate::read::{Read, ReadRequest};
 use crate::sessions::lost;
 
-/// How long purges wait for the next request of somebody who reads the history.
-const HISTORY_MS: u64 = 10_000;
+/// How long purges are postponed after each request for a part of the history.
+const PURGE_DELAY_MS: u64 = 10_000;
 
 impl Node {
     /// Handles a message of a client behind a link. If it cannot be decoded, the session ends.
@@ -70,18 +70,20 @@ impl Node {
                     self.answer(caller, Err(error));
                 }
             }
-            ClientMessage::Watch(WatchCall { request, credentials }) => match self.serves() {
-                Ok(()) => {
-                    if self.state.sessions.is_held(origin) {
-                        self.state.watchers.hold(number, true);
+            ClientMessage::Watch(WatchCall { request, credentials }) => {
+                match self.check_serving() {
+                    Ok(()) => {
+                        if self.state.sessions.is_held(origin) {
+                            self.state.watchers.hold(number, true);
+                        }
+                        self.watch(number, request, credentials);
                     }
-                    self.watch(number, request, credentials);
+                    Err(error) => {
+                        self.outbox.push(lost(origin, session, error));
+                        self.end_session(origin, session);
+                    }
                 }
-                Err(error) => {
-                    self.outbox.push(lost(origin, session, error));
-                    self.end_session(origin, session);
-                }
-            },
+            }
             ClientMessage::End(_) | ClientMessage::Nothing => {}
         }
     }
@@ -92,13 +94,12 @@ impl Node {
         }
     }
 
-    /// Checks that this member can serve clients. The error says why not.
-    fn serves(&mut self) -> Result<()> {
+    fn check_serving(&mut self) -> Result<()> {
         let unavailable = |text: String| Err(Error::Unavailable(text));
         match &self.phase {
-            // Before that this member does not know the permissions of users.
+            // Until its admission is applied, this member lacks the current users and roles.
             Phase::Running if self.is_behind_its_admission() => {
-                unavailable("kvorum: this member has just joined, and gets the log".into())
+                unavailable("kvorum: this member has just joined, and is catching up".into())
             }
             Phase::Running => Ok(()),
             Phase::Leaving { .. } | Phase::Left => Err(Error::Stopped),
@@ -113,7 +114,7 @@ impl Node {
                 let text = match awaited.as_slice() {
                     [] if self.config.changes.invitation.is_some() => {
                         "kvorum: this member follows an invitation, and waits for its cluster to \
-                         take it in"
+                         admit it"
                             .into()
                     }
                     [] if self.config.changes.joins => {
@@ -134,21 +135,20 @@ impl Node {
         }
     }
 
-    /// Handles a request. If its user may not make it, the request is checked again once this
-    /// member has applied all that the leader has: the user or its roles may be too new for this
-    /// member.
+    /// Handles a request. If authorization fails, the request is checked again once this member has
+    /// caught up with the leader, because its users and roles may be stale.
     fn request(
         &mut self,
         caller: Caller,
         request: Request,
         credentials: Option<Credentials>,
     ) -> Result<()> {
-        // The host accepts clients until it has closed their connections. None of them is refused
-        // because this member leaves.
-        let is_last = matches!(self.phase, Phase::Leaving { .. })
+        // A leaving member still serves the host's clients, until the host closes their
+        // connections.
+        let is_draining = matches!(self.phase, Phase::Leaving { .. })
             && self.state.sessions.origin(caller.session) == Some(Origin::Host);
-        if !is_last {
-            self.serves()?;
+        if !is_draining {
+            self.check_serving()?;
         }
         check::request(&request, &self.config.limits.requests)?;
         self.state.followed.check(&request)?;
@@ -161,9 +161,9 @@ impl Node {
         if is_for_host && self.state.sessions.origin(caller.session) != Some(Origin::Host) {
             return Err(Error::PermissionDenied);
         }
-        let admitted = self.admit(caller.session, credentials.as_ref(), &request);
-        let local = admitted.is_ok() && check::is_local(&request);
-        match admitted {
+        let authorized = self.admit(caller.session, credentials.as_ref(), &request);
+        let local = authorized.is_ok() && check::is_local(&request);
+        match authorized {
             Ok(who) if !is_read(&request) => return self.serve(caller, request, who),
             _ => {}
         }
@@ -176,7 +176,7 @@ impl Node {
         }
     }
 
-    /// Serves a request that its user may make, and that needs no read of the store.
+    /// Serves an authorized request that needs no read of the store.
     fn serve(&mut self, caller: Caller, request: Request, who: AuthInfo) -> Result<()> {
         match &request {
             Request::Status(_) => self.answer(caller, Ok(Response::Status(self.status()))),
@@ -191,20 +191,20 @@ impl Node {
                 Some(keys) => {
                     self.state.paged_reads.push_back((caller, PagedRead::Check(keys, request)));
                 }
-                None => return self.ask_for(caller, request),
+                None => return self.queue_leader_request(caller, request),
             },
         }
         Ok(())
     }
 
-    /// Forwards a client's request to the leader.
-    fn ask_for(&mut self, caller: Caller, request: Request) -> Result<()> {
+    /// Queues a request that only the leader can answer.
+    fn queue_leader_request(&mut self, caller: Caller, request: Request) -> Result<()> {
         let deadline = self.clock.now + self.config.timing.request_ms();
         self.state.leader_requests.add(caller, request, Vec::new(), deadline)
     }
 
-    /// Handles a watch request. If its user may not watch, it is checked again later, as a request
-    /// is.
+    /// Handles a watch request. If authorization fails, it is checked again as in
+    /// [`Self::handle_request`].
     fn watch(&mut self, session: u64, request: WatchRequest, credentials: Option<Credentials>) {
         let WatchRequest::Create(create) = request else {
             return self.request_watch(session, &request);
@@ -245,8 +245,7 @@ impl Node {
         response
     }
 
-    /// Transfers leadership to a member, and answers once this member knows that the other one
-    /// leads.
+    /// Transfers leadership to a member, and answers once that member leads.
     fn move_leader(&mut self, caller: Caller, target: u64) -> Result<()> {
         let raft = self.raft.as_mut().filter(|raft| raft.is_leader()).ok_or(Error::NotLeader)?;
         if !raft.voters().contains(&target) {
@@ -254,8 +253,8 @@ impl Node {
         }
         // A transfer to itself needs no message.
         raft.hand_over(&[target]);
-        // raft gives up after one election timeout. A target that got the message in time may need
-        // another one to win.
+        // raft aborts the transfer after one election timeout. A target that got the message in
+        // time may need a second timeout to win.
         let deadline = self.clock.now + 2 * self.config.timing.election_ms;
         self.wait(caller, deadline, Error::TimeoutLeaderTransfer, move |node| {
             let leads = node.raft.as_ref().is_some_and(|raft| raft.leader() == target);
@@ -301,50 +300,49 @@ impl Node {
         self.state.proposals.add(me, caller, (request, who), deadline)
     }
 
-    /// Draws the key of an invitation, if the client has not.
+    /// Generates the key of an invitation, unless the client has set one.
     fn complete_invitation(&mut self, invitation: &mut Invitation) {
         if invitation.key.len() != Invitation::KEY_BYTES {
             invitation.key = self.secret.invitation();
         }
     }
 
-    /// Completes a grant with what the client leaves to the member: an id, and a TTL that is longer
-    /// than an election.
+    /// Assigns a lease id if the client has not, and raises the TTL to outlast an election.
     fn complete_grant(&mut self, grant: &mut LeaseGrantRequest) {
-        let least = (self.config.timing.election_ms * 3 / 2).div_ceil(1000);
-        grant.ttl = grant.ttl.max(i64::try_from(least).unwrap_or(i64::MAX));
+        let min_ttl = (self.config.timing.election_ms * 3 / 2).div_ceil(1000);
+        grant.ttl = grant.ttl.max(i64::try_from(min_ttl).unwrap_or(i64::MAX));
         while grant.id == 0 {
             // The ids are positive, as etcd's.
             grant.id = (self.seed.next() >> 1).cast_signed();
         }
     }
 
-    /// Answers reads whose index is applied, within the budget of a turn. Clients that were sent
-    /// enough in this turn wait for the next one.
+    /// Answers reads whose index is applied, within the budget of a turn. Clients whose byte budget
+    /// is spent wait for the next turn.
     pub(super) fn answer_reads(&mut self) {
         let State { reads, sessions, applied, .. } = &mut self.state;
         reads.release_applied(*applied, |session| sessions.origin(session));
         let mut budget = Budget::new(self.config.limits.read_keys);
         while !budget.is_spent() {
             let State { reads, sessions, paged_reads, .. } = &mut self.state;
-            let reading = |origin| {
+            let paged_count = |origin| {
                 let of = |caller: &Caller| sessions.origin(caller.session) == Some(origin);
                 paged_reads.iter().filter(|(caller, _)| of(caller)).count()
             };
             let accepts =
-                |origin| sessions.accepts(origin) && reading(origin) < max_paged_reads(origin);
+                |origin| sessions.accepts(origin) && paged_count(origin) < max_paged_reads(origin);
             let Some(read) = reads.take_ready(accepts) else { return };
             // Its session may have ended meanwhile.
             if sessions.origin(read.caller.session).is_some() {
-                // A read that finds no key counts, too.
+                // A read that finds no key also costs budget.
                 budget.spend(0);
                 self.answer_read(read, &mut budget);
             }
         }
     }
 
-    /// Answers a read. This member now has all that the leader had, so a user who may not make the
-    /// request is refused.
+    /// Answers a read. This member has caught up with the leader, so a failed authorization is now
+    /// final.
     fn answer_read(&mut self, read: Read, budget: &mut Budget) {
         let Read { caller, asked, credentials, .. } = read;
         let (session, credentials) = (caller.session, credentials.as_ref());
@@ -402,7 +400,7 @@ impl Node {
         }
         let read = match request {
             Request::HistoryPart(part) => self
-                .mark_history(*part)
+                .track_history_read(*part)
                 .and_then(|part| PagedRead::new(&self.state.store, &Request::HistoryPart(part))),
             request => PagedRead::new(&self.state.store, request),
         };
@@ -412,9 +410,9 @@ impl Node {
         }
     }
 
-    /// Postpones purges while somebody reads the history part by part, and refuses to go on after
-    /// one that could not wait.
-    fn mark_history(&mut self, part: HistoryPartRequest) -> Result<HistoryPartRequest> {
+    /// Postpones purges while a client reads the history in parts. Fails if a purge has run since
+    /// the first part.
+    fn track_history_read(&mut self, part: HistoryPartRequest) -> Result<HistoryPartRequest> {
         // Archives and replicas read the newest changes every few seconds, and would postpone all
         // purges. They notice a purge by `MemberState::purged`.
         if part.purges == 0 && part.main > 1 {
@@ -423,10 +421,10 @@ impl Node {
         let purges = self.identity.boot().nonce.wrapping_add(self.scheduler.purges).max(1);
         if part.purges != 0 && part.purges != purges {
             return Err(Error::Unavailable(
-                "kvorum: a compaction has removed history while it was read: begin again".into(),
+                "kvorum: a compaction has removed history while it was read: start over".into(),
             ));
         }
-        self.scheduler.history_until = self.clock.now + HISTORY_MS;
+        self.scheduler.history_until = self.clock.now + PURGE_DELAY_MS;
         Ok(HistoryPartRequest { purges, ..part })
     }
 
@@ -453,7 +451,7 @@ impl Node {
             }
             Ok(Some(answer)) => match read {
                 PagedRead::Check(_, request) if is_leader_request(&request) => {
-                    if let Err(error) = self.ask_for(caller, request) {
+                    if let Err(error) = self.queue_leader_request(caller, request) {
                         self.answer(caller, Err(error));
                     }
                 }
@@ -464,7 +462,7 @@ impl Node {
         }
     }
 
-    /// Continues one paged read, a different one each turn, whose client can be sent more.
+    /// Continues one paged read in round-robin order, skipping clients that cannot be sent more.
     pub(super) fn resume_reads(&mut self) {
         let State { paged_reads, sessions, .. } = &mut self.state;
         // A read whose session has ended is dropped.
@@ -472,11 +470,11 @@ impl Node {
             sessions.origin(caller.session).is_none_or(|origin| sessions.accepts(origin))
         };
         let next = paged_reads.iter().position(accepts);
-        if let Some((caller, reading)) = next.and_then(|at| paged_reads.remove(at))
+        if let Some((caller, read)) = next.and_then(|at| paged_reads.remove(at))
             && sessions.origin(caller.session).is_some()
         {
             let mut budget = Budget::new(self.config.limits.read_keys);
-            self.resume_read(caller, reading, &mut budget);
+            self.resume_read(caller, read, &mut budget);
         }
     }
 
@@ -495,7 +493,7 @@ impl Node {
             version: ETCD_VERSION.into(),
             db_size: size.max(in_use),
             db_size_in_use: in_use,
-            // No quota is the largest number here, and 0 in the response.
+            // An unlimited quota is `u64::MAX` here, and 0 in the response.
             db_size_quota: i64::try_from(self.config.limits.quota_bytes).unwrap_or(0),
             raft_applied_index: self.state.applied,
             storage_version: ETCD_CLUSTER_VERSION.into(),
@@ -531,7 +529,7 @@ fn is_read(request: &Request) -> bool {
     }
 }
 
-/// The most paged reads of one origin at a time: each holds in memory what it has read so far.
+/// The most concurrent paged reads of one origin, because each buffers its partial result.
 fn max_paged_reads(origin: Origin) -> usize {
     match origin {
         Origin::Host | Origin::Member(_) => 8,

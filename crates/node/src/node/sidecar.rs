@@ -5,7 +5,7 @@
 //!                                     └─ Pass ──► node ─► client   this member answers
 //! ```
 
-use api::session::{Call, ClientMessage, Request, ServerMessage};
+use api::session::{Call, ClientMessage, Credentials, Request, ServerMessage};
 use api::sidecar::{
     FromSidecar, MemberState, RESTORED_FROM, SessionAnswer, SessionCall, SessionMessage,
     SidecarTasks, StatusLines,
@@ -21,10 +21,10 @@ use crate::sessions::lost;
 /// The session of the sidecar's own calls, among the sessions of the host.
 const SESSION: u64 = u64::MAX;
 
-/// What a node knows of its sidecar.
+/// The node's state for its sidecar.
 #[derive(Default)]
 pub(super) struct Sidecar {
-    duties: SidecarTasks,
+    tasks: SidecarTasks,
     /// The member's state, as it was last sent.
     sent: MemberState,
     restored_from: u64,
@@ -39,7 +39,7 @@ impl Sidecar {
     }
 }
 
-/// Turns the answer to a call of the sidecar into a message for it. Other outputs stay unchanged.
+/// Routes the answers in the sidecar's own session to the sidecar. Other outputs stay unchanged.
 pub(super) fn redirect(output: Output) -> Output {
     match output {
         Output::Reply { session: SESSION, message: ServerMessage::Response(answer) } => {
@@ -50,15 +50,14 @@ pub(super) fn redirect(output: Output) -> Output {
 }
 
 impl Node {
-    /// Handles a message of the sidecar.
     pub(super) fn handle_sidecar(&mut self, message: FromSidecar) {
         match message {
-            FromSidecar::SidecarTasks(duties) => {
+            FromSidecar::SidecarTasks(tasks) => {
                 // Answers for an earlier sidecar must not reach this one.
                 self.end_session(Origin::Host, SESSION);
                 let restored_from = restored_from(&self.config.token).unwrap_or(0);
-                self.sidecar = Sidecar { duties, restored_from, ..Sidecar::default() };
-                self.scheduler.archived = if duties.archives { 0 } else { i64::MAX };
+                self.sidecar = Sidecar { tasks, restored_from, ..Sidecar::default() };
+                self.scheduler.archived = if tasks.archives { 0 } else { i64::MAX };
             }
             FromSidecar::Call(call) => {
                 self.handle_client_message(Origin::Host, SESSION, call.into());
@@ -78,7 +77,7 @@ impl Node {
     fn reply_for_sidecar(&mut self, SessionAnswer { session, answer }: SessionAnswer) {
         let caller = Caller { session, id: answer.id };
         match (answer.result, self.state.sessions.find(session)) {
-            // Clients open a broken stream again, but they give up a watch that is refused.
+            // Clients reopen a broken stream, but they do not retry a rejected watch.
             (Err(error), Some((origin, session)))
                 if caller.is_watch() && error.code() == Code::Unavailable =>
             {
@@ -89,16 +88,17 @@ impl Node {
         }
     }
 
-    /// Whether the sidecar decides who answers this message.
+    /// Whether a client's message is routed through the sidecar, which decides where it is served.
     pub(super) fn is_routed(&self, message: &mut ClientMessage) -> bool {
-        self.sidecar.duties.follows
+        let is_own = |credentials: &Credentials| credentials.is_own;
+        self.sidecar.tasks.follows
             && self.state.followed.state() != Some(false)
-            && message.credentials_mut().is_some_and(|it| !it.as_ref().is_some_and(|it| it.is_own))
+            && message.credentials_mut().is_some_and(|slot| !slot.as_ref().is_some_and(is_own))
     }
 
     /// Hands a request to the sidecar that only the sidecar can answer.
     pub(super) fn ask_sidecar(&mut self, caller: Caller, request: Request) -> Result<()> {
-        let SidecarTasks { follows, archives } = self.sidecar.duties;
+        let SidecarTasks { follows, archives } = self.sidecar.tasks;
         let refusal = match request {
             Request::Finish(_) if !follows || !self.state.followed.is_on() => {
                 "kvorum: this server does not follow another cluster"
@@ -113,9 +113,9 @@ impl Node {
         Err(Error::Other(Code::FailedPrecondition, refusal.into()))
     }
 
-    /// The member's state, if there is a sidecar that does not know it yet.
+    /// The member's state for the sidecar, if there is one and the state has changed.
     pub(super) fn state_for_sidecar(&mut self) -> Option<Output> {
-        if self.sidecar.duties == SidecarTasks::default() {
+        if self.sidecar.tasks == SidecarTasks::default() {
             return None;
         }
         let (followed, store) = (self.state.followed, &self.state.store);
@@ -134,7 +134,7 @@ impl Node {
     }
 }
 
-/// The archived cluster that a token names.
+/// Parses the id of the archived cluster from the token of a cluster that was restored from it.
 fn restored_from(token: &str) -> Option<u64> {
     u64::from_str_radix(token.strip_prefix(RESTORED_FROM)?.get(..16)?, 16).ok()
 }

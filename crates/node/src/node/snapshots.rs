@@ -18,15 +18,15 @@ use crate::log::LogPosition;
 use crate::scheduler::{Kind, Next};
 use crate::snapshots::{Piece, PieceRequest};
 
-/// The number of pieces that are sent for one request. It doubles the number in flight with each
-/// round trip, and no heartbeat waits behind many pieces at once.
-const PIECES_AT_ONCE: usize = 2;
+/// The number of pieces that are sent for one request. Two pieces double the number in flight with
+/// each round trip, and do not delay heartbeats much.
+const PIECES_PER_REQUEST: usize = 2;
 
 /// The number of leases above which they are sent in a frame of their own.
 const MANY_LEASES: usize = 10_000;
 
 impl Node {
-    /// raft has found that a follower needs a snapshot.
+    /// Offers a snapshot to a follower, on raft's `MsgSnapshot`.
     pub(super) fn offer_snapshot(&mut self, message: &Message) {
         self.snapshots.add(message);
         self.send_offer(message.to);
@@ -38,7 +38,7 @@ impl Node {
         }
     }
 
-    /// Repeats offers and requests that have had no answer.
+    /// Retries offers and requests that have timed out.
     pub(super) fn tick_snapshots(&mut self) {
         let now = self.clock.now;
         let Some(raft) = &self.raft else { return };
@@ -54,7 +54,7 @@ impl Node {
     pub(super) fn asked(&mut self, from: RaftId, id: u64, (main, sub): (i64, u32), anew: bool) {
         let at = Revision { main, sub };
         if self.snapshots.asked(from, id, (at, anew), self.clock.now) {
-            for _ in 0..PIECES_AT_ONCE {
+            for _ in 0..PIECES_PER_REQUEST {
                 self.send_piece(from);
             }
         }
@@ -73,7 +73,7 @@ impl Node {
         if !piece.rows.is_empty() && summary.leases.len() > MANY_LEASES {
             piece.next = piece.next.or(Some(Revision::first(summary.revision + 1)));
         }
-        let (written, last) = match piece.next {
+        let (encoded, last) = match piece.next {
             Some(_) => (summary.without_leases().write(), None),
             None => (
                 summary.write(),
@@ -83,7 +83,7 @@ impl Node {
         self.snapshots.sent_piece(to, piece.next, last);
         let position = |at: Revision| (at.main, at.sub);
         let (from, next) = (position(at), piece.next.map(position));
-        let (rows, summary) = (&piece.rows, &written);
+        let (rows, summary) = (&piece.rows, &encoded);
         self.send_to(to, &PeerBody::Piece { id, from, next, rows, summary });
     }
 
@@ -98,8 +98,8 @@ impl Node {
             return Ok(());
         }
         if raft.leader() != from.0 || raft.term() != message.term {
-            // This member does not know yet that the sender leads. The offer is repeated after a
-            // heartbeat.
+            // This member has not yet accepted the sender as its leader. The offer is retried after
+            // a heartbeat.
             return Ok(());
         }
         let (applied, now) = (self.state.applied, self.clock.now);
@@ -117,7 +117,7 @@ impl Node {
         Some(job)
     }
 
-    /// The generation for the snapshot is begun: asks for the first pieces.
+    /// Requests the first pieces, once the generation for the snapshot exists.
     pub(super) fn snapshot_begun(&mut self) {
         let request = self.snapshots.begun(self.scheduler.next, self.clock.now);
         self.ask(request);
@@ -146,7 +146,7 @@ impl Node {
         Ok(())
     }
 
-    /// The snapshot is complete: passes it to raft, which accepts or refuses it at once.
+    /// Passes a complete snapshot to raft, which accepts or rejects it at once.
     pub(super) fn snapshot_arrived(&mut self, base: SharedBase) {
         let summary = base.summary();
         let Some((from, mut message)) = self.snapshots.arrived(summary) else { return };
@@ -154,11 +154,11 @@ impl Node {
         let applied_state = AppliedState::of(summary).unwrap_or_default();
         let (at, conf) = (applied_state.applied, self.members_in(applied_state).conf());
         let me = self.me().map_or(0, |(_, me)| me.0);
-        let knows_me = conf.voters.contains(&me) || conf.learners.contains(&me);
+        let includes_me = conf.voters.contains(&me) || conf.learners.contains(&me);
         let metadata = message.mut_snapshot().mut_metadata();
         // The last piece contains the leader's current position. The message of a newer leader may
         // be ahead of it.
-        if at.index >= metadata.index && knows_me {
+        if at.index >= metadata.index && includes_me {
             (metadata.index, metadata.term) = (at.index, at.term);
             metadata.set_conf_state(conf);
             self.snapshots.keep(base);
@@ -175,17 +175,17 @@ impl Node {
         self.ask(request);
     }
 
-    /// raft has accepted a snapshot: replaces the store by the received one. Returns the log record
-    /// for this.
+    /// Replaces the store with the snapshot that raft has accepted. Returns the log record that
+    /// points to the new generation.
     pub(super) fn install_snapshot(&mut self, position: LogPosition) -> Result<Record, String> {
         let Some(base) = self.snapshots.take() else {
-            return Err("raft takes a snapshot that is not here".into());
+            return Err("raft has accepted a snapshot that was not received".into());
         };
         let applied_state = AppliedState::of(base.summary()).map_err(|error| error.to_string())?;
         let at = applied_state.applied;
         if at != position {
             return Err(format!(
-                "raft takes a snapshot at {position:?}, and here is one at {at:?}"
+                "raft has accepted a snapshot at {position:?}, but the received one is at {at:?}"
             ));
         }
         self.raised(applied_state.level)?;
@@ -194,7 +194,7 @@ impl Node {
         self.state.flushed_conf = self.state.members.conf();
         self.state.followed = applied_state.followed.unwrap_or_default();
         (self.state.alarms, self.state.users, _) = applied_state.into_parts();
-        // Logins in the entries that the snapshot replaces may have ended some tokens.
+        // The entries that the snapshot replaces may have invalidated some tokens.
         self.state.tokens.clear();
         (self.state.applied, self.state.flushed) = (position.index, position);
         // The snapshot holds the changes of these entries.

@@ -16,17 +16,18 @@ use crate::raft_node::RaftNode;
 use crate::space::ALARM_RETRY_MS;
 
 /// The bytes that etcd adds to the size of a write, besides key and value.
-const WRITE_OVERHEAD: u64 = 256;
+const WRITE_OVERHEAD_BYTES: u64 = 256;
 
 /// The number of election timeouts that the leader's disk may take to sync one batch. A disk that
 /// is only busy takes less.
-const STUCK_TIMEOUTS: u64 = 5;
+const STUCK_ELECTION_TIMEOUTS: u64 = 5;
 
-/// The caller of the alarm's proposal. No client waits for it.
-const NOBODY: Caller = Caller { session: 0, id: 0 };
+/// A dummy caller for the alarm's proposal, for which no client waits.
+const NO_CALLER: Caller = Caller { session: 0, id: 0 };
 
 impl Node {
-    /// The host reports how many bytes are free for the log, and whether only its reserve is left.
+    /// Handles the host's report of the log's free bytes. `low` means that only the reserve is
+    /// left.
     pub(super) fn free_space(&mut self, bytes: u64, low: bool) {
         (self.space.free_space, self.space.log_low) = (Some(bytes), low);
         self.send_free_space();
@@ -42,16 +43,16 @@ impl Node {
         }
     }
 
-    /// Transfers leadership to a member whose disk has space. Tries again while this disk has none.
+    /// Transfers leadership to a member whose disk has space, at most once per election timeout.
     fn hand_over(&mut self) {
         let (now, pause) = (self.clock.now, self.config.timing.election_ms);
         let Some(raft) = self.raft.as_mut().filter(|raft| raft.is_leader()) else { return };
         if self.space.transferred_at.is_some_and(|at| at + pause > now) {
             return;
         }
-        let mut better = self.peers.up();
-        better.retain(|peer| !self.space.peers.contains_key(&RaftId(*peer)));
-        if raft.hand_over(&better) {
+        let mut candidates = self.peers.up();
+        candidates.retain(|peer| !self.space.peers.contains_key(&RaftId(*peer)));
+        if raft.hand_over(&candidates) {
             self.space.transferred_at = Some(now);
         }
     }
@@ -64,7 +65,6 @@ impl Node {
         }
     }
 
-    /// A peer has reported the free space of its log.
     pub(super) fn min_peer_free_bytes(&mut self, peer: RaftId, bytes: u64) {
         self.space.set_peer(peer, bytes, self.clock.now);
     }
@@ -80,13 +80,13 @@ impl Node {
         if !needs_space(request) {
             return Ok(());
         }
-        let size = self.state.store.bytes() + bytes as u64 + WRITE_OVERHEAD;
+        let size = self.state.store.bytes() + bytes as u64 + WRITE_OVERHEAD_BYTES;
         self.space.check_write(size, self.config.limits.quota_bytes)
     }
 
-    /// Refuses a write once the alarm is raised, so that the client finds it in the list of alarms,
-    /// as with etcd. Without a leader the alarm cannot be raised, and the write is refused at the
-    /// deadline.
+    /// Fails a write only after the alarm is raised, so that the client finds it in the list of
+    /// alarms, as with etcd. Without a leader the alarm cannot be raised, and the write fails at
+    /// the deadline.
     pub(super) fn refuse_for_space(&mut self, caller: Caller, error: Error) {
         self.raise_alarm();
         let deadline = self.clock.now + self.config.timing.election_ms;
@@ -120,7 +120,7 @@ impl Node {
             _ => now,
         };
         self.space.syncs = batch.map(|batch| (batch, since));
-        now - since >= STUCK_TIMEOUTS * self.config.timing.election_ms
+        now - since >= STUCK_ELECTION_TIMEOUTS * self.config.timing.election_ms
     }
 
     fn raise_alarm(&mut self) {
@@ -141,7 +141,7 @@ impl Node {
         let me = (me, self.identity.boot().nonce);
         // If too many proposals wait already, the alarm is proposed again later.
         let who = if self.state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
-        let _ = self.state.proposals.add(me, NOBODY, (request, who), now + ALARM_RETRY_MS);
+        let _ = self.state.proposals.add(me, NO_CALLER, (request, who), now + ALARM_RETRY_MS);
     }
 
     /// Updates the leader's admission control: whether the store worker is behind, and how much

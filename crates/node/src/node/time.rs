@@ -11,8 +11,8 @@ impl Node {
         self.next_tick() - self.clock.stepped_back
     }
 
-    /// Stops the time for leases, so that none expires. This is for a copy of a cluster, in which
-    /// the holders of leases cannot renew them.
+    /// Stops leases from expiring. This is for a copy of a cluster, in which the holders of leases
+    /// cannot renew them.
     pub fn freeze_leases(&mut self) {
         self.has_frozen_leases = true;
     }
@@ -30,7 +30,7 @@ impl Node {
     /// Whether the next turn has work to do without any new input.
     pub(super) fn work_waits(&self) -> bool {
         let Self { clock, state, .. } = self;
-        let waits = clock.watches_wait
+        let pending = clock.watches_wait
             || clock.entries_wait
             || clock.proposals_wait
             || self.may_ask_leader()
@@ -39,7 +39,7 @@ impl Node {
             || self.can_resume_read()
             || state.sessions.is_due()
             || state.reads.is_ready(|origin| !state.sessions.is_held(origin));
-        waits && !self.is_over()
+        pending && !self.is_over()
     }
 
     /// Advances the time: ticks raft, and checks all deadlines.
@@ -47,12 +47,12 @@ impl Node {
         let gap = now - self.clock.now;
         self.clock.now = now;
         if gap > self.config.timing.election_ms {
-            self.frozen();
+            self.handle_suspension();
         }
         let tick = self.config.timing.heartbeat_ms.max(1);
-        // Ticks are always a little late. That does not count.
-        let late = gap.saturating_sub(2 * tick);
-        self.state.leases.stall(if self.has_frozen_leases { gap } else { late });
+        // Ticks are always a little late, so only a gap of more than two ticks counts as a stall.
+        let stalled = gap.saturating_sub(2 * tick);
+        self.state.leases.stall(if self.has_frozen_leases { gap } else { stalled });
         while self.clock.ticked + tick <= now {
             self.clock.ticked += tick;
             let refused = self.is_refused();
@@ -61,18 +61,18 @@ impl Node {
                 let commit = raft.lone_commit();
                 self.outbox.record_raft(commit.into_iter().collect());
             }
-            self.tick_rest();
+            self.tick_parts();
         }
     }
 
-    /// This process was suspended for longer than an election timeout, so there may be another
-    /// leader.
-    fn frozen(&mut self) {
+    /// Handles a suspension of this process for longer than an election timeout. There may be
+    /// another leader by now.
+    fn handle_suspension(&mut self) {
         self.clock.ticked = self.clock.now;
         self.clock.campaign_at = None;
         self.state.reads.restart();
-        // A follower forgets its leader. If that still leads, its heartbeat comes soon. After the
-        // whole computer has slept, no member leads.
+        // A follower forgets its leader, because after the whole computer has slept no member
+        // leads. If the leader is still in office, its next heartbeat restores it.
         match &mut self.raft {
             Some(raft) if raft.is_leader() => raft.step_down(),
             Some(raft) => raft.forget_leader(),
@@ -80,7 +80,7 @@ impl Node {
         }
     }
 
-    fn tick_rest(&mut self) {
+    fn tick_parts(&mut self) {
         let now = self.clock.now;
         self.state.proposals.forget_recent(now.saturating_sub(self.config.timing.election_ms));
         for caller in self.state.proposals.expire(now) {
@@ -93,8 +93,8 @@ impl Node {
             self.answer(caller, Err(Error::Timeout));
         }
         if let Some(raft) = &self.raft {
-            let patience = self.config.timing.read_retry_ms();
-            self.state.leader_requests.retry(raft.term(), now, patience);
+            let timeout = self.config.timing.read_retry_ms();
+            self.state.leader_requests.retry(raft.term(), now, timeout);
         }
         self.tick_snapshots();
         self.tick_space();
@@ -108,7 +108,7 @@ impl Node {
         self.notify_progress();
     }
 
-    /// Sends progress notifications to the watches that want them, when they are due.
+    /// Sends progress notifications to the watches that have requested them, when they are due.
     fn notify_progress(&mut self) {
         // Ticks are exact multiples of the interval, but the clock is not: after a late tick, the
         // next one could come too early and find nothing due.

@@ -1,4 +1,4 @@
-//! The state of a member that tests and the Lab can see.
+//! Read-only views of a member's state, for tests and the page's simulation (the Lab).
 
 use super::Node;
 use crate::raft_node::RaftNode;

@@ -1,5 +1,5 @@
-//! Gives votes to members, takes votes from guests, and removes guests, by the rules of
-//! [`crate::voting`]. Only the leader does this.
+//! Promotes members, and demotes and removes guests, by the rules of [`crate::voting`]. Only the
+//! leader does this.
 
 use api::cluster::{MemberPromoteRequest, MemberRemoveRequest};
 use api::identity::{ClusterId, RaftId};
@@ -12,19 +12,17 @@ use crate::membership::{ClusterMember, Rules, Standing};
 use crate::raft_node::RaftNode;
 use crate::voting::{Change, PeerState, next_change};
 
-/// The number of missing entries up to which a new member gets its vote. Writes then do not wait
-/// for it longer than for others.
-const NEARLY_ALL: u64 = 1000;
+/// The lag in entries below which a new member is promoted. Writes then wait no longer for it than
+/// for other voters.
+const MAX_PROMOTION_LAG: u64 = 1000;
 
 impl Node {
-    /// The rules by which all members apply a change of members in the same way.
     pub(super) fn rules(&self) -> Rules {
         let cluster = self.me().map_or(ClusterId(0), |(cluster, _)| cluster);
         Rules::new(cluster, self.state.level.agreed)
     }
 
-    /// Gives a member its vote, or takes the vote of a guest, if this member leads and a change is
-    /// due.
+    /// Proposes the next promotion or demotion, if this member leads and one is due.
     pub(super) fn settle_votes(&mut self) {
         let Some(raft) = self.raft.as_ref().filter(|raft| raft.is_leader()) else { return };
         if !raft.may_change_members() {
@@ -35,17 +33,18 @@ impl Node {
             return self.propose_standing(standing);
         }
         let me = self.me().map(|(_, me)| me);
-        let see = |member: &ClusterMember| PeerState {
-            is_here: Some(member.id) == me || self.peers.up_since(member.id).is_some(),
-            is_ready: raft.matched(member.id.0) + NEARLY_ALL > raft.commit().max(NEARLY_ALL),
+        let state_of = |member: &ClusterMember| PeerState {
+            is_connected: Some(member.id) == me || self.peers.up_since(member.id).is_some(),
+            is_caught_up: raft.matched(member.id.0) + MAX_PROMOTION_LAG
+                > raft.commit().max(MAX_PROMOTION_LAG),
         };
-        if let Some(change) = next_change(&self.state.members, rules, see) {
+        if let Some(change) = next_change(&self.state.members, rules, state_of) {
             self.change_vote(change);
         }
     }
 
     /// Finds a member that counts as a guest although it reports that it is permanent: a server
-    /// that followed an invitation before the cluster had guests.
+    /// that joined by an invitation before the cluster's level supported guests.
     fn server_among_guests(&self, rules: Rules) -> Option<Standing> {
         let me = self.me().map(|(_, me)| me);
         let is_server = |member: &&ClusterMember| match Some(member.id) == me {
@@ -60,8 +59,8 @@ impl Node {
         Some(Standing { id: server.id, votes: server.votes, is_permanent: true })
     }
 
-    /// Proposes to give or take a vote. A leader does not take its own vote: it transfers
-    /// leadership first.
+    /// Proposes a promotion or a demotion. A leader does not demote itself: it transfers leadership
+    /// first.
     pub(super) fn change_vote(&mut self, change: Change) {
         match change {
             Change::Give(RaftId(id)) => {
@@ -88,12 +87,12 @@ impl Node {
 
     /// Requests the removal of this member, if it is a guest whose data ends with its process.
     pub(super) fn request_own_removal(&mut self) {
-        let gives_up = self.config.changes.gives_up_place;
-        let Some((_, me)) = self.me().filter(|_| gives_up) else { return };
+        let is_ephemeral = self.config.changes.gives_up_place;
+        let Some((_, me)) = self.me().filter(|_| is_ephemeral) else { return };
         let rules = self.rules();
         let is_guest = self.state.members.get(me).is_some_and(|member| rules.is_guest(member));
-        let follows = self.raft.as_ref().is_some_and(|raft: &RaftNode| raft.leader() != 0);
-        if !is_guest || !follows {
+        let has_leader = self.raft.as_ref().is_some_and(|raft: &RaftNode| raft.leader() != 0);
+        if !is_guest || !has_leader {
             return;
         }
         // Only this member itself waits for the answer.

@@ -1,4 +1,4 @@
-//! The members, as raft knows them.
+//! Keeps raft's configuration in step with the cluster's members.
 
 use raft::eraftpb::{ConfChange, ConfChangeType, ConfState};
 
@@ -31,28 +31,28 @@ impl RaftNode {
     /// Appends a command that changes the members to the log of this leader.
     pub(crate) fn propose_change(&mut self, command: Vec<u8>) -> bool {
         let bytes = command.len();
-        // The command says which member changes, and how.
+        // The command in the context describes the change.
         let change = ConfChange { context: command.into(), ..ConfChange::default() };
-        let taken = self.is_leader() && self.raw.propose_conf_change(Vec::new(), change).is_ok();
-        if taken {
+        let accepted = self.is_leader() && self.raw.propose_conf_change(Vec::new(), change).is_ok();
+        if accepted {
             let index = self.last_index();
             self.admission.taken(index, bytes, false);
         }
-        taken
+        accepted
     }
 
-    /// Sets the members, which an applied entry or a snapshot has changed.
+    /// Applies the difference between raft's configuration and `conf`, one member at a time.
     pub(crate) fn follow(&mut self, conf: &ConfState) -> Result<(), String> {
         if self.alone {
             return Ok(());
         }
-        let now = self.raw.raft.prs().conf().to_conf_state();
+        let current = self.raw.raft.prs().conf().to_conf_state();
         let all = |conf: &ConfState| [conf.voters.as_slice(), conf.learners.as_slice()].concat();
-        let (before, after) = (all(&now), all(conf));
+        let (before, after) = (all(&current), all(conf));
         let mut changes = Vec::new();
-        let voters = conf.voters.iter().filter(|id| !now.voters.contains(id));
+        let voters = conf.voters.iter().filter(|id| !current.voters.contains(id));
         changes.extend(voters.map(|id| (ConfChangeType::AddNode, *id)));
-        let learners = conf.learners.iter().filter(|id| !now.learners.contains(id));
+        let learners = conf.learners.iter().filter(|id| !current.learners.contains(id));
         changes.extend(learners.map(|id| (ConfChangeType::AddLearnerNode, *id)));
         let removed = before.iter().filter(|id| !after.contains(id));
         changes.extend(removed.map(|id| (ConfChangeType::RemoveNode, *id)));
@@ -67,7 +67,7 @@ impl RaftNode {
             self.raw.apply_conf_change(&change).map_err(|error| error.to_string())?;
         }
         self.set_members(conf);
-        self.settle();
+        self.reseed_timeout();
         Ok(())
     }
 

@@ -19,9 +19,9 @@ impl RaftNode {
         let (term, commit) = (self.term(), self.commit());
         if !self.admission.leads_in(term) {
             let (last, log) = (self.last_index(), &self.raw.raft.raft_log);
-            let others = log.entries(commit + 1, None, GetEntriesContext::empty(false));
-            let others = others.unwrap_or_default();
-            self.admission.lead(term, last, others.iter().map(|entry| entry.data.len()).sum());
+            let uncommitted = log.entries(commit + 1, None, GetEntriesContext::empty(false));
+            let uncommitted = uncommitted.unwrap_or_default();
+            self.admission.lead(term, last, uncommitted.iter().map(|entry| entry.data.len()).sum());
         }
         self.admission.committed(commit);
     }
@@ -34,8 +34,8 @@ impl RaftNode {
     /// Whether this leader may append a command of `bytes` bytes.
     pub(crate) fn admits(&self, bytes: usize, needs_space: bool) -> Admit {
         // During a leadership transfer raft refuses proposals.
-        let handing_over = self.raw.raft.lead_transferee.is_some();
-        if !self.is_leader() || handing_over || self.unsynced.is_full() {
+        let is_transferring = self.raw.raft.lead_transferee.is_some();
+        if !self.is_leader() || is_transferring || self.unsynced.is_full() {
             return Admit::Later;
         }
         self.admission.admits(bytes, needs_space, self.unsynced.bytes())
@@ -44,12 +44,12 @@ impl RaftNode {
     /// Appends a command to the log of this leader. Returns false if raft refuses it now.
     pub(crate) fn propose(&mut self, command: Vec<u8>, needs_space: bool) -> bool {
         let bytes = command.len();
-        let taken = self.is_leader() && self.raw.propose(Vec::new(), command).is_ok();
-        if taken {
+        let accepted = self.is_leader() && self.raw.propose(Vec::new(), command).is_ok();
+        if accepted {
             let index = self.last_index();
             self.admission.taken(index, bytes, needs_space);
         }
-        taken
+        accepted
     }
 
     /// Takes the next command that a peer has forwarded, if it can be proposed or refused now.

@@ -4,9 +4,9 @@ use raft::eraftpb::{Message, MessageType};
 
 use super::RaftNode;
 
-/// The most reads of peers that wait for a leader's first commit. Others are dropped: the peers ask
-/// again.
-const EARLY_READS: usize = 1024;
+/// The most ReadIndex requests that are queued until a leader's first commit. Further ones are
+/// dropped, and the peers retry.
+const MAX_EARLY_READS: usize = 1024;
 
 impl RaftNode {
     /// Asks the leader for the index that a read must wait for.
@@ -28,7 +28,7 @@ impl RaftNode {
     }
 
     pub(super) fn keep_early_read(&mut self, message: Message) {
-        if self.early_reads.len() < EARLY_READS {
+        if self.early_reads.len() < MAX_EARLY_READS {
             self.early_reads.push(message);
         }
     }

@@ -9,7 +9,7 @@ use crate::config::StorageLimits;
 use crate::log::LogPosition;
 
 impl RaftNode {
-    /// The last entry that is no longer in the log.
+    /// The last truncated entry.
     pub(crate) fn anchor(&self) -> LogPosition {
         self.raw.store().anchor()
     }
@@ -20,45 +20,44 @@ impl RaftNode {
         self.raw.raft.raft_log.term(index).ok().filter(|term| *term != 0)
     }
 
-    /// Truncates the log: the base holds all changes up to an entry, so older ones are needed only
-    /// for followers. Returns the new beginning, if the log was truncated.
+    /// Truncates the log, at most up to the `base`, and not past the `pinned` index that a
+    /// snapshot's receiver needs. Returns the new anchor, if the log was truncated.
     ///
-    /// A leader keeps the entries that its active followers lack. All members keep some for members
-    /// that come back, but only as many as fit the limits. A follower that needs more gets a
-    /// snapshot.
+    /// A leader keeps the entries that its active followers lack. All members keep some entries for
+    /// members that reconnect, within the limits. A follower that needs more gets a snapshot.
     pub(crate) fn cut(
         &mut self,
         (base, conf): (LogPosition, &ConfState),
-        held: Option<u64>,
+        pinned: Option<u64>,
         limits: &StorageLimits,
     ) -> Option<LogPosition> {
         self.raw.mut_store().set_base(base, conf.clone());
         let log = self.raw.store();
         let wanted = match self.is_leader() {
-            true => self.slowest().min(log.within(limits.keep_entries, usize::MAX)),
+            true => self.min_matched().min(log.within(limits.keep_entries, usize::MAX)),
             false => log.within(limits.keep_entries, usize::MAX),
         };
         let min_index = log.within(16 * limits.keep_entries, limits.keep_bytes);
         // The log keeps at most twice as many bytes for a follower that has just received a
         // snapshot.
-        let held = held.map(|index| index.max(log.within(u64::MAX, 2 * limits.keep_bytes)));
-        let index = wanted.max(min_index).min(base.index).min(held.unwrap_or(u64::MAX));
+        let pinned = pinned.map(|index| index.max(log.within(u64::MAX, 2 * limits.keep_bytes)));
+        let index = wanted.max(min_index).min(base.index).min(pinned.unwrap_or(u64::MAX));
         // Each truncation costs a batch, so it is not done for every entry.
-        let little = index < log.anchor().index + limits.keep_entries / 8 + 1;
-        if little && log.weight().1 <= limits.keep_bytes {
+        let is_small = index < log.anchor().index + limits.keep_entries / 8 + 1;
+        if is_small && log.weight().1 <= limits.keep_bytes {
             return None;
         }
         self.raw.mut_store().cut(index)
     }
 
     /// The last entry that all active followers have.
-    fn slowest(&self) -> u64 {
+    fn min_matched(&self) -> u64 {
         let others = self.raw.raft.prs().iter().filter(|(id, _)| **id != self.id);
         let active = others.filter(|(_, progress)| progress.recent_active);
         active.map(|(_, progress)| progress.matched).min().unwrap_or(u64::MAX)
     }
 
-    /// Whether this leader waits for a peer to take a snapshot.
+    /// Whether this leader waits for a peer to install a snapshot.
     pub(crate) fn awaits_snapshot(&self, peer: u64) -> bool {
         let progress = self.raw.raft.prs().get(peer);
         self.is_leader() && progress.is_some_and(|p| p.state == ProgressState::Snapshot)
@@ -77,16 +76,16 @@ impl RaftNode {
         Ok((message, position))
     }
 
-    /// Passes the message of a snapshot to raft, once its data is received or turns out not to be
-    /// needed. The next step shows whether raft has taken it.
+    /// Passes a `MsgSnapshot` to raft, once its data is received or turns out not to be needed. The
+    /// next `Ready` shows whether raft has accepted it.
     pub(crate) fn step_snapshot(&mut self, message: Message) {
         // The term may have changed meanwhile; raft ignores an old message.
         let _ = self.raw.step(message);
-        self.settle();
+        self.reseed_timeout();
     }
 
-    /// Lets the log continue after a snapshot that raft has taken, if there is one.
-    pub(super) fn take_snapshot(&mut self, ready: &raft::Ready) -> Option<LogPosition> {
+    /// Resets the log to the snapshot in a `Ready`, if there is one.
+    pub(super) fn reset_log_to_snapshot(&mut self, ready: &raft::Ready) -> Option<LogPosition> {
         if ready.snapshot().is_empty() {
             return None;
         }

@@ -4,7 +4,7 @@ use api::identity::RaftId;
 use api::limits::REQUEST_BYTES;
 
 use super::*;
-use crate::admission::{Admit, FORWARDED, Forwarded};
+use crate::admission::{Admit, Forwarded, MAX_FORWARDED};
 use crate::config::StorageLimits;
 use crate::unsynced::UNSYNCED_BYTES;
 
@@ -28,7 +28,7 @@ impl Raft {
         };
         let node =
             RaftNode::new(1, conf, start, 1, Timing::default(), Admission::new(LIMITS, u64::MAX));
-        Self { node: node.expect("an empty log is a good one"), batch: 0 }
+        Self { node: node.expect("start from an empty log"), batch: 0 }
     }
 
     /// A leader whose log is durable.
@@ -40,7 +40,7 @@ impl Raft {
         raft
     }
 
-    /// Takes all records that have to be written.
+    /// Drains raft's `Ready`s into batches, without syncing them.
     fn turn(&mut self) {
         while self.node.has_ready() {
             let batch = self.batch + 1;
@@ -63,7 +63,7 @@ impl Raft {
             ..Message::default()
         };
         message.set_msg_type(MessageType::MsgAppend);
-        self.node.step(2, &message.encode_to_vec()).expect("it is a good one");
+        self.node.step(2, &message.encode_to_vec()).expect("the append is valid");
         self.turn();
     }
 
@@ -95,13 +95,13 @@ impl Raft {
     /// Proposes commands that need space until no more are admitted. Returns their total size.
     fn fill(&mut self, bytes: usize) -> usize {
         self.node.begin_admission_turn();
-        let mut taken = 0;
+        let mut admitted = 0;
         while self.node.admits(bytes, true) == Admit::Now {
             assert!(self.node.propose(vec![0; bytes], true));
-            taken += bytes;
+            admitted += bytes;
         }
         self.turn();
-        taken
+        admitted
     }
 
     /// Reports all batches as durable.
@@ -115,14 +115,17 @@ impl Raft {
 fn a_leaders_uncommitted_writes_fit_into_the_reserve() {
     for bytes in [100, MIB / 4, REQUEST_BYTES] {
         let mut raft = Raft::leading();
-        let taken = raft.fill(bytes);
-        assert_eq!(taken, LIMITS.log_bytes.div_ceil(bytes) * bytes);
-        assert!((taken + LIMITS.kept_bytes(true)) as u64 <= LIMITS.log_reserve_bytes(), "{taken}");
+        let admitted = raft.fill(bytes);
+        assert_eq!(admitted, LIMITS.log_bytes.div_ceil(bytes) * bytes);
+        assert!(
+            (admitted + LIMITS.kept_bytes(true)) as u64 <= LIMITS.log_reserve_bytes(),
+            "{admitted}"
+        );
         // Commands that free space are still admitted.
         assert_eq!(raft.node.admits(bytes, false), Admit::Now);
         // Once these are committed, there is space for as many again.
         raft.sync();
-        assert_eq!(raft.fill(bytes), taken);
+        assert_eq!(raft.fill(bytes), admitted);
     }
 }
 
@@ -135,8 +138,8 @@ fn a_leader_whose_disk_hangs_stops_appending() {
             raft.turn();
         }
     }
-    let given = raft.node.raw.store().weight().1;
-    assert!((UNSYNCED_BYTES - MIB..=UNSYNCED_BYTES).contains(&given), "{given}");
+    let appended = raft.node.raw.store().weight().1;
+    assert!((UNSYNCED_BYTES - MIB..=UNSYNCED_BYTES).contains(&appended), "{appended}");
     assert_eq!(raft.node.admits(1, false), Admit::Later);
     raft.sync();
     assert_eq!(raft.node.admits(1, false), Admit::Now);
@@ -150,7 +153,7 @@ fn a_follower_whose_disk_hangs_drops_appends() {
     }
     let last = raft.node.last_index() as usize * MIB;
     assert!((UNSYNCED_BYTES - MIB..=UNSYNCED_BYTES).contains(&last), "{last}");
-    assert_eq!(raft.node.leader(), 2, "and keeps its leader");
+    assert_eq!(raft.node.leader(), 2, "the follower keeps its leader");
 }
 
 #[test]
@@ -162,8 +165,8 @@ fn forwarded_writes_wait_unless_they_need_no_space() {
     }
     raft.forward(10, false);
     raft.propose_forwarded();
-    let taken = LIMITS.log_bytes.div_ceil(MIB) as u64 + 1;
-    assert_eq!(raft.node.last_index() - before, taken);
+    let admitted = LIMITS.log_bytes.div_ceil(MIB) as u64 + 1;
+    assert_eq!(raft.node.last_index() - before, admitted);
     for _ in 0..20 {
         raft.sync();
         raft.propose_forwarded();
@@ -173,7 +176,7 @@ fn forwarded_writes_wait_unless_they_need_no_space() {
 
 #[test]
 fn too_many_forwarded_writes_are_dropped() {
-    for (bytes, most) in [(MIB, LIMITS.forwarded_bytes() / MIB), (1, FORWARDED)] {
+    for (bytes, most) in [(MIB, LIMITS.forwarded_bytes() / MIB), (1, MAX_FORWARDED)] {
         let mut raft = Raft::leading();
         let before = raft.node.last_index();
         for _ in 0..most + 10 {

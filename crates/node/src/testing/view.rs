@@ -3,7 +3,7 @@
 use prost::Message as _;
 use raft::eraftpb::Message;
 
-use super::word;
+use super::kind_name;
 
 /// The state of a member's log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub struct RaftMessage {
 pub fn read_message(bytes: &[u8]) -> Option<RaftMessage> {
     let message = Message::decode(bytes).ok()?;
     Some(RaftMessage {
-        kind: word(message.msg_type()),
+        kind: kind_name(message.msg_type()),
         term: message.term,
         index: message.index,
         reject: message.reject,
