@@ -1,5 +1,5 @@
-//! Members of this build and of the next one in one thread, under virtual time: while clients
-//! write, one after the other gets the next build, at times that a seed says. Runs in the next
+//! A rolling upgrade from this build to the next one, in one thread under virtual time. The members
+//! are upgraded one by one while clients write, at times that depend on a seed. Runs in the next
 //! build's sources: `cargo xtask test --long next-build`.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -10,7 +10,7 @@ use api::session::{Answer, Call, ClientMessage, DoubleRequest, Request, Response
 use api::{Error, Result};
 use sim::random::Random;
 
-/// Both builds, each with its own types: between them there are only bytes.
+/// Defines a module for one build. Each build has its own types, so they exchange only bytes.
 macro_rules! build {
     ($name:ident: $api:ident, $node:ident, $storage:ident) => {
         mod $name {
@@ -27,16 +27,16 @@ build!(next: api, node, storage);
 
 type Files = BTreeMap<String, Vec<u8>>;
 
-/// What happens to a member. A link has the number of the member at its other end.
+/// An input for a member. A link's id is the number of the member at its other end.
 enum Event<'a> {
     Tick,
     Up(u32),
     Down(u32),
     Frame(u32, &'a [u8]),
-    Ask(&'a [u8]),
+    Request(&'a [u8]),
 }
 
-/// What a member says.
+/// An output of a member.
 enum Effect {
     Frame(u32, Vec<u8>),
     Answer(Vec<u8>),
@@ -54,8 +54,8 @@ const MEMBERS: u32 = 3;
 /// The level of the next build.
 const LEVEL: u32 = ::node::LEVEL;
 const STEP_MS: u64 = 10;
-/// Longer than any request takes, and any election.
-const PATIENCE_MS: u64 = 60_000;
+/// Longer than any request or election takes.
+const TIMEOUT_MS: u64 = 60_000;
 
 struct Cluster {
     now: u64,
@@ -64,7 +64,7 @@ struct Cluster {
     /// Frames in flight, each with its sender and receiver.
     frames: VecDeque<(u32, u32, Vec<u8>)>,
     answers: Vec<(u64, Result<Response>)>,
-    asked: u64,
+    last_id: u64,
     halted: Option<String>,
 }
 
@@ -83,9 +83,9 @@ impl Cluster {
         Ok(())
     }
 
-    /// Ends a member; its files.
+    /// Stops a member, and returns its files.
     fn stop(&mut self, member: u32) -> Files {
-        let files = self.members.remove(&member).expect("it runs").files();
+        let files = self.members.remove(&member).expect("the member runs").files();
         self.frames.retain(|(from, to, _)| ![*from, *to].contains(&member));
         for running in self.members.values_mut() {
             running.handle(self.now, Event::Down(member));
@@ -103,12 +103,12 @@ impl Cluster {
         let mut halted = None;
         for (&number, member) in &mut self.members {
             member.handle(self.now, Event::Tick);
-            while let Some(printed) = member.poll(self.now) {
-                match printed {
+            while let Some(effect) = member.poll(self.now) {
+                match effect {
                     Effect::Frame(to, frame) => self.frames.push_back((number, to, frame)),
                     Effect::Halt(reason) => halted = Some((number, reason)),
                     Effect::Answer(bytes) => {
-                        let message = ServerMessage::decode(&*bytes).expect("a message");
+                        let message = ServerMessage::decode(&*bytes).expect("decode the answer");
                         if let ServerMessage::Response(Answer { id, result }) = message {
                             self.answers.push((id, result));
                         }
@@ -122,11 +122,11 @@ impl Cluster {
         }
     }
 
-    /// Lets time pass until something is so.
-    fn until<T>(&mut self, mut so: impl FnMut(&mut Self) -> Option<T>) -> T {
-        let end = self.now + PATIENCE_MS;
+    /// Steps until `condition` returns a value.
+    fn until<T>(&mut self, mut condition: impl FnMut(&mut Self) -> Option<T>) -> T {
+        let end = self.now + TIMEOUT_MS;
         loop {
-            if let Some(found) = so(self) {
+            if let Some(found) = condition(self) {
                 return found;
             }
             assert!(self.now < end, "the condition is never met");
@@ -134,22 +134,25 @@ impl Cluster {
         }
     }
 
-    fn ask(&mut self, member: u32, request: Request) -> Result<Response> {
-        self.asked += 1;
-        let id = self.asked;
+    fn call(&mut self, member: u32, request: Request) -> Result<Response> {
+        self.last_id += 1;
+        let id = self.last_id;
         let bytes = ClientMessage::Request(Call { id, request, ..<_>::default() }).encode_to_vec();
-        self.members.get_mut(&member).expect("it runs").handle(self.now, Event::Ask(&bytes));
+        self.members
+            .get_mut(&member)
+            .expect("the member runs")
+            .handle(self.now, Event::Request(&bytes));
         self.until(|cluster| {
             let at = cluster.answers.iter().position(|(answered, _)| *answered == id)?;
             Some(cluster.answers.swap_remove(at).1)
         })
     }
 
-    /// Asks until there is an answer: there may be no leader yet.
-    fn serve(&mut self, member: u32, request: &Request) -> Response {
-        let end = self.now + PATIENCE_MS;
+    /// Retries a request until it succeeds, because there may be no leader yet.
+    fn call_with_retry(&mut self, member: u32, request: &Request) -> Response {
+        let end = self.now + TIMEOUT_MS;
         loop {
-            match self.ask(member, request.clone()) {
+            match self.call(member, request.clone()) {
                 Ok(response) => return response,
                 Err(error) => assert!(self.now < end, "{error}"),
             }
@@ -159,9 +162,10 @@ impl Cluster {
 
     fn value(&mut self, member: u32) -> String {
         let read = Request::Range(RangeRequest { key: "k".into(), ..<_>::default() });
-        let response = RangeResponse::try_from(self.serve(member, &read)).expect("a range");
+        let response =
+            RangeResponse::try_from(self.call_with_retry(member, &read)).expect("a range");
         let value = response.kvs.first().map(|pair| pair.value.to_vec());
-        String::from_utf8(value.unwrap_or_default()).expect("text")
+        String::from_utf8(value.unwrap_or_default()).expect("the value is UTF-8")
     }
 }
 
@@ -170,60 +174,60 @@ fn put(value: &str, append: bool) -> Request {
     Request::Put(PutRequest { key, value, append, ..<_>::default() })
 }
 
-fn live(seed: u64) {
+fn rolling_upgrade(seed: u64) {
     let mut cluster = Cluster {
         now: 0,
         random: Random::new(seed),
         members: BTreeMap::new(),
         frames: VecDeque::new(),
         answers: Vec::new(),
-        asked: 0,
+        last_id: 0,
         halted: None,
     };
     for member in 0..MEMBERS {
-        cluster.start(member, false, Files::new()).expect("it is new");
+        cluster.start(member, false, Files::new()).expect("start a new member");
     }
     let first = cluster.random.between(0, 3) as u32;
-    for updated in 0..MEMBERS {
+    for upgraded in 0..MEMBERS {
         for n in 0..cluster.random.between(1, 30) {
-            let (member, value) = (cluster.random.between(0, 3) as u32, format!("{updated}.{n}"));
-            cluster.serve(member, &put(&value, false));
+            let (member, value) = (cluster.random.between(0, 3) as u32, format!("{upgraded}.{n}"));
+            cluster.call_with_retry(member, &put(&value, false));
             assert_eq!(cluster.value((member + 1) % MEMBERS), value);
         }
-        if updated > 0 {
-            // A member that knows the new requests refuses them.
-            assert_eq!(cluster.ask(first, put("lost", true)), Err(Error::NotCapable));
+        if upgraded > 0 {
+            // Even an upgraded member rejects the new requests.
+            assert_eq!(cluster.call(first, put("lost", true)), Err(Error::NotCapable));
             assert!(cluster.members.values().all(|member| member.level() < LEVEL));
         }
-        let member = (first + updated) % MEMBERS;
+        let member = (first + upgraded) % MEMBERS;
         let files = cluster.stop(member);
         for _ in 0..cluster.random.between(0, 300) {
             cluster.step();
         }
-        cluster.start(member, true, files).expect("the next build reads what this one wrote");
+        cluster.start(member, true, files).expect("the next build opens this build's files");
     }
     cluster.until(|cluster| cluster.members.values().all(|m| m.level() == LEVEL).then_some(()));
-    cluster.serve(0, &put("a", false));
+    cluster.call_with_retry(0, &put("a", false));
     for n in 0..cluster.random.between(1, 20) {
-        cluster.serve(n as u32 % MEMBERS, &put("b", true));
+        cluster.call_with_retry(n as u32 % MEMBERS, &put("b", true));
     }
-    cluster.serve(1, &Request::Double(DoubleRequest { key: "k".into() }));
+    cluster.call_with_retry(1, &Request::Double(DoubleRequest { key: "k".into() }));
     let value = cluster.value(0);
     assert!(value.starts_with("ab") && value.len().is_multiple_of(2), "{value}");
     assert!((1..MEMBERS).all(|member| cluster.value(member) == value));
 
-    // This build ends, at its start or before it applies what it does not know.
+    // This build halts, either at its start or before it applies an unknown entry.
     let files = cluster.stop(first);
     let halted = match cluster.start(first, false, files.clone()) {
         Err(reason) => reason,
         Ok(()) => cluster.until(|cluster| cluster.halted.take()),
     };
     assert!(halted.starts_with(&format!("this cluster has reached level {LEVEL}")), "{halted}");
-    cluster.start(first, true, files).expect("the next build goes on");
+    cluster.start(first, true, files).expect("restart with the next build");
     assert_eq!(cluster.value(first), value);
 }
 
 #[test]
-fn members_of_both_builds_live_together() {
-    (0..50).for_each(live);
+fn members_of_both_builds_work_together() {
+    (0..50).for_each(rolling_upgrade);
 }

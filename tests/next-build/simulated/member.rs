@@ -1,5 +1,5 @@
-// One build's member, with its disk in memory. Taken in once for each build, whose `api`, `node`
-// and `storage` are there by these names.
+// A member with its disk in memory. This file is included once for each build, and uses that
+// build's crates under the names `api`, `node` and `storage`.
 
 use self::api::Message as _;
 use self::api::frame::Frame;
@@ -11,7 +11,7 @@ use self::storage::{
 };
 use super::{Effect, Event, Files};
 
-/// Small, so that logs are cut and stores are moved often.
+/// Small, so that the log is truncated and the store is flushed often.
 const LIMITS: StorageLimits =
     StorageLimits { flush_entries: 10, keep_entries: 5, ..StorageLimits::NATIVE };
 const LOG: LogOptions =
@@ -27,7 +27,7 @@ pub(crate) struct Member {
     level: u32,
 }
 
-/// Starts a member on what its directory holds.
+/// Starts a member on a directory with these files.
 pub(crate) fn start(
     (name, all): (&str, &[String]),
     files: Files,
@@ -43,6 +43,7 @@ pub(crate) fn start(
         token: String::new(),
         cluster_key: None,
         name: name.into(),
+        shown_name: String::new(),
         initial: all.to_vec(),
         learners: Vec::new(),
         changes: <_>::default(),
@@ -67,8 +68,8 @@ impl super::Member for Member {
             Event::Up(link) => Input::LinkUp { link, kind: LinkKind::Peer },
             Event::Down(link) => Input::LinkDown { link },
             Event::Frame(link, bytes) => Input::Frame { link, bytes },
-            Event::Ask(bytes) => {
-                let message = ClientMessage::decode(bytes).expect("a message");
+            Event::Request(bytes) => {
+                let message = ClientMessage::decode(bytes).expect("decode the request");
                 Input::Client { session: 1, message }
             }
         };
@@ -79,19 +80,18 @@ impl super::Member for Member {
         while let Some(output) = self.node.poll() {
             match output {
                 Output::Send { link, frame } => {
-                    Frame::decode(&frame).expect("what it sends it can read");
+                    Frame::decode(&frame).expect("decode the sent frame");
                     return Some(Effect::Frame(link, frame));
                 }
                 Output::Persist(batch) => {
-                    self.journal.append(batch).expect("memory takes it");
-                    let number = self.journal.sync().expect("memory takes it");
+                    self.journal.append(batch).expect("append the batch");
+                    let number = self.journal.sync().expect("sync the log");
                     self.node.handle(now, Input::Persisted { number });
                 }
                 Output::Job(job) => {
                     self.store_worker.begin(job);
                     let done = loop {
-                        if let Progress::Done(done) =
-                            self.store_worker.step().expect("memory takes it")
+                        if let Progress::Done(done) = self.store_worker.step().expect("run the job")
                         {
                             break done;
                         }
