@@ -17,17 +17,17 @@ const RETRY_BACKOFF_STEPS: u32 = 4;
 
 /// Which initial members a proposer is connected to.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Attendance {
+pub(crate) struct Connectivity {
     /// The number of initial members.
     pub(crate) initial: usize,
     /// The number of connected initial members that have not formed a cluster, including this
     /// member.
-    pub(crate) here: usize,
+    pub(crate) connected: usize,
     /// Whether this member is the first of them by name, and therefore proposes the list.
     pub(crate) is_first: bool,
 }
 
-impl Attendance {
+impl Connectivity {
     fn majority(self) -> usize {
         self.initial / 2 + 1
     }
@@ -37,7 +37,7 @@ impl Attendance {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     /// More votes are needed.
-    Open,
+    Pending,
     /// A majority has promised to follow this ballot, and is now asked to accept this proposal.
     Propose(Proposal),
     /// A majority has accepted this list, which forms the cluster.
@@ -69,20 +69,20 @@ impl Bootstrap {
     pub(crate) fn propose(
         &mut self,
         (now, timeout): (u64, u64),
-        attendance: Attendance,
+        connectivity: Connectivity,
         (name, vote): (&str, &Vote),
         list: impl FnOnce() -> Formation,
     ) -> Option<Proposal> {
-        if attendance.here < attendance.majority() {
+        if connectivity.connected < connectivity.majority() {
             self.majority_since = None;
             return None;
         }
         let since = *self.majority_since.get_or_insert(now);
-        let all_connected = attendance.here == attendance.initial;
+        let all_connected = connectivity.connected == connectivity.initial;
         let backoff = RETRY_MS << self.retries.min(RETRY_BACKOFF_STEPS);
         let is_in_flight =
             self.attempt.as_ref().is_some_and(|attempt| now < attempt.started_at + backoff);
-        if !attendance.is_first || is_in_flight || !(all_connected || now >= since + timeout) {
+        if !connectivity.is_first || is_in_flight || !(all_connected || now >= since + timeout) {
             return None;
         }
         self.retries += u32::from(self.attempt.is_some());
@@ -104,20 +104,20 @@ impl Bootstrap {
     /// majority has accepted another one.
     pub(crate) fn count(
         &mut self,
-        attendance: Attendance,
+        connectivity: Connectivity,
         (from, vote): (&str, Vote),
         list: impl FnOnce() -> Formation,
     ) -> Outcome {
         self.round = self.round.max(vote.promised.round);
-        let Some(attempt) = &mut self.attempt else { return Outcome::Open };
+        let Some(attempt) = &mut self.attempt else { return Outcome::Pending };
         let Proposal { ballot, list: proposed } = &mut attempt.proposal;
         let agrees = vote.promised == *ballot && (proposed.is_none() || vote.accepts(ballot));
         if !agrees {
-            return Outcome::Open;
+            return Outcome::Pending;
         }
         attempt.votes.insert(from.to_owned(), vote);
-        if attempt.votes.len() < attendance.majority() {
-            return Outcome::Open;
+        if attempt.votes.len() < connectivity.majority() {
+            return Outcome::Pending;
         }
         if let Some(list) = proposed.clone() {
             self.attempt = None;
@@ -138,7 +138,7 @@ mod tests {
 
     use super::*;
 
-    const TWO_OF_THREE: Attendance = Attendance { initial: 3, here: 2, is_first: true };
+    const TWO_OF_THREE: Connectivity = Connectivity { initial: 3, connected: 2, is_first: true };
 
     fn list(names: &[&str]) -> Formation {
         let member = |(at, name): (usize, &&str)| InitialMember {
@@ -162,7 +162,7 @@ mod tests {
                 vote.vote_on(&proposal);
                 let counted = bootstrap.count(TWO_OF_THREE, (name, vote.clone()), || own.clone());
                 match counted {
-                    Outcome::Open => {}
+                    Outcome::Pending => {}
                     Outcome::Propose(proposal) => next = Some(proposal),
                     Outcome::Decided(list) => return Some(list),
                 }
@@ -179,10 +179,10 @@ mod tests {
                 .propose((now, 1000), connectivity, ("a", &vote), || list(&["a", "b"]))
                 .is_some()
         };
-        assert!(!at(0, Attendance { here: 1, ..TWO_OF_THREE }));
+        assert!(!at(0, Connectivity { connected: 1, ..TWO_OF_THREE }));
         assert!(!at(1, TWO_OF_THREE));
         assert!(!at(1000, TWO_OF_THREE));
-        assert!(!at(1001, Attendance { is_first: false, ..TWO_OF_THREE }));
+        assert!(!at(1001, Connectivity { is_first: false, ..TWO_OF_THREE }));
         assert!(at(1001, TWO_OF_THREE));
         assert!(!at(1002, TWO_OF_THREE), "one attempt at a time");
         assert!(at(1001 + RETRY_MS, TWO_OF_THREE));

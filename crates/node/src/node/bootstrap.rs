@@ -4,7 +4,7 @@ use api::bootstrap::{Proposal, Vote};
 use api::frame::PeerBody;
 
 use super::Node;
-use crate::bootstrap::{Attendance, Outcome};
+use crate::bootstrap::{Connectivity, Outcome};
 use crate::config::LinkId;
 use crate::phase::Phase;
 
@@ -24,7 +24,7 @@ impl Node {
         if !self.is_forming() {
             return;
         }
-        let (connectivity, vote) = (self.attendance(), self.identity.vote());
+        let (connectivity, vote) = (self.connectivity(), self.identity.vote());
         let mut bootstrap = std::mem::take(&mut self.bootstrap);
         let times = (self.clock.now, WAIT_ELECTION_TIMEOUTS * self.config.timing.election_ms);
         let list = self.greeting().list();
@@ -41,10 +41,14 @@ impl Node {
         }
     }
 
-    fn attendance(&self) -> Attendance {
-        let here = self.peers.unformed();
-        let is_first = here.first().is_none_or(|(first, _)| self.config.name < *first);
-        Attendance { initial: self.config.initial.len(), here: here.len() + 1, is_first }
+    fn connectivity(&self) -> Connectivity {
+        let connected = self.peers.unformed();
+        let is_first = connected.first().is_none_or(|(first, _)| self.config.name < *first);
+        Connectivity {
+            initial: self.config.initial.len(),
+            connected: connected.len() + 1,
+            is_first,
+        }
     }
 
     /// Asks all connected initial members for their votes, including this one. This member's vote
@@ -79,9 +83,9 @@ impl Node {
         if !self.is_forming() || !self.config.initial.iter().any(|name| name == from) {
             return;
         }
-        let (connectivity, list) = (self.attendance(), self.greeting().list());
+        let (connectivity, list) = (self.connectivity(), self.greeting().list());
         match self.bootstrap.count(connectivity, (from, vote), || list) {
-            Outcome::Open => {}
+            Outcome::Pending => {}
             Outcome::Propose(proposal) => self.put_to_vote(proposal),
             Outcome::Decided(list) => {
                 let me = self.identity.incarnation();
