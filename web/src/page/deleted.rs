@@ -75,7 +75,7 @@ impl Deleted {
     pub(crate) fn undo(self) {
         let busy = self
             .outcome
-            .with_untracked(|outcome| outcome.as_ref().is_some_and(|f| f.waits().is_some()));
+            .with_untracked(|outcome| outcome.as_ref().is_some_and(|f| f.pending().is_some()));
         let last = self.pairs.with_untracked(|pairs| pairs.last().cloned());
         let Some(kv) = last.filter(|_| !busy) else { return };
         let name = name(&kv.key);
@@ -113,5 +113,5 @@ fn name(key: &[u8]) -> String {
 }
 
 fn pending_outcome(description: String) -> Outcome {
-    Outcome::PendingRequest(PendingRequest { description, since: time::now_ms() })
+    Outcome::Pending(PendingRequest { description, sent_ms: time::now_ms() })
 }

@@ -100,7 +100,7 @@ impl Editor {
                 }
                 (Err(error), _) | (_, Err(error)) => {
                     let why = format!("Read “{}”: {}", text::short(&name), error.text());
-                    self.outcome.set(Some(Outcome::Failed { why, passes: true }));
+                    self.outcome.set(Some(Outcome::Failed { why, is_transient: true }));
                 }
             }
         });
@@ -135,10 +135,8 @@ impl Editor {
     }
 
     fn set_pending(self, description: String) {
-        self.outcome.set(Some(Outcome::PendingRequest(PendingRequest {
-            description,
-            since: time::now_ms(),
-        })));
+        self.outcome
+            .set(Some(Outcome::Pending(PendingRequest { description, sent_ms: time::now_ms() })));
     }
 
     /// Watches the key for changes by other clients.
@@ -176,7 +174,8 @@ impl Editor {
     }
 
     pub(crate) fn is_busy(self) -> bool {
-        self.outcome.with_untracked(|outcome| outcome.as_ref().is_some_and(|o| o.waits().is_some()))
+        self.outcome
+            .with_untracked(|outcome| outcome.as_ref().is_some_and(|o| o.pending().is_some()))
     }
 
     pub(crate) fn draft(self) -> Draft {
@@ -262,7 +261,7 @@ impl Editor {
                     } else {
                         let why = format!("{description}: not done, because the key has changed.");
                         self.basis.set(Some(Basis { seen, now }));
-                        self.outcome.set(Some(Outcome::Failed { why, passes: false }));
+                        self.outcome.set(Some(Outcome::Failed { why, is_transient: false }));
                     }
                 }
                 Err(error) => {
@@ -316,7 +315,7 @@ impl Editor {
                     continue;
                 };
                 if !self.is_superseded(action) {
-                    self.outcome.set(Some(outcome::fate(
+                    self.outcome.set(Some(outcome::resolve_put(
                         &description,
                         &seen,
                         &value,

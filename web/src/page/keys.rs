@@ -58,7 +58,7 @@ pub(crate) struct Keys {
     /// The contents of the list.
     pub(crate) table: RwSignal<KeyTable>,
     /// The read in flight.
-    pub(crate) waits: RwSignal<Option<PendingRequest>>,
+    pub(crate) pending: RwSignal<Option<PendingRequest>>,
     pub(super) tasks: StoredValue<Tasks, LocalStorage>,
 }
 
@@ -101,7 +101,7 @@ impl Keys {
             in_values: RwSignal::default(),
             viewport: RwSignal::default(),
             table: RwSignal::default(),
-            waits: RwSignal::default(),
+            pending: RwSignal::default(),
             tasks: StoredValue::new_local(tasks),
         };
         keys.register_effects();
@@ -201,11 +201,12 @@ impl Keys {
             table.set_scope(requested.clone());
         });
         let Ok(scope) = requested else { return self.unwatch() };
-        self.waits.set(Some(PendingRequest { description: scope.read(), since: time::now_ms() }));
+        self.pending
+            .set(Some(PendingRequest { description: scope.read(), sent_ms: time::now_ms() }));
         let request = Request::Range(scope.range(FIRST_KEYS));
         let call = self.page.call(&request, TIMEOUTS, move |answer| {
             self.tasks.update_value(|tasks| tasks.call = None);
-            self.waits.set(None);
+            self.pending.set(None);
             match answer.result {
                 Ok(response) => {
                     let answered = self.page.answered(&response, answer.millis);
@@ -223,8 +224,8 @@ impl Keys {
         if let Some(call) = self.tasks.try_update_value(|tasks| tasks.call.take()).flatten() {
             self.page.abandon(call);
         }
-        if self.waits.with_untracked(Option::is_some) {
-            self.waits.set(None);
+        if self.pending.with_untracked(Option::is_some) {
+            self.pending.set(None);
         }
     }
 

@@ -18,7 +18,7 @@ pub struct PendingRequest {
     /// A description of the request.
     pub description: String,
     /// When the request was sent, by the page's clock in milliseconds.
-    pub since: f64,
+    pub sent_ms: f64,
 }
 
 /// Which member answered a request, and when.
@@ -36,23 +36,23 @@ pub struct Answered {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Outcome {
     /// There is no answer yet.
-    PendingRequest(PendingRequest),
+    Pending(PendingRequest),
     /// The request has succeeded: its description, and the member that answered.
     Done(String, Answered),
     /// A write got no answer, but a later read shows that it has succeeded. Holds the message.
-    Known(String),
+    Resolved(String),
     /// The request has failed.
     Failed {
         /// The reason.
         why: String,
         /// Whether the cluster was unavailable. The failure is then cleared once there is a leader.
-        passes: bool,
+        is_transient: bool,
     },
 }
 
 impl Answered {
     /// Describes which member answered, at which revision, and how fast.
-    pub fn by_whom(&self) -> String {
+    pub fn describe(&self) -> String {
         let elapsed = text::millis(self.millis);
         format!("answered by member {} at revision {} in {elapsed}", self.by, self.revision)
     }
@@ -60,17 +60,17 @@ impl Answered {
 
 impl Outcome {
     /// The request, if it has no answer.
-    pub fn waits(&self) -> Option<&PendingRequest> {
-        if let Self::PendingRequest(waits) = self { Some(waits) } else { None }
+    pub fn pending(&self) -> Option<&PendingRequest> {
+        if let Self::Pending(pending) = self { Some(pending) } else { None }
     }
 
     /// The description of a successful request.
     pub fn done(&self) -> Option<String> {
         match self {
             Self::Done(description, answered) => {
-                Some(format!("{description}: {}.", answered.by_whom()))
+                Some(format!("{description}: {}.", answered.describe()))
             }
-            Self::Known(text) => Some(text.clone()),
+            Self::Resolved(text) => Some(text.clone()),
             _ => None,
         }
     }
@@ -83,12 +83,12 @@ impl Outcome {
     /// The outcome of a write with an error.
     pub fn of_write(description: &str, error: &Error) -> Self {
         let why = of_failed_write(description, error);
-        Self::Failed { why, passes: error.code() == Code::Unavailable }
+        Self::Failed { why, is_transient: error.code() == Code::Unavailable }
     }
 
     /// Whether the failure is outdated once the cluster has a leader again.
-    pub fn passes(&self) -> bool {
-        matches!(self, Self::Failed { passes: true, .. })
+    pub fn is_transient(&self) -> bool {
+        matches!(self, Self::Failed { is_transient: true, .. })
     }
 }
 
@@ -96,7 +96,7 @@ impl PendingRequest {
     /// Two texts: the request with what it waits for, and the elapsed time. They are separate so
     /// that screen readers do not announce each second.
     pub fn text(&self, now: f64, awaited: &str) -> Option<(String, String)> {
-        let millis = now - self.since;
+        let millis = now - self.sent_ms;
         if millis < SHOW_WAITING_AFTER_MS {
             None
         } else if millis < SHOW_REASON_AFTER_MS {
@@ -121,7 +121,7 @@ pub fn is_unknown(error: &Error) -> bool {
 
 /// Determines the outcome of an unanswered put from a later read. `seen` is the key before the put,
 /// `value` the new value, and `current` the key at `revision`.
-pub fn fate(
+pub fn resolve_put(
     description: &str,
     seen: &KeyValue,
     value: &[u8],
@@ -133,13 +133,13 @@ pub fn fate(
         true if current.value == value => {
             let description =
                 format!("{description}: it was done at revision {}", current.mod_revision);
-            return Outcome::Known(description + ", though no answer had come.");
+            return Outcome::Resolved(description + ", though no answer had come.");
         }
         true => "somebody else has changed the key since",
         false => "it was not done",
     };
     let why = format!("{description}: {why}, as of revision {revision}.");
-    Outcome::Failed { why, passes: false }
+    Outcome::Failed { why, is_transient: false }
 }
 
 /// Describes what pending requests are waiting for.
@@ -170,8 +170,8 @@ mod tests {
 
     #[test]
     fn the_text_of_a_wait_grows_with_its_time() {
-        let waits = PendingRequest { description: "Put key1".into(), since: 1000.0 };
-        let text = |now| waits.text(now, "a leader");
+        let pending = PendingRequest { description: "Put key1".into(), sent_ms: 1000.0 };
+        let text = |now| pending.text(now, "a leader");
         assert_eq!(text(1090.0), None);
         assert_eq!(text(1300.0), Some(("Put key1: waiting…".into(), String::new())));
         let long = ("Put key1: waiting for a leader.".into(), " 3 s so far.".into());
@@ -203,10 +203,10 @@ mod tests {
     fn a_write_without_an_answer_may_have_happened() {
         let outcome = Outcome::of_write("Put k", &Error::Timeout);
         let text = "Put k: etcdserver: request timed out. It may have been done all the same.";
-        assert_eq!((outcome.failed(), outcome.passes()), (Some(text), true));
+        assert_eq!((outcome.failed(), outcome.is_transient()), (Some(text), true));
         let outcome = Outcome::of_write("Put k", &Error::RequestTooLarge);
         let text = "Put k: etcdserver: request is too large";
-        assert_eq!((outcome.failed(), outcome.passes()), (Some(text), false));
+        assert_eq!((outcome.failed(), outcome.is_transient()), (Some(text), false));
     }
 
     #[test]
@@ -216,8 +216,10 @@ mod tests {
             KeyValue { key: "k".into(), value, mod_revision, version: 1, ..KeyValue::default() }
         };
         let message = |now: KeyValue| {
-            let fate = fate("Put k", &kv("old", 4), b"new", &now, 9);
-            fate.done().unwrap_or_else(|| fate.failed().unwrap_or_default().to_owned())
+            let resolve_put = resolve_put("Put k", &kv("old", 4), b"new", &now, 9);
+            resolve_put
+                .done()
+                .unwrap_or_else(|| resolve_put.failed().unwrap_or_default().to_owned())
         };
         assert_eq!(
             message(kv("new", 7)),

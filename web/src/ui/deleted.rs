@@ -13,7 +13,8 @@ use crate::rules::{bytes, text};
 pub(super) fn Undo() -> impl IntoView {
     let deleted = expect_context::<Deleted>();
     let outcome = deleted.outcome;
-    let waits = Signal::derive(move || outcome.with(|outcome| outcome.as_ref()?.waits().cloned()));
+    let pending =
+        Signal::derive(move || outcome.with(|outcome| outcome.as_ref()?.pending().cloned()));
     let done = move || outcome.with(|outcome| outcome.as_ref().and_then(Outcome::done));
     let error = move || outcome.with(|outcome| outcome.as_ref()?.failed().map(ToOwned::to_owned));
     let last = Memo::new(move |_| deleted.last());
@@ -39,7 +40,7 @@ pub(super) fn Undo() -> impl IntoView {
         <Show when=move || outcome.with(Option::is_some)>
             <div class="deleted" data-field="deleted">
                 <div class="outcome">
-                    <Waiting waits/>
+                    <Waiting pending/>
                     <p class="done" role="status">{done}</p>
                     <p class="error" role="alert">{error}</p>
                 </div>

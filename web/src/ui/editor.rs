@@ -20,7 +20,7 @@ use crate::rules::{json, kube, link, yaml};
 fn clear_transient_failure(page: Page, outcome: RwSignal<Option<Outcome>>) {
     Effect::new(move |_| {
         if page.has_leader.get()
-            && outcome.with_untracked(|o| o.as_ref().is_some_and(Outcome::passes))
+            && outcome.with_untracked(|o| o.as_ref().is_some_and(Outcome::is_transient))
         {
             outcome.set(None);
         }
@@ -62,8 +62,8 @@ pub(super) fn KeyEditor() -> impl IntoView {
 #[component]
 fn Fields() -> impl IntoView {
     let editor = expect_context::<Editor>();
-    let waits =
-        Signal::derive(move || editor.outcome.with(|outcome| outcome.as_ref()?.waits().cloned()));
+    let pending =
+        Signal::derive(move || editor.outcome.with(|outcome| outcome.as_ref()?.pending().cloned()));
     let is_invalid =
         move |field| editor.wrong.with(|wrong| wrong.as_ref().is_some_and(|w| w.0 == field));
     // Enter puts a single-line value. On touch screens it starts a new line, because they have no
@@ -108,7 +108,7 @@ fn Fields() -> impl IntoView {
             <Yaml/>
             <div class="actions">
                 <button type="submit" class="primary"
-                    aria-busy=move || waits.with(Option::is_some).to_string()>
+                    aria-busy=move || pending.with(Option::is_some).to_string()>
                     "Put"
                 </button>
                 <button type="button" on:click=move |_| {
@@ -122,7 +122,7 @@ fn Fields() -> impl IntoView {
                     <span title=r"\xff is a byte">"Escapes"</span>
                 </label>
             </div>
-            <Feedback waits/>
+            <Feedback pending/>
         </form>
     }
 }
@@ -212,7 +212,7 @@ fn Delete() -> impl IntoView {
 
 /// The outcome of the put, or instructions before the first one.
 #[component]
-fn Feedback(waits: Signal<Option<PendingRequest>>) -> impl IntoView {
+fn Feedback(pending: Signal<Option<PendingRequest>>) -> impl IntoView {
     let editor = expect_context::<Editor>();
     let done = move || editor.outcome.with(|outcome| outcome.as_ref().and_then(Outcome::done));
     let error = move || {
@@ -228,7 +228,7 @@ fn Feedback(waits: Signal<Option<PendingRequest>>) -> impl IntoView {
             <p id="put-hint" class="hint" hidden=move || !has_no_message()>
                 "Enter puts one line, Ctrl+Enter puts many."
             </p>
-            <Waiting waits/>
+            <Waiting pending/>
             <p class="done" role="status" data-field="put-answer">{done}</p>
             <p id="put-error" class="error" role="alert">{error}</p>
         </div>
@@ -245,7 +245,7 @@ fn Conflict() -> impl IntoView {
             value: editor.value.get(),
             escapes: editor.escapes.get(),
         };
-        let busy = editor.outcome.with(|o| o.as_ref().is_some_and(|o| o.waits().is_some()));
+        let busy = editor.outcome.with(|o| o.as_ref().is_some_and(|o| o.pending().is_some()));
         let (key, value) = draft.pair().ok()?;
         let basis: Basis = editor.basis.get().filter(|basis| basis.seen.key == key && !busy)?;
         basis.theirs(&value).cloned().map(|theirs| (theirs, value))

@@ -151,7 +151,7 @@ fn ListHeader() -> impl IntoView {
     view! {
         <div class="above">
             {move || caption.get().map(|caption| view! { <CaptionLine caption/> })}
-            <Waiting waits=keys.waits/>
+            <Waiting pending=keys.pending/>
             <p id="read-error" class="error" role="alert" data-field="read-error">
                 {move || error.get()}
             </p>

@@ -13,7 +13,7 @@ use crate::rules::outcome::{self, PendingRequest};
 const TICK_INTERVAL: Duration = Duration::from_millis(100);
 
 #[component]
-pub(super) fn Waiting(#[prop(into)] waits: Signal<Option<PendingRequest>>) -> impl IntoView {
+pub(super) fn Waiting(#[prop(into)] pending: Signal<Option<PendingRequest>>) -> impl IntoView {
     let page = page();
     let now = RwSignal::new(0.0);
     let clock = StoredValue::new(None::<IntervalHandle>);
@@ -24,7 +24,7 @@ pub(super) fn Waiting(#[prop(into)] waits: Signal<Option<PendingRequest>>) -> im
     };
     Effect::new(move |_| {
         stop();
-        if waits.with(Option::is_some) {
+        if pending.with(Option::is_some) {
             now.set(time::now_ms());
             let tick = move || now.set(time::now_ms());
             clock.set_value(set_interval_with_handle(tick, TICK_INTERVAL).ok());
@@ -34,7 +34,7 @@ pub(super) fn Waiting(#[prop(into)] waits: Signal<Option<PendingRequest>>) -> im
     let text = Memo::new(move |_| {
         let awaited =
             || outcome::awaited(&page.notices(), page.is_reachable.get(), page.has_leader.get());
-        waits.with(|waits| waits.as_ref()?.text(now.get(), &awaited()))
+        pending.with(|pending| pending.as_ref()?.text(now.get(), &awaited()))
     });
     let description =
         move || text.with(|text| text.as_ref().map(|(description, _)| description.clone()));
