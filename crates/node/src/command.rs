@@ -4,7 +4,7 @@ use api::session::Request;
 use prost::Message;
 
 use crate::auth::AuthInfo;
-use crate::membership::{Claim, Standing};
+use crate::membership::{Claim, StatusChange};
 use crate::request_id::RequestId;
 
 /// The payload of a log entry. Field 4 belongs to [`LevelChange`](crate::level::LevelChange).
@@ -23,5 +23,5 @@ pub(crate) struct Command {
     pub(crate) claim: Option<Claim>,
     /// Changes a member's vote or guest status; set instead of a request.
     #[prost(message, optional, tag = "6")]
-    pub(crate) standing: Option<Standing>,
+    pub(crate) status_change: Option<StatusChange>,
 }

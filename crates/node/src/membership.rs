@@ -134,7 +134,7 @@ pub(crate) struct Claim {
 
 /// A command of the leader that sets a member's vote and guest status.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub(crate) struct Standing {
+pub(crate) struct StatusChange {
     #[prost(message, required, tag = "1")]
     pub(crate) id: RaftId,
     /// Whether the member has a vote from now on.
@@ -309,7 +309,10 @@ impl Members {
     }
 
     /// Applies a status change, unless the member was removed meanwhile.
-    pub(crate) fn stand(&mut self, Standing { id, votes, is_permanent }: Standing) {
+    pub(crate) fn apply_status_change(
+        &mut self,
+        StatusChange { id, votes, is_permanent }: StatusChange,
+    ) {
         if let Some(member) = self.list.iter_mut().find(|member| member.id == id) {
             (member.votes, member.is_permanent) = (votes, is_permanent);
         }

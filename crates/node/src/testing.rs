@@ -18,7 +18,7 @@ use crate::command::Command;
 use crate::identity::Stored;
 use crate::level::LevelChange;
 use crate::log::LogPosition;
-use crate::membership::{Claim, Standing};
+use crate::membership::{Claim, StatusChange};
 use crate::request_id::RequestId;
 use crate::slot;
 
@@ -253,11 +253,14 @@ pub fn kept() -> Vec<(&'static str, Vec<u8>)> {
         peer_urls: vec!["u".into()],
         is_permanent: true,
     });
-    let standing = Some(Standing { id: RaftId(1), votes: true, is_permanent: true });
+    let status_change = Some(StatusChange { id: RaftId(1), votes: true, is_permanent: true });
     let mut kept = vec![
         ("a level", prost::Message::encode_to_vec(&LevelChange { level: 2 })),
         ("a claim", prost::Message::encode_to_vec(&Command { claim, ..Command::default() })),
-        ("a standing", prost::Message::encode_to_vec(&Command { standing, ..Command::default() })),
+        (
+            "a standing",
+            prost::Message::encode_to_vec(&Command { status_change, ..Command::default() }),
+        ),
         ("an entry", entry.encode_to_vec()),
         ("slot 3, a hard state", hard_state.encode_to_vec()),
         ("the store's note", prost::Message::encode_to_vec(&AppliedState::sample())),

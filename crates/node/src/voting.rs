@@ -133,7 +133,11 @@ mod tests {
                 Change::Take(id) => (id, false),
             };
             let is_permanent = members.get(id).is_some_and(|member| member.is_permanent);
-            members.stand(crate::membership::Standing { id, votes, is_permanent });
+            members.apply_status_change(crate::membership::StatusChange {
+                id,
+                votes,
+                is_permanent,
+            });
             let (servers, guests) = votes_of(members);
             let majority = (servers + guests) / 2 + 1;
             assert!(servers == 0 || majority == servers / 2 + 1, "{servers} and {guests} vote");

@@ -213,7 +213,7 @@ impl Node {
 
     /// Begins to apply the command of a committed entry.
     fn begin(&mut self, position: LogPosition, command: Command) -> Applying {
-        let Command { id, request, who, claim, standing } = command;
+        let Command { id, request, who, claim, status_change } = command;
         let purges = match &request {
             Request::Compact(compact) if compact.physical => Some(compact.revision),
             _ => None,
@@ -227,9 +227,10 @@ impl Node {
             request if request.changes_members() => {
                 Work::Done(self.change_members(id, &who.unwrap_or_default(), request))
             }
-            _ if claim.is_some() || standing.is_some() => {
+            _ if claim.is_some() || status_change.is_some() => {
                 let claim_result = claim.map_or(Ok(()), |claim| self.claimed(claim));
-                let status_result = standing.map_or(Ok(()), |standing| self.stands(standing));
+                let status_result = status_change
+                    .map_or(Ok(()), |status_change| self.apply_status_change(status_change));
                 let done = claim_result.and(status_result).map(|()| Response::Nothing);
                 Work::Done(done.map_err(Error::Damaged))
             }

@@ -22,7 +22,7 @@ use crate::command::Command;
 use crate::config::Urls;
 use crate::greeting::removed;
 use crate::io::Output;
-use crate::membership::{Claim, ClusterMember, Members, Standing, is_relay_url};
+use crate::membership::{Claim, ClusterMember, Members, StatusChange, is_relay_url};
 use crate::phase::Phase;
 use crate::raft_node::RaftNode;
 use crate::request_id::RequestId;
@@ -117,8 +117,11 @@ impl Node {
         self.follow_members()
     }
 
-    pub(super) fn stands(&mut self, standing: Standing) -> Result<(), String> {
-        self.state.members.stand(standing);
+    pub(super) fn apply_status_change(
+        &mut self,
+        status_change: StatusChange,
+    ) -> Result<(), String> {
+        self.state.members.apply_status_change(status_change);
         self.follow_members()
     }
 

@@ -8,7 +8,7 @@ use super::Node;
 use crate::auth::AuthInfo;
 use crate::caller::{Caller, Origin};
 use crate::command::Command;
-use crate::membership::{ClusterMember, Rules, Standing};
+use crate::membership::{ClusterMember, Rules, StatusChange};
 use crate::raft_node::RaftNode;
 use crate::voting::{Change, PeerState, next_change};
 
@@ -29,8 +29,8 @@ impl Node {
             return;
         }
         let rules = self.rules();
-        if let Some(standing) = self.server_among_guests(rules) {
-            return self.propose_standing(standing);
+        if let Some(status_change) = self.server_among_guests(rules) {
+            return self.propose_status_change(status_change);
         }
         let me = self.me().map(|(_, me)| me);
         let state_of = |member: &ClusterMember| PeerState {
@@ -45,7 +45,7 @@ impl Node {
 
     /// Finds a member that counts as a guest although it reports that it is permanent: a server
     /// that joined by an invitation before the cluster's level supported guests.
-    fn server_among_guests(&self, rules: Rules) -> Option<Standing> {
+    fn server_among_guests(&self, rules: Rules) -> Option<StatusChange> {
         let me = self.me().map(|(_, me)| me);
         let is_server = |member: &&ClusterMember| match Some(member.id) == me {
             true => self.config.changes.is_permanent,
@@ -56,7 +56,7 @@ impl Node {
         };
         let mut guests = self.state.members.iter().filter(|member| rules.is_guest(member));
         let server = guests.find(is_server)?;
-        Some(Standing { id: server.id, votes: server.votes, is_permanent: true })
+        Some(StatusChange { id: server.id, votes: server.votes, is_permanent: true })
     }
 
     /// Proposes a promotion or a demotion. A leader does not demote itself: it transfers leadership
@@ -71,13 +71,13 @@ impl Node {
                 self.raft.as_mut().map(|raft| raft.hand_over(&up));
             }
             Change::Take(id) => {
-                self.propose_standing(Standing { id, votes: false, is_permanent: false });
+                self.propose_status_change(StatusChange { id, votes: false, is_permanent: false });
             }
         }
     }
 
-    fn propose_standing(&mut self, standing: Standing) {
-        self.propose_change(Command { standing: Some(standing), ..Command::default() });
+    fn propose_status_change(&mut self, status_change: StatusChange) {
+        self.propose_change(Command { status_change: Some(status_change), ..Command::default() });
     }
 
     /// Removes a guest, if this member leads.
