@@ -87,7 +87,7 @@ pub(crate) enum FromWorker {
     Halted(String),
     Failed {
         reason: String,
-        again: bool,
+        retry: bool,
     },
     /// The Worker has trapped, or its script could not be loaded.
     Crashed(String),
@@ -229,7 +229,7 @@ fn decode(data: &JsValue) -> Option<FromWorker> {
         "paused" => FromWorker::Paused,
         "halted" => FromWorker::Halted(reason()),
         "failed" => {
-            FromWorker::Failed { reason: reason(), again: js::get(data, "restart").is_truthy() }
+            FromWorker::Failed { reason: reason(), retry: js::get(data, "restart").is_truthy() }
         }
         _ => return None,
     })

@@ -136,7 +136,7 @@ impl Branch {
             let (lifecycle, card) = untrack(|| (page.lifecycle(MEMBER), page.card(MEMBER)));
             if !lifecycle
                 .as_ref()
-                .is_some_and(|lifecycle| lifecycle.is_coming() || Lifecycle::runs(lifecycle))
+                .is_some_and(|lifecycle| lifecycle.is_starting() || Lifecycle::runs(lifecycle))
             {
                 page.terminate_worker(MEMBER);
                 let why = card.note.unwrap_or(card.text);

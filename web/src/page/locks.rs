@@ -18,7 +18,7 @@ impl Page {
         format!("kvorum/{}/{member}", self.address().cluster)
     }
 
-    fn work_lock_name(self, member: &str) -> String {
+    fn active_lock_name(self, member: &str) -> String {
         format!("kvorum-at-work/{}/{member}", self.address().cluster)
     }
 
@@ -45,42 +45,42 @@ impl Page {
     }
 
     /// Acquires or releases the lock that marks a member as active for other tabs.
-    pub(super) fn update_work_lock(self, name: &str, was_active: bool) {
-        let is_active = self.at_work(name);
+    pub(super) fn update_active_lock(self, name: &str, was_active: bool) {
+        let is_active = self.is_active(name);
         if was_active && !is_active {
-            self.set_work_lock(name, None);
+            self.set_active_lock(name, None);
         }
         if is_active && !was_active {
             let name = name.to_owned();
             spawn_local(async move {
-                let lock = locks::acquire(&self.work_lock_name(&name), LOCK_WAIT_MS).await;
+                let lock = locks::acquire(&self.active_lock_name(&name), LOCK_WAIT_MS).await;
                 // The member may have stopped meanwhile.
-                if lock.is_some() && self.at_work(&name) {
-                    self.set_work_lock(&name, lock);
+                if lock.is_some() && self.is_active(&name) {
+                    self.set_active_lock(&name, lock);
                 }
             });
         }
     }
 
-    fn set_work_lock(self, name: &str, lock: Option<LockGuard>) {
+    fn set_active_lock(self, name: &str, lock: Option<LockGuard>) {
         self.hosts.update_value(|hosts| {
             if let Some(host) = hosts.get_mut(name) {
-                host.at_work = lock;
+                host.active_lock = lock;
             }
         });
     }
 
-    fn at_work(self, name: &str) -> bool {
+    fn is_active(self, name: &str) -> bool {
         self.lifecycles
-            .with_untracked(|lifecycles| lifecycles.get(name).is_some_and(Lifecycle::at_work))
+            .with_untracked(|lifecycles| lifecycles.get(name).is_some_and(Lifecycle::is_active))
     }
 
     /// The reason why the name cannot be rebound now, if other tabs run members.
     pub(super) async fn rebind_obstacle(self) -> Option<String> {
-        let prefix = self.work_lock_name("");
+        let prefix = self.active_lock_name("");
         let held = locks::held(&prefix).await;
-        let at_work = held.iter().filter_map(|name| name.strip_prefix(&prefix)).map(String::from);
+        let active = held.iter().filter_map(|name| name.strip_prefix(&prefix)).map(String::from);
         let own = self.hosts.with_value(|hosts| hosts.keys().cloned().collect());
-        plan::rebind_obstacle(&at_work.collect(), &own)
+        plan::rebind_obstacle(&active.collect(), &own)
     }
 }

@@ -32,7 +32,7 @@ pub(crate) struct Host {
     /// `None` for a branch, which also runs in insecure contexts, where there are no Web Locks.
     _lock: Option<LockGuard>,
     /// The lock that marks the member as active for other tabs.
-    pub(super) at_work: Option<LockGuard>,
+    pub(super) active_lock: Option<LockGuard>,
     /// Fires when the member has left.
     leaving: Option<DropSignal>,
     /// Incremented for each Worker, so that messages of an older one are ignored.
@@ -201,7 +201,7 @@ impl Page {
             worker: None,
             is_started: false,
             _lock: lock,
-            at_work: None,
+            active_lock: None,
             leaving: None,
             worker_number: 0,
         };
@@ -313,7 +313,7 @@ impl Page {
                 if storage == Storage::Files {
                     self.stores_here();
                 }
-                self.apply_event(name, MemberEvent::Stores(storage));
+                self.apply_event(name, MemberEvent::StorageReported(storage));
             }
             FromWorker::RecordedMessage(messages) => self.handle_recorded_messages(name, messages),
             FromWorker::Left => self.apply_event(name, MemberEvent::Left),
@@ -322,8 +322,8 @@ impl Page {
                 self.apply_event(name, MemberEvent::Paused);
             }
             FromWorker::Halted(reason) => self.apply_event(name, MemberEvent::Halted(reason)),
-            FromWorker::Failed { reason, again } => {
-                self.apply_event(name, MemberEvent::Failed { reason, again });
+            FromWorker::Failed { reason, retry } => {
+                self.apply_event(name, MemberEvent::Failed { reason, retry });
             }
             FromWorker::Crashed(reason) => self.apply_event(name, MemberEvent::Crashed(reason)),
         }
@@ -333,11 +333,11 @@ impl Page {
     fn apply_event(self, name: &str, event: MemberEvent) {
         let Some(mut lifecycle) = self.lifecycle_untracked(name) else { return };
         let before = lifecycle.clone();
-        let reaction = lifecycle.after(time::now_ms() as u64, event);
+        let reaction = lifecycle.apply(time::now_ms() as u64, event);
         if lifecycle != before {
             self.lifecycles.update(|lifecycles| drop(lifecycles.insert(name.into(), lifecycle)));
         }
-        self.update_work_lock(name, before.at_work());
+        self.update_active_lock(name, before.is_active());
         if before.phase == Phase::Leaving && self.phase(name) != Some(Phase::Leaving) {
             self.wake_leave_waiters(name);
         }
@@ -434,7 +434,7 @@ impl Page {
         let worker_number = self.worker_number_of(name);
         let message = if lifecycle.in_memory() { ToWorker::Pause } else { ToWorker::Stop };
         self.send_to_worker(name, &message);
-        self.apply_event(name, MemberEvent::Asked);
+        self.apply_event(name, MemberEvent::LeaveRequested);
         self.wait_until_left(name).await;
         if self.phase(name) == Some(Phase::Leaving) && self.worker_number_of(name) == worker_number
         {

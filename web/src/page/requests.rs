@@ -194,11 +194,11 @@ impl Page {
         let is_hub_unusable = self.source == Source::UntrustedHub && has_members;
         // While members of this page start, requests wait for them: the hub would answer that there
         // are no members.
-        let is_coming = self
+        let is_starting = self
             .lifecycles
-            .with_untracked(|lifecycles| lifecycles.values().any(Lifecycle::is_coming))
+            .with_untracked(|lifecycles| lifecycles.values().any(Lifecycle::is_starting))
             || self.taking.get_value() > 0 && self.present.with_untracked(LiteMap::is_empty);
-        let is_opening = is_coming && !self.has_route();
+        let is_opening = is_starting && !self.has_route();
         let hub_up = self.link.get_untracked() == Link::Up && !is_hub_unusable && !is_opening;
         let chosen = self.local.with_untracked(|reports| {
             self.lifecycles.with_untracked(|lifecycles| {

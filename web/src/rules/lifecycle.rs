@@ -74,11 +74,11 @@ pub enum MemberEvent {
     /// The Worker was started.
     Started,
     /// The member was asked to leave or to pause.
-    Asked,
+    LeaveRequested,
     /// The member has sent a report.
     Reported,
     /// The member has reported where its data is.
-    Stores(Storage),
+    StorageReported(Storage),
     /// The member has shut down gracefully.
     Left,
     /// The member has paused.
@@ -92,7 +92,7 @@ pub enum MemberEvent {
         /// The reason, as text.
         reason: String,
         /// Whether another attempt may help.
-        again: bool,
+        retry: bool,
     },
     /// The Worker has crashed.
     Crashed(String),
@@ -129,12 +129,12 @@ impl Lifecycle {
     }
 
     /// Whether the member runs, or will run again automatically. Its data is then in use.
-    pub fn at_work(&self) -> bool {
+    pub fn is_active(&self) -> bool {
         self.runs() || matches!(self.phase, Phase::Crashed { .. })
     }
 
     /// Whether the member is starting.
-    pub fn is_coming(&self) -> bool {
+    pub fn is_starting(&self) -> bool {
         matches!(self.phase, Phase::Held | Phase::Starting)
     }
 
@@ -168,20 +168,20 @@ impl Lifecycle {
     }
 
     /// Applies an event at a time in milliseconds. Returns the reaction of the page.
-    pub fn after(&mut self, now: u64, event: MemberEvent) -> Reaction {
+    pub fn apply(&mut self, now: u64, event: MemberEvent) -> Reaction {
         match event {
             MemberEvent::Started => {
                 self.runs_since = None;
                 self.set(Phase::Starting)
             }
-            MemberEvent::Asked => self.set(Phase::Leaving),
+            MemberEvent::LeaveRequested => self.set(Phase::Leaving),
             MemberEvent::Resumed => self.set(Phase::Running),
             MemberEvent::Reported if self.phase == Phase::Starting => {
                 self.runs_since = Some(now);
                 self.set(Phase::Running)
             }
             MemberEvent::Reported => Reaction::None,
-            MemberEvent::Stores(storage) => {
+            MemberEvent::StorageReported(storage) => {
                 self.storage = Some(storage);
                 Reaction::None
             }
@@ -191,8 +191,8 @@ impl Lifecycle {
             MemberEvent::Killed => Reaction::None,
             MemberEvent::Paused => self.set(Phase::Paused),
             MemberEvent::Halted(reason) => self.end(Phase::Halted(reason)),
-            MemberEvent::Failed { reason, again: false } => self.end(Phase::Failed(reason)),
-            MemberEvent::Failed { reason, again: true } | MemberEvent::Crashed(reason) => {
+            MemberEvent::Failed { reason, retry: false } => self.end(Phase::Failed(reason)),
+            MemberEvent::Failed { reason, retry: true } | MemberEvent::Crashed(reason) => {
                 self.crashed(now, reason)
             }
         }
@@ -232,9 +232,9 @@ mod tests {
 
     fn running() -> Lifecycle {
         let mut lifecycle = Lifecycle::default();
-        lifecycle.after(0, MemberEvent::Started);
-        lifecycle.after(0, MemberEvent::Stores(Storage::Files));
-        lifecycle.after(0, MemberEvent::Reported);
+        lifecycle.apply(0, MemberEvent::Started);
+        lifecycle.apply(0, MemberEvent::StorageReported(Storage::Files));
+        lifecycle.apply(0, MemberEvent::Reported);
         assert_eq!(lifecycle.phase, Phase::Running);
         lifecycle
     }
@@ -243,22 +243,22 @@ mod tests {
     fn a_crashed_member_restarts_after_growing_pauses() {
         let mut lifecycle = running();
         let crash = || MemberEvent::Crashed("trap".into());
-        assert_eq!(lifecycle.after(1, crash()), Reaction::StartAfter(250));
-        lifecycle.after(251, MemberEvent::Started);
-        assert_eq!(lifecycle.after(252, crash()), Reaction::StartAfter(500), "before any report");
-        lifecycle.after(752, MemberEvent::Started);
-        lifecycle.after(800, MemberEvent::Reported);
+        assert_eq!(lifecycle.apply(1, crash()), Reaction::StartAfter(250));
+        lifecycle.apply(251, MemberEvent::Started);
+        assert_eq!(lifecycle.apply(252, crash()), Reaction::StartAfter(500), "before any report");
+        lifecycle.apply(752, MemberEvent::Started);
+        lifecycle.apply(800, MemberEvent::Reported);
         assert_eq!(
-            lifecycle.after(801, crash()),
+            lifecycle.apply(801, crash()),
             Reaction::StartAfter(1000),
             "soon after a report"
         );
-        lifecycle.after(1801, MemberEvent::Started);
-        lifecycle.after(2000, MemberEvent::Reported);
-        assert_eq!(lifecycle.after(1999 + STABLE_AFTER_MS, crash()), Reaction::StartAfter(2000));
-        lifecycle.after(4000 + STABLE_AFTER_MS, MemberEvent::Started);
+        lifecycle.apply(1801, MemberEvent::Started);
+        lifecycle.apply(2000, MemberEvent::Reported);
+        assert_eq!(lifecycle.apply(1999 + STABLE_AFTER_MS, crash()), Reaction::StartAfter(2000));
+        lifecycle.apply(4000 + STABLE_AFTER_MS, MemberEvent::Started);
         assert_eq!(
-            lifecycle.after(9 * STABLE_AFTER_MS, crash()),
+            lifecycle.apply(9 * STABLE_AFTER_MS, crash()),
             Reaction::StartAfter(4000),
             "it never ran"
         );
@@ -268,39 +268,39 @@ mod tests {
     fn a_successful_run_resets_the_pauses() {
         let mut lifecycle = running();
         for now in [1, 2, 3] {
-            lifecycle.after(now, MemberEvent::Crashed("trap".into()));
-            lifecycle.after(now, MemberEvent::Started);
+            lifecycle.apply(now, MemberEvent::Crashed("trap".into()));
+            lifecycle.apply(now, MemberEvent::Started);
         }
-        lifecycle.after(100, MemberEvent::Reported);
-        lifecycle.after(20_000, MemberEvent::Reported);
+        lifecycle.apply(100, MemberEvent::Reported);
+        lifecycle.apply(20_000, MemberEvent::Reported);
         let crash = MemberEvent::Crashed("trap".into());
-        assert_eq!(lifecycle.after(100 + STABLE_AFTER_MS, crash), Reaction::StartAfter(250));
+        assert_eq!(lifecycle.apply(100 + STABLE_AFTER_MS, crash), Reaction::StartAfter(250));
     }
 
     #[test]
     fn a_halted_or_refused_start_is_final() {
         let mut lifecycle = running();
-        assert_eq!(lifecycle.after(0, MemberEvent::Halted("sync failed".into())), Reaction::End);
+        assert_eq!(lifecycle.apply(0, MemberEvent::Halted("sync failed".into())), Reaction::End);
         assert!(lifecycle.can_restart() && !lifecycle.can_stop());
         let mut lifecycle = running();
-        let failed = MemberEvent::Failed { reason: "log is damaged".into(), again: false };
-        assert_eq!(lifecycle.after(0, failed), Reaction::End);
+        let failed = MemberEvent::Failed { reason: "log is damaged".into(), retry: false };
+        assert_eq!(lifecycle.apply(0, failed), Reaction::End);
         assert_eq!(lifecycle.phase, Phase::Failed("log is damaged".into()));
     }
 
     #[test]
     fn a_start_that_may_succeed_later_is_repeated() {
         let mut lifecycle = Lifecycle::default();
-        lifecycle.after(0, MemberEvent::Started);
-        let failed = MemberEvent::Failed { reason: "file is taken".into(), again: true };
-        assert_eq!(lifecycle.after(0, failed), Reaction::StartAfter(250));
+        lifecycle.apply(0, MemberEvent::Started);
+        let failed = MemberEvent::Failed { reason: "file is taken".into(), retry: true };
+        assert_eq!(lifecycle.apply(0, failed), Reaction::StartAfter(250));
     }
 
     #[test]
     fn data_in_memory_is_lost_with_its_worker() {
         let mut lifecycle = running();
-        lifecycle.after(0, MemberEvent::Stores(Storage::Memory("private window".into())));
-        assert_eq!(lifecycle.after(0, MemberEvent::Crashed("trap".into())), Reaction::End);
+        lifecycle.apply(0, MemberEvent::StorageReported(Storage::Memory("private window".into())));
+        assert_eq!(lifecycle.apply(0, MemberEvent::Crashed("trap".into())), Reaction::End);
         assert_eq!(lifecycle.phase, Phase::Lost);
         assert!(!lifecycle.can_restart() && !lifecycle.can_stop());
     }
@@ -309,8 +309,8 @@ mod tests {
     fn a_member_that_leaves_is_stopped_even_if_its_worker_ends_first() {
         for last in [MemberEvent::Left, MemberEvent::Crashed("ended".into())] {
             let mut lifecycle = running();
-            lifecycle.after(0, MemberEvent::Asked);
-            assert_eq!(lifecycle.after(0, last), Reaction::End);
+            lifecycle.apply(0, MemberEvent::LeaveRequested);
+            assert_eq!(lifecycle.apply(0, last), Reaction::End);
             assert_eq!(lifecycle.phase, Phase::Stopped);
         }
     }
@@ -318,11 +318,11 @@ mod tests {
     #[test]
     fn a_killed_member_stays_down_and_one_in_memory_cannot_be_killed() {
         let mut lifecycle = running();
-        assert_eq!(lifecycle.after(0, MemberEvent::Killed), Reaction::End);
-        assert!(lifecycle.can_restart() && !lifecycle.at_work());
+        assert_eq!(lifecycle.apply(0, MemberEvent::Killed), Reaction::End);
+        assert!(lifecycle.can_restart() && !lifecycle.is_active());
         let mut lifecycle = running();
-        lifecycle.after(0, MemberEvent::Stores(Storage::Memory("refused".into())));
-        assert_eq!(lifecycle.after(0, MemberEvent::Killed), Reaction::None);
+        lifecycle.apply(0, MemberEvent::StorageReported(Storage::Memory("refused".into())));
+        assert_eq!(lifecycle.apply(0, MemberEvent::Killed), Reaction::None);
         assert_eq!(lifecycle.phase, Phase::Running);
         assert!(lifecycle.can_crash(), "within its Worker");
     }
@@ -330,33 +330,35 @@ mod tests {
     #[test]
     fn a_member_in_memory_pauses_without_ending_its_worker() {
         let mut lifecycle = running();
-        lifecycle.after(0, MemberEvent::Stores(Storage::Memory("refused".into())));
-        lifecycle.after(0, MemberEvent::Asked);
-        assert_eq!(lifecycle.after(0, MemberEvent::Paused), Reaction::None);
+        lifecycle.apply(0, MemberEvent::StorageReported(Storage::Memory("refused".into())));
+        lifecycle.apply(0, MemberEvent::LeaveRequested);
+        assert_eq!(lifecycle.apply(0, MemberEvent::Paused), Reaction::None);
         assert!(lifecycle.can_restart());
-        assert_eq!(lifecycle.after(0, MemberEvent::Resumed), Reaction::None);
+        assert_eq!(lifecycle.apply(0, MemberEvent::Resumed), Reaction::None);
         assert_eq!(lifecycle.phase, Phase::Running);
     }
 
     #[test]
     fn a_member_is_active_until_it_stops_for_good() {
         let mut lifecycle = Lifecycle::default();
-        assert!(!lifecycle.at_work(), "held");
+        assert!(!lifecycle.is_active(), "held");
         let crash = MemberEvent::Crashed("trap".into());
-        for event in [MemberEvent::Started, crash, MemberEvent::Started, MemberEvent::Asked] {
-            lifecycle.after(0, event);
-            assert!(lifecycle.at_work(), "{lifecycle:?}");
+        for event in
+            [MemberEvent::Started, crash, MemberEvent::Started, MemberEvent::LeaveRequested]
+        {
+            lifecycle.apply(0, event);
+            assert!(lifecycle.is_active(), "{lifecycle:?}");
         }
-        lifecycle.after(0, MemberEvent::Left);
-        assert!(!lifecycle.at_work());
+        lifecycle.apply(0, MemberEvent::Left);
+        assert!(!lifecycle.is_active());
     }
 
     #[test]
     fn a_late_report_does_not_restart_a_stopped_member() {
         let mut lifecycle = running();
-        lifecycle.after(0, MemberEvent::Asked);
-        lifecycle.after(0, MemberEvent::Left);
-        lifecycle.after(0, MemberEvent::Reported);
+        lifecycle.apply(0, MemberEvent::LeaveRequested);
+        lifecycle.apply(0, MemberEvent::Left);
+        lifecycle.apply(0, MemberEvent::Reported);
         assert_eq!(lifecycle.phase, Phase::Stopped);
     }
 }

@@ -142,8 +142,8 @@ pub fn verdict(
 
 /// The reason why no new cluster may take the name now: other tabs of this browser run members
 /// whose data would be lost. The hub cannot check this, because it sees only connected members.
-pub fn rebind_obstacle(at_work: &BTreeSet<String>, own: &BTreeSet<String>) -> Option<String> {
-    let others: Vec<String> = at_work.difference(own).cloned().collect();
+pub fn rebind_obstacle(active: &BTreeSet<String>, own: &BTreeSet<String>) -> Option<String> {
+    let others: Vec<String> = active.difference(own).cloned().collect();
     let (tabs, stop) = match others.len() {
         0 => return None,
         1 => ("in another tab", "Stop it there first, or close that tab."),
@@ -261,7 +261,7 @@ mod tests {
     #[test]
     fn members_in_other_tabs_prevent_a_new_cluster() {
         let names = |names: &[&str]| names.iter().map(|name| String::from(*name)).collect();
-        let why = |at_work: &[&str], own: &[&str]| rebind_obstacle(&names(at_work), &names(own));
+        let why = |active: &[&str], own: &[&str]| rebind_obstacle(&names(active), &names(own));
         assert_eq!(why(&[], &[]), None);
         assert_eq!(why(&["1", "2"], &["1", "2", "3"]), None);
         let one = "A part of this cluster runs elsewhere: member 3, in another tab of this \
