@@ -28,11 +28,11 @@ pub(crate) struct PeerState {
 
 /// A promotion or a demotion. Raft changes one member at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Change {
+pub(crate) enum VoteChange {
     /// The member becomes a voter.
-    Give(RaftId),
+    Promote(RaftId),
     /// The guest becomes a learner, and may be promoted again later.
-    Take(RaftId),
+    Demote(RaftId),
 }
 
 /// The number of guests that may vote besides `others` other voters: one if that number is even,
@@ -49,7 +49,7 @@ pub(crate) fn next_change(
     members: &Members,
     rules: Rules,
     state_of: impl Fn(&ClusterMember) -> PeerState,
-) -> Option<Change> {
+) -> Option<VoteChange> {
     let (guests, others): (Vec<_>, Vec<_>) =
         members.iter().partition(|member| rules.is_guest(member));
     let is_promotable = |member: &&&ClusterMember| {
@@ -62,16 +62,18 @@ pub(crate) fn next_change(
     // The guest loses its vote first, so that the two votes never count at the same time.
     let future_voters = if voters == 0 { 0 } else { voters + usize::from(next.is_some()) };
     if voting.len() > max_voting_guests(future_voters) {
-        return disconnected.or(voting.last()).map(|guest| Change::Take(guest.id));
+        return disconnected.or(voting.last()).map(|guest| VoteChange::Demote(guest.id));
     }
     if let Some(member) = next {
-        return Some(Change::Give(member.id));
+        return Some(VoteChange::Promote(member.id));
     }
     if let Some(guest) = disconnected {
-        return Some(Change::Take(guest.id));
+        return Some(VoteChange::Demote(guest.id));
     }
     let waiting = guests.iter().find(|guest| is_promotable(guest) && state_of(guest).is_connected);
-    waiting.filter(|_| voting.len() < max_voting_guests(voters)).map(|guest| Change::Give(guest.id))
+    waiting
+        .filter(|_| voting.len() < max_voting_guests(voters))
+        .map(|guest| VoteChange::Promote(guest.id))
 }
 
 /// The guest that has to lose its vote before another member is removed, if there is one.
@@ -129,8 +131,8 @@ mod tests {
         };
         while let Some(change) = next_change(members, RULES, state_of) {
             let (id, votes) = match change {
-                Change::Give(id) => (id, true),
-                Change::Take(id) => (id, false),
+                VoteChange::Promote(id) => (id, true),
+                VoteChange::Demote(id) => (id, false),
             };
             let is_permanent = members.get(id).is_some_and(|member| member.is_permanent);
             members.apply_status_change(crate::membership::StatusChange {

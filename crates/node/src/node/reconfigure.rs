@@ -26,7 +26,7 @@ use crate::membership::{Claim, ClusterMember, Members, StatusChange, is_relay_ur
 use crate::phase::Phase;
 use crate::raft_node::RaftNode;
 use crate::request_id::RequestId;
-use crate::voting::{Change, guest_before};
+use crate::voting::{VoteChange, guest_before};
 
 /// The time for which the leader must have been connected to a majority before a member is added or
 /// removed: etcd's `HealthInterval`.
@@ -356,7 +356,7 @@ impl Node {
             }
         }
         if let Some(guest) = guest_before(&self.state.members, self.rules(), id) {
-            self.change_vote(Change::Take(guest));
+            self.change_vote(VoteChange::Demote(guest));
             return Ok(false);
         }
         let others = self.state.members.iter().filter(|member| member.votes && member.id != id);

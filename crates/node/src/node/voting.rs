@@ -10,7 +10,7 @@ use crate::caller::{Caller, Origin};
 use crate::command::Command;
 use crate::membership::{ClusterMember, Rules, StatusChange};
 use crate::raft_node::RaftNode;
-use crate::voting::{Change, PeerState, next_change};
+use crate::voting::{PeerState, VoteChange, next_change};
 
 /// The lag in entries below which a new member is promoted. Writes then wait no longer for it than
 /// for other voters.
@@ -61,16 +61,16 @@ impl Node {
 
     /// Proposes a promotion or a demotion. A leader does not demote itself: it transfers leadership
     /// first.
-    pub(super) fn change_vote(&mut self, change: Change) {
+    pub(super) fn change_vote(&mut self, change: VoteChange) {
         match change {
-            Change::Give(RaftId(id)) => {
+            VoteChange::Promote(RaftId(id)) => {
                 self.propose_change(self.own_command(MemberPromoteRequest { id }.into()));
             }
-            Change::Take(id) if self.me().is_some_and(|(_, me)| me == id) => {
+            VoteChange::Demote(id) if self.me().is_some_and(|(_, me)| me == id) => {
                 let up = self.peers.up();
                 self.raft.as_mut().map(|raft| raft.hand_over(&up));
             }
-            Change::Take(id) => {
+            VoteChange::Demote(id) => {
                 self.propose_status_change(StatusChange { id, votes: false, is_permanent: false });
             }
         }
