@@ -24,5 +24,5 @@ pub(crate) use access::{AuthInfo, LeaseKeys};
 pub use passwords::Hashing;
 pub(crate) use passwords::{Passwords, WithPassword, has_password};
 pub use tokens::SignedTokens;
-pub(crate) use tokens::{Secret, Tokens};
+pub(crate) use tokens::{SecretRng, Tokens};
 pub(crate) use users::Users;

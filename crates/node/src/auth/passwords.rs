@@ -17,7 +17,7 @@ use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
 use blowfish::Blowfish;
 use litemap::LiteMap;
 
-use super::{AuthInfo, Secret};
+use super::{AuthInfo, SecretRng};
 use crate::caller::Caller;
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(&BCRYPT, NO_PAD);
@@ -132,7 +132,7 @@ impl Passwords {
     pub(crate) fn begin(
         &mut self,
         waiting: WithPassword,
-        secret: &mut Secret,
+        secret: &mut SecretRng,
         cost: u32,
     ) -> Result<Hashing> {
         if self.waiting.len() >= limits::PASSWORDS_IN_FLIGHT {

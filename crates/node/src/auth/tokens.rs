@@ -24,12 +24,12 @@ pub trait SignedTokens: Send + Sync {
 
 /// A generator of unpredictable values: tokens, invitation keys and password salts.
 #[derive(Clone)]
-pub(crate) struct Secret {
+pub(crate) struct SecretRng {
     seed: u128,
     count: u64,
 }
 
-impl Secret {
+impl SecretRng {
     /// The host must draw `seed` at random and keep it secret.
     pub(crate) fn new(seed: u128) -> Self {
         Self { seed, count: 0 }
@@ -139,10 +139,10 @@ mod tests {
 
     #[test]
     fn tokens_consist_of_letters_and_differ() {
-        let mut secret = Secret::new(7);
+        let mut secret = SecretRng::new(7);
         let (one, other) = (secret.letters(), secret.letters());
         assert!(one.len() == 16 && one.bytes().all(|byte| byte.is_ascii_alphabetic()), "{one}");
         assert_ne!(one, other);
-        assert_ne!(Secret::new(8).letters(), one);
+        assert_ne!(SecretRng::new(8).letters(), one);
     }
 }

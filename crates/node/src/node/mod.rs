@@ -34,7 +34,7 @@ use wal::Recovered;
 
 use crate::alarms::Alarms;
 use crate::applied_state::AppliedState;
-use crate::auth::{Passwords, Secret, Tokens, Users};
+use crate::auth::{Passwords, SecretRng, Tokens, Users};
 use crate::bootstrap::Bootstrap;
 use crate::caller::{Caller, Origin};
 use crate::clock::Clock;
@@ -75,7 +75,7 @@ pub struct Node {
     phase: Phase,
     clock: Clock,
     seed: Seed,
-    secret: Secret,
+    secret: SecretRng,
     peers: Peers,
     bootstrap: Bootstrap,
     /// `None` before [`Phase::Running`].
@@ -173,7 +173,7 @@ impl Node {
         };
         let mut outbox = Outbox::new(recovered.next);
         outbox.record_identity(records, OnDurable::Start);
-        let secret = Secret::new(config.logins.secret);
+        let secret = SecretRng::new(config.logins.secret);
         Ok(Self {
             config,
             identity,
