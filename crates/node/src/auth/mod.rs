@@ -22,7 +22,7 @@ mod users;
 
 pub(crate) use access::{AuthInfo, LeaseKeys};
 pub use passwords::Hashing;
-pub(crate) use passwords::{Passwords, WithPassword, has_password};
+pub(crate) use passwords::{PasswordRequest, Passwords, has_password};
 pub use tokens::SignedTokens;
 pub(crate) use tokens::{SecretRng, Tokens};
 pub(crate) use users::Users;

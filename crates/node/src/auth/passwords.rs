@@ -109,7 +109,7 @@ fn parse_hash(hash: &str) -> Option<(u32, [u8; SALT_BYTES])> {
 }
 
 /// A request whose password is to be replaced by its hash.
-pub(crate) struct WithPassword {
+pub(crate) struct PasswordRequest {
     pub(crate) caller: Caller,
     pub(crate) request: Request,
     pub(crate) who: AuthInfo,
@@ -119,7 +119,7 @@ pub(crate) struct WithPassword {
 #[derive(Default)]
 pub(crate) struct Passwords {
     last_id: u64,
-    waiting: LiteMap<u64, WithPassword>,
+    waiting: LiteMap<u64, PasswordRequest>,
 }
 
 impl Passwords {
@@ -131,7 +131,7 @@ impl Passwords {
     /// stored hash.
     pub(crate) fn begin(
         &mut self,
-        waiting: WithPassword,
+        waiting: PasswordRequest,
         secret: &mut SecretRng,
         cost: u32,
     ) -> Result<Hashing> {
@@ -159,7 +159,7 @@ impl Passwords {
     }
 
     /// Finishes a hashing. Returns its request, with an error if the password of a login is wrong.
-    pub(crate) fn end(&mut self, hashing: &Hashing) -> Option<(WithPassword, Result<()>)> {
+    pub(crate) fn end(&mut self, hashing: &Hashing) -> Option<(PasswordRequest, Result<()>)> {
         let mut waiting = self.waiting.remove(&hashing.id)?;
         let hash = hashing.encode();
         let mut result = Ok(());

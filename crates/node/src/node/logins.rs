@@ -6,7 +6,7 @@ use api::watch::WatchCreateRequest;
 use api::{Bytes, Error, Result};
 
 use super::{Node, State};
-use crate::auth::{AuthInfo, Hashing, WithPassword};
+use crate::auth::{AuthInfo, Hashing, PasswordRequest};
 use crate::caller::{Caller, Origin};
 use crate::config::Logins;
 use crate::io::Output;
@@ -122,7 +122,7 @@ impl Node {
             login.hashed_password.clone_from(&user.password);
         }
         let (waiting, cost) =
-            (WithPassword { caller, request, who }, self.config.logins.bcrypt_cost);
+            (PasswordRequest { caller, request, who }, self.config.logins.bcrypt_cost);
         let hashing = self.passwords.begin(waiting, &mut self.secret, cost)?;
         self.outbox.push(Output::Hash(hashing));
         Ok(())
@@ -131,7 +131,7 @@ impl Node {
     /// Proposes a request whose password is now hashed, unless the password of a login is wrong.
     pub(super) fn hashed(&mut self, hashing: &Hashing) {
         let Some((waiting, result)) = self.passwords.end(hashing) else { return };
-        let WithPassword { caller, mut request, who } = waiting;
+        let PasswordRequest { caller, mut request, who } = waiting;
         if let Request::Authenticate(login) = &mut request {
             login.simple_token = self.secret.letters();
         }
