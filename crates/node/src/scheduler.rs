@@ -16,7 +16,7 @@ use crate::slot;
 
 /// The kind of a job, without its data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum JobKind {
     Flush,
     Purge,
     Begin(Source),
@@ -49,7 +49,7 @@ const COPY_RETRY_MS: u64 = 60_000;
 
 /// The state of the store's files, and of the job that changes them.
 pub(crate) struct StoreScheduler {
-    pub(crate) under_way: Option<Kind>,
+    pub(crate) under_way: Option<JobKind>,
     /// The current generation, or 0 before there is a file.
     pub(crate) generation: u64,
     /// The current generation and the beginning of the log, as last recorded in the log.
@@ -119,9 +119,9 @@ impl StoreScheduler {
         base: &SharedBase,
         min_bytes: u64,
         now: u64,
-    ) -> Option<(Kind, Job)> {
+    ) -> Option<(JobKind, Job)> {
         if let Next::Filling(Source::Here) = self.next {
-            return Some((Kind::Copy, Job::Copy));
+            return Some((JobKind::Copy, Job::Copy));
         }
         let size = base.size();
         let mostly_free =
@@ -132,14 +132,14 @@ impl StoreScheduler {
         let wanted = self.requested_generation > self.generation;
         (self.next == Next::None && (due || wanted)).then(|| {
             let (generation, from) = (self.next_generation(), Source::Here);
-            (Kind::Begin(from), Job::Begin { generation, from })
+            (JobKind::Begin(from), Job::Begin { generation, from })
         })
     }
 
     /// Requests a copy of the store's file for a caller. Returns the generation for which the
     /// caller waits. A copy that has begun already does not count: it may lack later compactions.
     pub(crate) fn want_copy(&mut self) -> u64 {
-        let begun = self.next != Next::None || matches!(self.under_way, Some(Kind::Begin(_)));
+        let begun = self.next != Next::None || matches!(self.under_way, Some(JobKind::Begin(_)));
         let generation = self.next_generation() + u64::from(begun);
         self.requested_generation = self.requested_generation.max(generation);
         generation

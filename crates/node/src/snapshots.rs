@@ -39,7 +39,7 @@ use prost::Message as _;
 use raft::eraftpb::Message;
 
 use crate::applied_state::AppliedState;
-use crate::scheduler::{Kind, Next};
+use crate::scheduler::{JobKind, Next};
 
 /// The delay before an offer is retried, and the minimum delay before a request is retried.
 const RETRY_MS: u64 = 1000;
@@ -317,23 +317,23 @@ impl Snapshots {
     }
 
     /// The next job for the snapshot. `filling` is the state of the next generation.
-    pub(crate) fn job(&mut self, filling: Next, generation: u64) -> Option<(Kind, Job)> {
+    pub(crate) fn job(&mut self, filling: Next, generation: u64) -> Option<(JobKind, Job)> {
         let Some(incoming) = &mut self.incoming else {
             // The generation of an abandoned snapshot has to be removed.
-            return (filling == FILLING_FROM_PEER).then_some((Kind::Abandon, Job::Abandon));
+            return (filling == FILLING_FROM_PEER).then_some((JobKind::Abandon, Job::Abandon));
         };
         match (&incoming.stage, filling) {
             (Stage::Pending, Next::None) => {
                 let from = Source::Peer;
-                Some((Kind::Begin(from), Job::Begin { generation, from }))
+                Some((JobKind::Begin(from), Job::Begin { generation, from }))
             }
             // The next generation has an old copy or another snapshot, and has to be removed.
-            (Stage::Pending, _) => Some((Kind::Abandon, Job::Abandon)),
+            (Stage::Pending, _) => Some((JobKind::Abandon, Job::Abandon)),
             (Stage::Filling, _) => match incoming.pieces.pop_front() {
-                Some(piece) => Some((Kind::Fill, Job::Fill(piece))),
+                Some(piece) => Some((JobKind::Fill, Job::Fill(piece))),
                 None if incoming.next.is_none() => {
                     let summary = incoming.summary.clone();
-                    Some((Kind::Finish(Source::Peer), Job::Finish { summary }))
+                    Some((JobKind::Finish(Source::Peer), Job::Finish { summary }))
                 }
                 None => None,
             },

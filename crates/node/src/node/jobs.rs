@@ -28,7 +28,7 @@ use crate::identity::Stored;
 use crate::io::Output;
 use crate::log::LogPosition;
 use crate::raft_node::RaftNode;
-use crate::scheduler::{Kind, Next, RETRY_MS};
+use crate::scheduler::{JobKind, Next, RETRY_MS};
 
 impl Node {
     /// Gives the host a job, if there is one and none is in progress.
@@ -42,15 +42,15 @@ impl Node {
         self.outbox.push(Output::Job(job));
     }
 
-    fn choose_job(&mut self) -> Option<(Kind, Job)> {
+    fn choose_job(&mut self) -> Option<(JobKind, Job)> {
         match self.scheduler.next {
             Next::Named { batch } if batch <= self.outbox.durable() => {
-                return Some((Kind::Switch, Job::Switch));
+                return Some((JobKind::Switch, Job::Switch));
             }
             // A flush writes to the old generation, so the new one would lack its changes.
             Next::Named { .. } => return None,
             Next::Copied => {
-                return Some((Kind::Finish(Source::Here), Job::Finish { summary: None }));
+                return Some((JobKind::Finish(Source::Here), Job::Finish { summary: None }));
             }
             Next::Filling(_) | Next::None => {}
         }
@@ -63,11 +63,11 @@ impl Node {
         )
     }
 
-    fn flush_job(&mut self) -> Option<(Kind, Job)> {
+    fn flush_job(&mut self) -> Option<(JobKind, Job)> {
         if self.scheduler.again.is_some() {
             let due = self.clock.now >= self.scheduler.space_retry_at;
             let job = self.scheduler.again.take_if(|_| due)?;
-            return Some((Kind::Flush, job));
+            return Some((JobKind::Flush, job));
         }
         if !self.is_flush_due() {
             return None;
@@ -82,7 +82,7 @@ impl Node {
         let applied_state = AppliedState { applied, alarms, users, level, members, followed };
         let applied_state = applied_state.encode_to_vec();
         let layer = self.state.store.freeze(Bytes::from(applied_state))?;
-        Some((Kind::Flush, Job::Flush { generation: self.scheduler.own_generation(), layer }))
+        Some((JobKind::Flush, Job::Flush { generation: self.scheduler.own_generation(), layer }))
     }
 
     fn is_flush_due(&self) -> bool {
@@ -98,7 +98,7 @@ impl Node {
             || self.raft.as_ref().is_some_and(RaftNode::lacks_admission)
     }
 
-    fn purge_job(&self) -> Option<(Kind, Job)> {
+    fn purge_job(&self) -> Option<(JobKind, Job)> {
         let idle =
             self.scheduler.next == Next::None && self.clock.now >= self.scheduler.space_retry_at;
         // A purge makes followers that receive a snapshot start over. That is worth it only if an
@@ -110,7 +110,7 @@ impl Node {
         let base = self.state.store.base().filter(|_| due)?;
         let awaits_archive =
             base.summary().next_purge() > self.scheduler.archived && !self.is_short_of_space();
-        (base.summary().wants_purge() && !awaits_archive).then_some((Kind::Purge, Job::Purge))
+        (base.summary().wants_purge() && !awaits_archive).then_some((JobKind::Purge, Job::Purge))
     }
 
     /// Whether the disk or the quota is nearly full, so that purges must not wait for the archive.
@@ -125,30 +125,30 @@ impl Node {
     pub(super) fn done(&mut self, done: Done) {
         let Some(kind) = self.scheduler.under_way.take() else { return };
         match (kind, done) {
-            (Kind::Flush, Done::Base(base)) => self.flushed(base),
-            (Kind::Purge, Done::Base(base)) => {
+            (JobKind::Flush, Done::Base(base)) => self.flushed(base),
+            (JobKind::Purge, Done::Base(base)) => {
                 self.scheduler.purges += 1;
                 self.use_base(base);
             }
-            (Kind::Begin(from), Done::Ready) => {
+            (JobKind::Begin(from), Done::Ready) => {
                 self.scheduler.next = Next::Filling(from);
                 self.snapshot_begun();
             }
-            (Kind::Fill, Done::Ready) => {}
-            (Kind::Copy, Done::Copied { all: true }) => self.scheduler.next = Next::Copied,
-            (Kind::Copy, Done::Copied { all: false }) => {}
-            (Kind::Finish(Source::Here), Done::Finished(base)) => {
+            (JobKind::Fill, Done::Ready) => {}
+            (JobKind::Copy, Done::Copied { all: true }) => self.scheduler.next = Next::Copied,
+            (JobKind::Copy, Done::Copied { all: false }) => {}
+            (JobKind::Finish(Source::Here), Done::Finished(base)) => {
                 self.scheduler.copied_bytes = base.size();
                 self.use_base(base);
                 let record = self.scheduler.name_next(self.outbox.batch());
                 self.outbox.record_raft(vec![record]);
             }
-            (Kind::Finish(Source::Peer), Done::Finished(base)) => self.snapshot_arrived(base),
-            (Kind::Switch, Done::Settled) => {
+            (JobKind::Finish(Source::Peer), Done::Finished(base)) => self.snapshot_arrived(base),
+            (JobKind::Switch, Done::Settled) => {
                 self.scheduler.generation = self.scheduler.next_generation();
                 self.scheduler.next = Next::None;
             }
-            (Kind::Abandon, Done::Settled) => self.scheduler.next = Next::None,
+            (JobKind::Abandon, Done::Settled) => self.scheduler.next = Next::None,
             (kind, Done::NoSpace { base, why }) => {
                 if let Some(base) = base {
                     self.state.store.replace_base(base);
@@ -160,7 +160,9 @@ impl Node {
             (kind, Done::Refused(why)) => {
                 self.scheduler.next = Next::None;
                 match kind {
-                    Kind::Finish(Source::Here) => self.scheduler.give_up_copy(self.clock.now, why),
+                    JobKind::Finish(Source::Here) => {
+                        self.scheduler.give_up_copy(self.clock.now, why)
+                    }
                     _ => self.snapshots.drop_incoming(),
                 }
             }
@@ -168,22 +170,22 @@ impl Node {
         }
     }
 
-    fn handle_no_space(&mut self, kind: Kind, reason: String) {
+    fn handle_no_space(&mut self, kind: JobKind, reason: String) {
         self.scheduler.space_retry_at = self.clock.now + RETRY_MS;
         match kind {
             // The changes stay in memory until the flush succeeds.
-            Kind::Flush => {
+            JobKind::Flush => {
                 self.scheduler.again = self.retry_flush_job();
                 self.space.set_store_full(true);
             }
-            Kind::Purge => self.space.set_store_full(true),
-            Kind::Switch | Kind::Abandon => {}
+            JobKind::Purge => self.space.set_store_full(true),
+            JobKind::Switch | JobKind::Abandon => {}
             // A failed copy is harmless: the file just stays large.
-            Kind::Begin(Source::Here) | Kind::Copy | Kind::Finish(Source::Here) => {
+            JobKind::Begin(Source::Here) | JobKind::Copy | JobKind::Finish(Source::Here) => {
                 self.scheduler.next = Next::None;
                 self.scheduler.give_up_copy(self.clock.now, reason);
             }
-            Kind::Begin(Source::Peer) | Kind::Fill | Kind::Finish(Source::Peer) => {
+            JobKind::Begin(Source::Peer) | JobKind::Fill | JobKind::Finish(Source::Peer) => {
                 self.scheduler.next = Next::None;
                 self.snapshots.drop_incoming();
                 self.space.want_alarm();

@@ -15,7 +15,7 @@ use crate::applied_state::AppliedState;
 use crate::committed::Committed;
 use crate::identity::Stored;
 use crate::log::LogPosition;
-use crate::scheduler::{Kind, Next};
+use crate::scheduler::{JobKind, Next};
 use crate::snapshots::{Piece, PieceRequest};
 
 /// The number of pieces that are sent for one request. Two pieces double the number in flight with
@@ -109,7 +109,7 @@ impl Node {
     }
 
     /// The next job for the snapshot that this member receives.
-    pub(super) fn snapshot_job(&mut self) -> Option<(Kind, Job)> {
+    pub(super) fn snapshot_job(&mut self) -> Option<(JobKind, Job)> {
         let generation = self.scheduler.next_generation();
         let job = self.snapshots.job(self.scheduler.next, generation)?;
         let request = self.snapshots.ask_on(self.clock.now);
