@@ -64,7 +64,7 @@ impl Page {
 
     /// The alarms that were read last, with the names of their members.
     pub(super) fn alarms(self) -> Vec<(String, AlarmType)> {
-        let named = |raised: &AlarmMember| (self.called(raised.member_id), raised.alarm());
+        let named = |raised: &AlarmMember| (self.display_name(raised.member_id), raised.alarm());
         self.alarms.with(|alarms| alarms.iter().map(named).collect())
     }
 }

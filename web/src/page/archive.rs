@@ -42,7 +42,7 @@ impl Page {
 
     /// Lets the user pick an archive folder, and reads its state at the revision or time `at` as
     /// the backup for a new cluster. Returns the revision; `None` if the user has cancelled.
-    pub(crate) async fn read_moment(self, at: &str) -> Result<Option<String>, String> {
+    pub(crate) async fn read_archive_at(self, at: &str) -> Result<Option<String>, String> {
         let Ok(found) = folder::call("read", at).await?.dyn_into::<Array>() else {
             return Ok(None);
         };

@@ -254,7 +254,7 @@ impl Branch {
                 self.is_kept.set(false);
                 self.save_record();
             }
-            self.origin.go_to("?");
+            self.origin.navigate("?");
             Ok(String::new())
         });
     }

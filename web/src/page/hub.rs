@@ -156,7 +156,7 @@ impl Page {
         self.link.set(Link::Up);
         self.reroute();
         if self.source.hosts() {
-            self.consider_members();
+            self.reconcile_after_attach();
         }
     }
 
@@ -186,10 +186,10 @@ impl Page {
     }
 
     fn handle_remote_report(self, report: MemberReport) {
-        self.learn_cluster(report.cluster);
+        self.bind_if_free(report.cluster);
         self.remote.update(|reports| drop(reports.insert(report.name.clone(), report)));
         if self.source.hosts() {
-            self.start_latecomer();
+            self.start_absent_member();
         }
     }
 

@@ -84,7 +84,7 @@ impl Page {
     }
 
     /// Revokes an invitation.
-    pub(crate) async fn take_back(self, id: u64) -> Result<(), String> {
+    pub(crate) async fn revoke_invitation(self, id: u64) -> Result<(), String> {
         self.response(MemberRemoveRequest { id }).await.map(drop)
     }
 
@@ -98,7 +98,7 @@ impl Page {
     }
 
     /// Promotes a guest to a voter.
-    pub(crate) async fn give_vote(self, name: &str) -> Result<(), String> {
+    pub(crate) async fn promote(self, name: &str) -> Result<(), String> {
         let Some(id) = self.lookup_raft_id(name).await? else { return Ok(()) };
         self.response(MemberPromoteRequest { id }).await.map(drop)
     }
@@ -127,7 +127,7 @@ impl Page {
         self.terminate_worker(&name);
         storage::remove_member(&self.address().cluster, &name).await?;
         self.invited.update_value(|keys| drop(keys.insert(name.clone(), key)));
-        self.take(name, false).await;
+        self.acquire_member(name, false).await;
         Ok(())
     }
 

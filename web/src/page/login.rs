@@ -16,7 +16,7 @@ const STORAGE_KEY: &str = "kvorum-login";
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Login {
     /// Whether the cluster requires a login.
-    pub(crate) wanted: RwSignal<bool>,
+    pub(crate) required: RwSignal<bool>,
     /// The name of the user who has logged in.
     pub(crate) user: RwSignal<Option<String>>,
     password: StoredValue<Option<String>>,
@@ -28,16 +28,16 @@ impl Page {
     pub(super) fn check_login(self, error: &Error) {
         let login = self.login;
         match error {
-            Error::UserEmpty => login.wanted.set(true),
+            Error::UserEmpty => login.required.set(true),
             Error::InvalidAuthToken => {
                 let user = login.user.get_untracked();
                 match user.zip(login.password.get_value()) {
                     // Only once: if the password is refused, the user has to log in again.
-                    Some((user, password)) if !login.wanted.get_untracked() => {
-                        login.wanted.set(true);
+                    Some((user, password)) if !login.required.get_untracked() => {
+                        login.required.set(true);
                         spawn_local(async move { drop(self.log_in(user, password).await) });
                     }
-                    _ => login.wanted.set(true),
+                    _ => login.required.set(true),
                 }
             }
             _ => {}
@@ -53,7 +53,7 @@ impl Page {
                 self.set_credentials(Some(Credentials::token(answer.token)));
                 self.login.password.set_value(Some(password));
                 self.login.user.set(Some(user));
-                self.login.wanted.set(false);
+                self.login.required.set(false);
                 Ok(())
             }
             Ok(_) => Err("The member gave the answer to another question.".into()),
@@ -62,7 +62,7 @@ impl Page {
     }
 
     /// Opens another page of this server in this tab, and hands the user's token over to it.
-    pub(crate) fn go_to(self, address: &str) {
+    pub(crate) fn navigate(self, address: &str) {
         let login = self.credentials().zip(self.login.user.get_untracked());
         let login = login.map(|(credentials, user)| format!("{} {user}", credentials.token));
         storage::set_session(STORAGE_KEY, login.as_deref());
@@ -71,7 +71,7 @@ impl Page {
     }
 
     /// Takes the token that the previous page has handed over, and removes it from the storage.
-    pub(super) fn take_login(self) {
+    pub(super) fn load_login(self) {
         let login = storage::get_session(STORAGE_KEY).unwrap_or_default();
         if let Some((token, user)) = login.split_once(' ') {
             storage::set_session(STORAGE_KEY, None);

@@ -57,13 +57,13 @@ impl Page {
         // Navigating back to this page must not reclaim a member that has moved to another tab.
         let request_handover = address.member.is_some() && !visit::is_history_navigation();
         for name in address.members() {
-            self.taking.update_value(|taking| *taking += 1);
+            self.pending_locks.update_value(|pending_locks| *pending_locks += 1);
             spawn_local(async move {
-                self.take(name, request_handover).await;
-                self.taking.update_value(|taking| *taking -= 1);
+                self.acquire_member(name, request_handover).await;
+                self.pending_locks.update_value(|pending_locks| *pending_locks -= 1);
                 self.reroute();
                 // The first reports may have arrived while the page waited for the lock.
-                self.start_latecomer();
+                self.start_absent_member();
             });
         }
     }
@@ -76,7 +76,7 @@ impl Page {
             let stored =
                 self.directories.with_untracked(|all| all.keys().cloned().collect::<Vec<_>>());
             for name in stored.into_iter().filter(|name| address.joins(name)) {
-                self.take(name, false).await;
+                self.acquire_member(name, false).await;
             }
         });
     }
@@ -86,7 +86,7 @@ impl Page {
         self.terminate_worker(name);
         self.unbind();
         self.backup.set_value(backup.map(|bytes| Backup { bytes: bytes.into(), token: None }));
-        self.wants_memory.set_value(in_memory);
+        self.force_memory.set_value(in_memory);
         self.add_host(name.into(), None, Lifecycle::default());
         self.start_worker(name);
     }
@@ -94,12 +94,12 @@ impl Page {
     /// The button `Run here`: acquires a member, if its lock is free.
     pub(crate) fn run_here(self, name: &str) {
         let name = name.to_owned();
-        spawn_local(async move { self.take(name, false).await });
+        spawn_local(async move { self.acquire_member(name, false).await });
     }
 
     /// Acquires a member's lock, and starts the member if it may run here. With `request_handover`,
     /// the page that holds the lock is asked to release it.
-    pub(super) async fn take(self, name: String, request_handover: bool) {
+    pub(super) async fn acquire_member(self, name: String, request_handover: bool) {
         if self.hosts.with_value(|hosts| hosts.contains_key(&name)) {
             return;
         }
@@ -109,22 +109,22 @@ impl Page {
         }
         if let Some(lock) = lock.await {
             self.add_host(name, Some(lock), Lifecycle::default());
-            self.consider().await;
+            self.reconcile_members().await;
         }
         self.refresh_locks().await;
     }
 
     /// Starts the members that were waiting for the hub's answer.
-    pub(super) fn consider_members(self) {
+    pub(super) fn reconcile_after_attach(self) {
         spawn_local(async move {
-            self.replace_ended().await;
-            self.consider().await;
+            self.replace_lost_cluster().await;
+            self.reconcile_members().await;
         });
     }
 
     /// Starts or releases the members in [`Phase::Held`]. Also terminates members that were started
     /// before the hub was reached, and turn out to belong to another cluster.
-    pub(super) async fn consider(self) {
+    pub(super) async fn reconcile_members(self) {
         self.list_directories().await;
         if self.source == Source::UntrustedHub && self.key.with_value(String::is_empty) {
             let name = format!("kvorum/{}/key", self.address().cluster);
@@ -164,16 +164,16 @@ impl Page {
 
     /// Starts the member that the URL names, if the reports of other members show that it was
     /// absent when the cluster formed.
-    pub(super) fn start_latecomer(self) {
+    pub(super) fn start_absent_member(self) {
         let Some(name) = self.address().member else { return };
-        let is_busy = self.taking.get_value() > 0 || self.phase(&name).is_some();
+        let is_busy = self.pending_locks.get_value() > 0 || self.phase(&name).is_some();
         if is_busy || self.membership_of(&name) != Membership::Free {
             return;
         }
-        self.taking.update_value(|taking| *taking += 1);
+        self.pending_locks.update_value(|pending_locks| *pending_locks += 1);
         spawn_local(async move {
-            self.take(name, false).await;
-            self.taking.update_value(|taking| *taking -= 1);
+            self.acquire_member(name, false).await;
+            self.pending_locks.update_value(|pending_locks| *pending_locks -= 1);
         });
     }
 
@@ -251,7 +251,7 @@ impl Page {
             backup: self.backup.get_value().filter(|_| !joins),
             archives: self.archives(),
             is_branch: self.source == Source::Branch,
-            in_memory: self.wants_memory.get_value(),
+            in_memory: self.force_memory.get_value(),
         });
         let started = self.hosts.try_update_value(|hosts| {
             let host = hosts.get_mut(name)?;
@@ -294,7 +294,7 @@ impl Page {
         }
         match message {
             FromWorker::Report(report) => {
-                self.learn_cluster(report.cluster);
+                self.bind_if_free(report.cluster);
                 self.local.update(|reports| drop(reports.insert(name.into(), report)));
                 self.apply_event(name, MemberEvent::Reported);
                 self.reroute();
@@ -303,7 +303,7 @@ impl Page {
             FromWorker::Formed(cluster) => {
                 self.chosen_backup.set_value(None);
                 self.backup.set_value(None);
-                self.learn_cluster(Some(cluster));
+                self.bind_if_free(Some(cluster));
                 spawn_local(self.list_directories());
                 if self.archives() {
                     self.send_to_worker(name, &ToWorker::Archive(true));
@@ -311,7 +311,7 @@ impl Page {
             }
             FromWorker::Storage(storage) => {
                 if storage == Storage::Files {
-                    self.stores_here();
+                    self.start_quota_polling();
                 }
                 self.apply_event(name, MemberEvent::StorageReported(storage));
             }
@@ -509,7 +509,7 @@ impl Page {
     }
 
     /// Reacquires the members that the page had before it was hidden, if their locks are free.
-    pub(super) fn take_again(self, before: LiteMap<String, Lifecycle>) {
+    pub(super) fn reacquire_members(self, before: LiteMap<String, Lifecycle>) {
         for (name, lifecycle) in before {
             if lifecycle.in_memory() {
                 continue;
@@ -520,7 +520,7 @@ impl Page {
                 };
                 let held = if lifecycle.can_restart() { lifecycle } else { Lifecycle::default() };
                 self.add_host(name, Some(lock), held);
-                self.consider().await;
+                self.reconcile_members().await;
             });
         }
     }

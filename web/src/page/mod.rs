@@ -21,7 +21,6 @@ mod bulk_undo;
 mod compact;
 mod deleted;
 mod editor;
-mod ended;
 mod experiments;
 mod export;
 mod history;
@@ -33,6 +32,7 @@ mod leases;
 mod lesson_facts;
 mod locks;
 mod login;
+mod lost_cluster;
 mod members;
 mod pages;
 mod progress;
@@ -137,7 +137,7 @@ pub(crate) struct Page {
     /// The name of the folder into which this browser's members archive; empty if there is none.
     pub(crate) folder: RwSignal<String>,
     /// Whether members that start here are to keep their data in memory.
-    wants_memory: StoredValue<bool>,
+    force_memory: StoredValue<bool>,
     /// Incremented whenever the route or the user of requests changes.
     pub(crate) reroutes: RwSignal<u32>,
     /// Whether a member is reachable, judging by the last request.
@@ -147,7 +147,7 @@ pub(crate) struct Page {
     /// The etcdctl command that is equivalent to the user's last action, without `etcdctl`.
     pub(crate) command: RwSignal<String>,
     /// The in-memory cluster of the previous page in this tab, which was lost with that page.
-    ended: StoredValue<Option<ClusterId>>,
+    lost_cluster: StoredValue<Option<ClusterId>>,
     /// The members that the user has frozen, and the faults of links.
     pub(crate) experiments: experiments::Experiments,
     /// The login of the page's user.
@@ -157,7 +157,7 @@ pub(crate) struct Page {
     hub: StoredValue<hub::Hub, LocalStorage>,
     hosts: StoredValue<LiteMap<String, members::Host>, LocalStorage>,
     /// The number of member locks that this page is waiting for.
-    taking: StoredValue<u32>,
+    pending_locks: StoredValue<u32>,
     requests: StoredValue<requests::Requests, LocalStorage>,
     channel: StoredValue<Option<Channel>, LocalStorage>,
     rebinding: StoredValue<Option<rebind::Resolver>, LocalStorage>,
@@ -206,18 +206,18 @@ impl Page {
             alarms: RwSignal::default(),
             status_lines: RwSignal::default(),
             folder: RwSignal::default(),
-            wants_memory: StoredValue::default(),
+            force_memory: StoredValue::default(),
             reroutes: RwSignal::default(),
             is_reachable: RwSignal::default(),
             has_leader: Memo::new(move |_| local.with(knows_leader) || remote.with(knows_leader)),
             command: RwSignal::default(),
-            ended: StoredValue::default(),
+            lost_cluster: StoredValue::default(),
             experiments: experiments::Experiments::default(),
             login: login::Login::default(),
             lesson_facts: lesson_facts::LessonFacts::default(),
             hub: StoredValue::new_local(hub::Hub::default()),
             hosts: StoredValue::new_local(LiteMap::new()),
-            taking: StoredValue::default(),
+            pending_locks: StoredValue::default(),
             requests: StoredValue::new_local(requests::Requests::default()),
             channel: StoredValue::new_local(None),
             rebinding: StoredValue::new_local(None),
@@ -229,11 +229,11 @@ impl Page {
         if source == Source::Branch {
             return page;
         }
-        page.follow_visits();
+        page.handle_page_transitions();
         if source.hosts() {
-            page.remember_ended();
+            page.track_in_memory_cluster();
         }
-        page.take_login();
+        page.load_login();
         page.connect();
         page.watch_alarms();
         if source.hosts() {
@@ -305,7 +305,7 @@ impl Page {
     }
 
     /// The members that this page runs.
-    pub(crate) fn here(self) -> Vec<LocalMember> {
+    pub(crate) fn local_members(self) -> Vec<LocalMember> {
         let names =
             self.lifecycles.with(|lifecycles| lifecycles.keys().cloned().collect::<Vec<_>>());
         let here = |name: String| {
@@ -411,12 +411,12 @@ impl Page {
     }
 
     /// A member's name, or its raft id if the name is not known.
-    fn called(self, raft_id: u64) -> String {
+    fn display_name(self, raft_id: u64) -> String {
         self.name_of(raft_id).unwrap_or_else(|| format!("{raft_id:x}"))
     }
 
     /// Binds the name to a reported cluster, if the name was free.
-    fn learn_cluster(self, cluster: Option<ClusterId>) {
+    fn bind_if_free(self, cluster: Option<ClusterId>) {
         if let (Some(cluster), Binding::Free) = (cluster, self.binding.get_untracked()) {
             self.binding.set(Binding::Bound(cluster));
         }

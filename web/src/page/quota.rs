@@ -13,7 +13,7 @@ const POLL_INTERVAL_MS: u32 = 5000;
 impl Page {
     /// Requests persistent storage, and starts polling the storage estimate. Only the first call
     /// has an effect.
-    pub(super) fn stores_here(self) {
+    pub(super) fn start_quota_polling(self) {
         if self.quota.with_untracked(Option::is_some) {
             return;
         }

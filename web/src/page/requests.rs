@@ -119,7 +119,7 @@ impl Page {
     /// The member that sent a response, its revision, and the latency.
     pub(crate) fn answered(self, response: &Response, millis: f64) -> Answered {
         let header = response.header();
-        Answered { by: self.called(header.member_id), revision: header.revision, millis }
+        Answered { by: self.display_name(header.member_id), revision: header.revision, millis }
     }
 
     /// Watches until [`unwatch`](Self::unwatch). The watch survives reconnects and route changes.
@@ -197,7 +197,7 @@ impl Page {
         let is_starting = self
             .lifecycles
             .with_untracked(|lifecycles| lifecycles.values().any(Lifecycle::is_starting))
-            || self.taking.get_value() > 0 && self.present.with_untracked(LiteMap::is_empty);
+            || self.pending_locks.get_value() > 0 && self.present.with_untracked(LiteMap::is_empty);
         let is_opening = is_starting && !self.has_route();
         let hub_up = self.link.get_untracked() == Link::Up && !is_hub_unusable && !is_opening;
         let chosen = self.local.with_untracked(|reports| {

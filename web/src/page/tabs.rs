@@ -43,7 +43,7 @@ impl Page {
     /// Supports the back/forward cache. The Workers of a cached page are frozen, but would still
     /// hold their locks and files, so the page releases everything on `pagehide`. It also closes
     /// the channel to other tabs, because browsers do not cache a page that a message could wake.
-    pub(super) fn follow_visits(self) {
+    pub(super) fn handle_page_transitions(self) {
         let before: StoredValue<LiteMap<String, Lifecycle>> = StoredValue::new(LiteMap::new());
         let left = window_event_listener_untyped("pagehide", move |_| {
             before.set_value(self.terminate_all_workers());
@@ -61,7 +61,7 @@ impl Page {
                 if self.source.hosts() {
                     self.join_tabs();
                 }
-                self.take_again(before.get_value());
+                self.reacquire_members(before.get_value());
             }
         });
         on_cleanup(move || {

@@ -41,7 +41,7 @@ pub(crate) fn App(address: Result<Address, String>, source: Source) -> impl Into
 fn Cluster(address: Address, source: Source) -> impl IntoView {
     let cluster = address.cluster.clone();
     let page = Page::open(address, source);
-    let title = Memo::new(move |_| title::title(&cluster, &page.here()));
+    let title = Memo::new(move |_| title::title(&cluster, &page.local_members()));
     Effect::new(move |_| title.with(|title| document().set_title(title)));
     provide_context(page);
     let live = Live::open(page);

@@ -78,7 +78,7 @@ pub(super) fn RewindRow() -> impl IntoView {
     let start = move || {
         spawn_local(async move {
             progress.set(Progress::Busy("Reading the archive…".into()));
-            progress.set(match page.read_moment(at.get_untracked().trim()).await {
+            progress.set(match page.read_archive_at(at.get_untracked().trim()).await {
                 Ok(None) => Progress::Idle,
                 Ok(Some(revision)) => {
                     question.ask(Rebind::Restore);

@@ -13,7 +13,7 @@ pub(super) fn BranchRow() -> impl IntoView {
     let open = move |event: web_sys::SubmitEvent| {
         event.prevent_default();
         let (folder, at): (String, String) = (folder.get_untracked(), at.get_untracked());
-        page.go_to(&branch::address(&folder, &at));
+        page.navigate(&branch::address(&folder, &at));
     };
     let times = move || {
         let text = " From the archive it can also copy a time in UTC, or an age such as 10m.";

@@ -47,9 +47,9 @@ pub(super) fn Invite() -> impl IntoView {
             list();
         });
     };
-    let take_back = move |id: u64| {
+    let revoke_invitation = move |id: u64| {
         spawn_local(async move {
-            error.try_set(page.take_back(id).await.err());
+            error.try_set(page.revoke_invitation(id).await.err());
             link.try_set(None);
             list();
         });
@@ -104,7 +104,7 @@ pub(super) fn Invite() -> impl IntoView {
                         <li data-invitation=format!("{:x}", invitation.id)>
                             {text(&invitation)}
                             " "
-                            <button type="button" class="quiet" on:click=move |_| take_back(invitation.id)>
+                            <button type="button" class="quiet" on:click=move |_| revoke_invitation(invitation.id)>
                                 "Take back"
                             </button>
                         </li>

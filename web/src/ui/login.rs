@@ -29,7 +29,7 @@ pub(super) fn LoginForm() -> impl IntoView {
         });
     };
     view! {
-        <Show when=move || login.wanted.get()>
+        <Show when=move || login.required.get()>
             <section class="notice" data-notice="login" aria-labelledby="login-title">
                 <p>
                     <strong id="login-title">"This cluster has users."</strong>

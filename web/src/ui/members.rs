@@ -272,7 +272,7 @@ fn ConfirmButton(
                 let done = match action {
                     ConfirmedAction::Replace => page.replace(name).await,
                     ConfirmedAction::Remove => page.remove_member(&name).await,
-                    ConfirmedAction::Vote => page.give_vote(&name).await,
+                    ConfirmedAction::Vote => page.promote(&name).await,
                 };
                 error.try_set(done.err());
             });

@@ -19,10 +19,10 @@ const RETRY_INTERVAL_MS: u32 = 200;
 impl Page {
     /// Loads the id of the previous page's in-memory cluster, and stores this page's id for the
     /// next one.
-    pub(super) fn remember_ended(self) {
+    pub(super) fn track_in_memory_cluster(self) {
         let name = format!("kvorum/{}/in-memory", self.address().cluster);
-        let ended = storage::get_session(&name).and_then(|id| id.parse().ok());
-        self.ended.set_value(ended.map(ClusterId));
+        let lost = storage::get_session(&name).and_then(|id| id.parse().ok());
+        self.lost_cluster.set_value(lost.map(ClusterId));
         Effect::new(move |_| {
             let is_in_memory = |name: &String| {
                 self.lifecycle(name).is_some_and(|lifecycle| Lifecycle::in_memory(&lifecycle))
@@ -37,10 +37,10 @@ impl Page {
 
     /// Rebinds the name of the lost cluster to a new one, without removing any data. The hub
     /// refuses this while a member of the old cluster runs elsewhere.
-    pub(super) async fn replace_ended(self) {
-        let Some(ended) = self.ended.try_update_value(Option::take).flatten() else { return };
+    pub(super) async fn replace_lost_cluster(self) {
+        let Some(lost) = self.lost_cluster.try_update_value(Option::take).flatten() else { return };
         for _ in 0..ATTEMPTS {
-            let is_bound = self.binding.get_untracked() == Binding::Bound(ended);
+            let is_bound = self.binding.get_untracked() == Binding::Bound(lost);
             if !is_bound || self.rebind(Rebind::Back).await.is_ok() {
                 return;
             }
