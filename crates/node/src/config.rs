@@ -8,7 +8,7 @@ use api::limits::{REQUEST_BYTES_MAX, REQUEST_OVERHEAD_BYTES, RequestLimits};
 use litemap::LiteMap;
 
 use crate::auth::SignedTokens;
-use crate::seed::Seed;
+use crate::rng::Rng;
 
 /// The number of a link to a relay, a peer or a port. The host chooses it, and does not use it
 /// again while the link is open.
@@ -289,9 +289,9 @@ impl Timing {
 
     /// A random delay before a campaign, between `low` and `high` thousandths of the election
     /// timeout. It scales with the timeout, because a long timeout means that votes are slow.
-    pub(crate) fn pause(&self, seed: &mut Seed, low: u64, high: u64) -> u64 {
+    pub(crate) fn pause(&self, rng: &mut Rng, low: u64, high: u64) -> u64 {
         let part = |thousandths: u64| thousandths * self.election_ms / 1000;
-        seed.between(part(low), part(high))
+        rng.between(part(low), part(high))
     }
 
     /// The time that a request may wait: etcd's `ReqTimeout`, 5 s and two election timeouts.

@@ -21,7 +21,7 @@ use litemap::LiteMap;
 
 use crate::cipher::Cipher;
 use crate::config::{LinkId, LinkKind};
-use crate::seed::Seed;
+use crate::rng::Rng;
 use crate::window::Window;
 
 /// The most boots of one member whose frame counters are kept. Usually there is one. With a copied
@@ -179,14 +179,14 @@ pub(crate) struct Peers {
     cipher: Option<Cipher>,
     /// The number of encrypted frames that could not be read since the last readable one.
     decrypt_failures: u32,
-    seed: Seed,
+    rng: Rng,
 }
 
 impl Peers {
     pub(crate) fn new<'a>(
         names: impl Iterator<Item = &'a String>,
         key: Option<u128>,
-        seed: Seed,
+        rng: Rng,
     ) -> Self {
         let peer = || Peer { is_member: true, ..Peer::default() };
         let by_name = names.map(|name| (name.clone(), peer())).collect();
@@ -197,7 +197,7 @@ impl Peers {
             names: LiteMap::new(),
             cipher,
             decrypt_failures: 0,
-            seed,
+            rng,
         }
     }
 
@@ -389,7 +389,7 @@ impl Peers {
 
     /// Begins the handshake with a boot that is reachable by this link. Returns true if it is new.
     pub(crate) fn begin_handshake(&mut self, link: LinkId, identity: MemberIdentity) -> bool {
-        let (challenge, direct) = (self.seed.next(), self.is_direct(link));
+        let (challenge, direct) = (self.rng.next(), self.is_direct(link));
         let Some(peer) = self.by_name.get_mut(&identity.name) else { return false };
         let path = (identity.boot, link);
         if peer.handshakes.get(&path).is_some_and(|known| known.identity == identity) {
@@ -522,7 +522,7 @@ impl Peers {
     /// until the handshake is complete again.
     pub(crate) fn reset_handshake(&mut self, from: RaftId) {
         let Some(name) = self.names.get(&from) else { return };
-        let challenge = self.seed.next();
+        let challenge = self.rng.next();
         let Some(peer) = self.by_name.get_mut(name) else { return };
         let Some(active) = peer.active.take() else { return };
         let handshakes = peer.handshakes.iter_mut().filter(|((boot, _), _)| *boot == active.boot);
@@ -589,7 +589,7 @@ mod tests {
     use super::*;
 
     fn peers_with_handshake(formed: Option<(ClusterId, RaftId)>) -> Peers {
-        let mut peers = Peers::new([&"2".to_string()].into_iter(), None, Seed::new(1));
+        let mut peers = Peers::new([&"2".to_string()].into_iter(), None, Rng::new(1));
         peers.link_up(1, LinkKind::Relay);
         let boot = Boot { counter: 1, nonce: 9 };
         let identity =

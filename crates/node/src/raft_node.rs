@@ -28,7 +28,7 @@ use crate::admission::Admission;
 use crate::config::{StartError, Timing};
 use crate::guard::Guard;
 use crate::log::{LogPosition, RaftLog};
-use crate::seed::mix_all;
+use crate::rng::mix_all;
 use crate::slot;
 use crate::unsynced::Unsynced;
 

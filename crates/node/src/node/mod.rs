@@ -56,8 +56,8 @@ use crate::phase::Phase;
 use crate::proposals::Proposals;
 use crate::raft_node::{RaftNode, RaftStart};
 use crate::read::Reads;
+use crate::rng::{Rng, mix_all};
 use crate::scheduler::StoreScheduler;
-use crate::seed::{Seed, mix_all};
 use crate::sessions::Sessions;
 use crate::snapshots::Snapshots;
 use crate::space::Space;
@@ -74,7 +74,7 @@ pub struct Node {
     identity: Identity,
     phase: Phase,
     clock: Clock,
-    seed: Seed,
+    rng: Rng,
     secret: SecretRng,
     peers: Peers,
     bootstrap: Bootstrap,
@@ -141,12 +141,12 @@ impl Node {
         let applied_state = applied_state.unwrap_or_default();
         let flushed = applied_state.applied;
         let raft_start = raft_start(recovered, flushed.index)?;
-        let mut seed = Seed::new(mix_all(&[config.seed, config.nonce]));
+        let mut rng = Rng::new(mix_all(&[config.seed, config.nonce]));
         let others = config.initial.iter().filter(|name| **name != config.name);
         // Once the cluster has formed, the replicated state has the members.
         let others = others.filter(|_| identity.formation().is_none());
         let key = identity.formation().map_or(config.cluster_key, Formation::cluster_key);
-        let peers = Peers::new(others, key, Seed::new(seed.next()));
+        let peers = Peers::new(others, key, Rng::new(rng.next()));
         let store = base.map_or_else(Store::new, Store::on);
         let level = Level::new(applied_state.level, config.level)?;
         let followed = applied_state.followed.unwrap_or_default();
@@ -179,7 +179,7 @@ impl Node {
             identity,
             phase: Phase::Starting,
             clock: Clock::new(now),
-            seed,
+            rng,
             secret,
             peers,
             bootstrap: Bootstrap::default(),

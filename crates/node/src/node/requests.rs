@@ -313,7 +313,7 @@ impl Node {
         grant.ttl = grant.ttl.max(i64::try_from(min_ttl).unwrap_or(i64::MAX));
         while grant.id == 0 {
             // The ids are positive, as etcd's.
-            grant.id = (self.seed.next() >> 1).cast_signed();
+            grant.id = (self.rng.next() >> 1).cast_signed();
         }
     }
 
