@@ -83,7 +83,7 @@ impl Disarm {
 
     /// Disarms every NOSPACE alarm.
     pub(crate) async fn start(self) {
-        progress::follow(self.progress, "Disarming…", Box::pin(self.run())).await;
+        progress::run(self.progress, "Disarming…", Box::pin(self.run())).await;
     }
 
     async fn run(self) -> Result<String, String> {

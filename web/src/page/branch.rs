@@ -107,7 +107,7 @@ impl Branch {
         initial_text: &'static str,
         work: impl Future<Output = Result<String, String>> + 'static,
     ) {
-        spawn_local(progress::follow(self.progress, initial_text, Box::pin(work)));
+        spawn_local(progress::run(self.progress, initial_text, Box::pin(work)));
     }
 
     async fn copy(self) -> Result<String, String> {

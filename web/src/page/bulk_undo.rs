@@ -83,7 +83,7 @@ impl BulkUndo {
             self.change.set(None);
             Ok(describe_counts(count))
         };
-        spawn_local(progress::follow(self.progress, "Reading what was there…", Box::pin(action)));
+        spawn_local(progress::run(self.progress, "Reading what was there…", Box::pin(action)));
     }
 
     async fn revert(self, change: &BulkChange) -> Result<Counts, Error> {

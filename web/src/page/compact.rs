@@ -23,7 +23,7 @@ impl Compact {
     }
 
     pub(crate) fn start(self) {
-        spawn_local(progress::follow(self.progress, "Compacting…", Box::pin(self.run())));
+        spawn_local(progress::run(self.progress, "Compacting…", Box::pin(self.run())));
     }
 
     async fn run(self) -> Result<String, String> {

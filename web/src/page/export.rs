@@ -32,7 +32,7 @@ impl Export {
 
     /// Reads the keys, and saves them.
     pub(crate) fn start(self) {
-        spawn_local(progress::follow(self.progress, "Reading…", Box::pin(self.run())));
+        spawn_local(progress::run(self.progress, "Reading…", Box::pin(self.run())));
     }
 
     async fn run(self) -> Result<String, String> {

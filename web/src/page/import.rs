@@ -50,11 +50,7 @@ impl Import {
 
     /// Puts the file's keys, if the cluster is new or may be changed.
     pub(crate) fn start(self, file: File) {
-        spawn_local(progress::follow(
-            self.progress,
-            "Looking at the file…",
-            Box::pin(self.run(file)),
-        ));
+        spawn_local(progress::run(self.progress, "Looking at the file…", Box::pin(self.run(file))));
     }
 
     async fn run(self, file: File) -> Result<String, String> {

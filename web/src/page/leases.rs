@@ -38,7 +38,7 @@ pub(crate) struct Leases {
 
 impl Leases {
     /// Reads the leases regularly, as long as they are shown.
-    pub(crate) fn follow(page: Page) -> Self {
+    pub(crate) fn start_polling(page: Page) -> Self {
         let leases = Self {
             page,
             all: RwSignal::default(),

@@ -8,7 +8,7 @@ use leptos::prelude::*;
 use crate::rules::progress::Progress;
 
 /// Runs an action, unless `progress` is busy. `progress` shows `initial_text`, then the result.
-pub(super) async fn follow(
+pub(super) async fn run(
     progress: RwSignal<Progress>,
     initial_text: &str,
     action: Pin<Box<dyn Future<Output = Result<String, String>>>>,

@@ -8,7 +8,7 @@ use crate::rules::bytes;
 
 #[component]
 pub(super) fn LeaseList() -> impl IntoView {
-    let leases = Leases::follow(page());
+    let leases = Leases::start_polling(page());
     let ttl = RwSignal::new(String::from("60"));
     let grant = move |event: web_sys::SubmitEvent| {
         event.prevent_default();
