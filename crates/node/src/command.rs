@@ -17,7 +17,7 @@ pub(crate) struct Command {
     pub(crate) request: Request,
     /// The user of the request, if permissions were checked when it was proposed.
     #[prost(message, optional, tag = "3")]
-    pub(crate) who: Option<AuthInfo>,
+    pub(crate) auth: Option<AuthInfo>,
     /// Binds a data directory to a member; set instead of a request.
     #[prost(message, optional, tag = "5")]
     pub(crate) claim: Option<Claim>,

@@ -193,7 +193,7 @@ impl EtcdCluster {
                 }
                 _ => {}
             }
-            let who = match request {
+            let auth = match request {
                 // etcd checks these requests before they get into its log, and not again.
                 Request::LeaseGrant(_) | Request::Compact(_) | Request::Alarm(_) => {
                     AuthInfo::member()
@@ -203,7 +203,7 @@ impl EtcdCluster {
             };
             // No member has the id 0, so no caller waits for the answer.
             let id = RequestId { raft: RaftId(0), nonce: 0, sequence: index };
-            Command { id, request, who: Some(who), ..Command::default() }.encode_to_vec()
+            Command { id, request, auth: Some(auth), ..Command::default() }.encode_to_vec()
         });
         let entry = Entry { index, term, data: data.into(), ..Entry::default() };
         Record::Append { index, payload: entry.encode_to_vec().into() }

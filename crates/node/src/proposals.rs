@@ -82,7 +82,7 @@ impl Proposals {
         &mut self,
         me: (RaftId, u64),
         caller: Caller,
-        (request, who): (Request, AuthInfo),
+        (request, auth): (Request, AuthInfo),
         deadline: u64,
     ) -> Result<(), Error> {
         if self.waiting.len() >= limits::PROPOSALS_IN_FLIGHT || self.bytes >= WAITING_BYTES {
@@ -91,8 +91,8 @@ impl Proposals {
         let id = self.next_id(me);
         let needs_space = needs_space(&request);
         let changes_members = request.changes_members();
-        let who = (who != AuthInfo::default()).then_some(who);
-        let command = Command { id, request, who, ..Command::default() }.encode_to_vec();
+        let auth = (auth != AuthInfo::default()).then_some(auth);
+        let command = Command { id, request, auth, ..Command::default() }.encode_to_vec();
         self.bytes += command.len();
         let proposal = Proposal {
             caller,

@@ -33,85 +33,85 @@ impl AuthInfo {
 use PermissionType::{Read, Write};
 
 impl Users {
-    fn must_check(&self, who: &AuthInfo) -> bool {
-        self.is_enabled() && !who.member
+    fn must_check(&self, auth: &AuthInfo) -> bool {
+        self.is_enabled() && !auth.member
     }
 
     /// Refuses a request that the user may not make. [`Self::lease_keys`] checks the keys of
     /// leases.
-    pub(crate) fn check(&self, who: &AuthInfo, request: &Request) -> Result<()> {
-        if !self.must_check(who) {
+    pub(crate) fn check(&self, auth: &AuthInfo, request: &Request) -> Result<()> {
+        if !self.must_check(auth) {
             return Ok(());
         }
         match request {
             Request::Authenticate(_) | Request::AuthStatus(_) => Ok(()),
-            Request::Range(range) => self.check_keys(who, Read, &range.key, &range.range_end),
+            Request::Range(range) => self.check_keys(auth, Read, &range.key, &range.range_end),
             Request::RangePart(part) => {
-                self.check_keys(who, Read, &part.range.key, &part.range.range_end)
+                self.check_keys(auth, Read, &part.range.key, &part.range.range_end)
             }
-            Request::Put(put) => self.check_put(who, put),
-            Request::DeleteRange(delete) => self.check_delete(who, delete),
-            Request::Txn(txn) => self.check_txn(who, txn),
+            Request::Put(put) => self.check_put(auth, put),
+            Request::DeleteRange(delete) => self.check_delete(auth, delete),
+            Request::Txn(txn) => self.check_txn(auth, txn),
             Request::Status(_)
             | Request::MemberList(_)
             | Request::LeaseGrant(_)
             | Request::LeaseRevoke(_)
             | Request::LeaseKeepAlive(_)
             | Request::LeaseTimeToLive(_)
-            | Request::LeaseLeases(_) => self.check_login(who),
-            Request::Alarm(alarm) if alarm.action() == AlarmAction::Get => self.check_login(who),
-            Request::UserGet(get) if get.name == who.user => self.check_login(who),
+            | Request::LeaseLeases(_) => self.check_login(auth),
+            Request::Alarm(alarm) if alarm.action() == AlarmAction::Get => self.check_login(auth),
+            Request::UserGet(get) if get.name == auth.user => self.check_login(auth),
             Request::RoleGet(get)
-                if self.user(&who.user).is_some_and(|user| has_role(user, &get.role)) =>
+                if self.user(&auth.user).is_some_and(|user| has_role(user, &get.role)) =>
             {
                 Ok(())
             }
             // All other requests need the role `root`.
-            _ => self.check_root(who),
+            _ => self.check_root(auth),
         }
     }
 
-    fn check_login(&self, who: &AuthInfo) -> Result<()> {
-        if who.revision == 0 { Err(Error::UserEmpty) } else { Ok(()) }
+    fn check_login(&self, auth: &AuthInfo) -> Result<()> {
+        if auth.revision == 0 { Err(Error::UserEmpty) } else { Ok(()) }
     }
 
-    fn check_root(&self, who: &AuthInfo) -> Result<()> {
-        self.check_login(who)?;
-        match has_role(self.user(&who.user).ok_or(Error::UserNotFound)?, ROOT) {
+    fn check_root(&self, auth: &AuthInfo) -> Result<()> {
+        self.check_login(auth)?;
+        match has_role(self.user(&auth.user).ok_or(Error::UserNotFound)?, ROOT) {
             true => Ok(()),
             false => Err(Error::PermissionDenied),
         }
     }
 
-    fn check_put(&self, who: &AuthInfo, put: &PutRequest) -> Result<()> {
-        self.check_keys(who, Write, &put.key, &Bytes::new())?;
+    fn check_put(&self, auth: &AuthInfo, put: &PutRequest) -> Result<()> {
+        self.check_keys(auth, Write, &put.key, &Bytes::new())?;
         match put.prev_kv {
-            true => self.check_keys(who, Read, &put.key, &Bytes::new()),
+            true => self.check_keys(auth, Read, &put.key, &Bytes::new()),
             false => Ok(()),
         }
     }
 
-    fn check_delete(&self, who: &AuthInfo, delete: &DeleteRangeRequest) -> Result<()> {
-        self.check_keys(who, Write, &delete.key, &delete.range_end)?;
+    fn check_delete(&self, auth: &AuthInfo, delete: &DeleteRangeRequest) -> Result<()> {
+        self.check_keys(auth, Write, &delete.key, &delete.range_end)?;
         match delete.prev_kv {
-            true => self.check_keys(who, Read, &delete.key, &delete.range_end),
+            true => self.check_keys(auth, Read, &delete.key, &delete.range_end),
             false => Ok(()),
         }
     }
 
     /// Checks a transaction with both of its branches. Its conditions need permission to read,
     /// because the branch that is taken reveals something about their keys.
-    fn check_txn(&self, who: &AuthInfo, txn: &TxnRequest) -> Result<()> {
+    fn check_txn(&self, auth: &AuthInfo, txn: &TxnRequest) -> Result<()> {
         // An empty transaction needs a login, too.
-        self.check_login(who)?;
+        self.check_login(auth)?;
         for compare in &txn.compare {
-            self.check_keys(who, Read, &compare.key, &compare.range_end)?;
+            self.check_keys(auth, Read, &compare.key, &compare.range_end)?;
         }
         txn.success.iter().chain(&txn.failure).try_for_each(|op| match op {
-            RequestOp::Range(range) => self.check_keys(who, Read, &range.key, &range.range_end),
-            RequestOp::Put(put) => self.check_put(who, put),
-            RequestOp::DeleteRange(delete) => self.check_delete(who, delete),
-            RequestOp::Txn(txn) => self.check_txn(who, txn),
+            RequestOp::Range(range) => self.check_keys(auth, Read, &range.key, &range.range_end),
+            RequestOp::Put(put) => self.check_put(auth, put),
+            RequestOp::DeleteRange(delete) => self.check_delete(auth, delete),
+            RequestOp::Txn(txn) => self.check_txn(auth, txn),
             RequestOp::Nothing => Ok(()),
         })
     }
@@ -120,19 +120,19 @@ impl Users {
     /// at an older auth revision.
     pub(crate) fn check_keys(
         &self,
-        who: &AuthInfo,
+        auth: &AuthInfo,
         access: PermissionType,
         key: &Bytes,
         range_end: &Bytes,
     ) -> Result<()> {
-        if !self.must_check(who) {
+        if !self.must_check(auth) {
             return Ok(());
         }
-        self.check_login(who)?;
-        if who.revision < self.revision() {
+        self.check_login(auth)?;
+        if auth.revision < self.revision() {
             return Err(Error::AuthOldRevision);
         }
-        let user = self.user(&who.user).ok_or(Error::PermissionDenied)?;
+        let user = self.user(&auth.user).ok_or(Error::PermissionDenied)?;
         match has_role(user, ROOT)
             || covers(self.granted(user, access), &KeyRange::new(key, range_end))
         {
@@ -156,11 +156,11 @@ impl Users {
     /// or revoking a lease affects all of its keys.
     pub(crate) fn lease_keys(
         &self,
-        who: &AuthInfo,
+        auth: &AuthInfo,
         request: &Request,
         store: &Store,
     ) -> Option<LeaseKeys> {
-        if !self.must_check(who) {
+        if !self.must_check(auth) {
             return None;
         }
         let (access, mut leases) = match request {
@@ -173,7 +173,7 @@ impl Users {
             _ => return None,
         };
         leases.retain(|lease| *lease != 0);
-        let user = self.user(&who.user);
+        let user = self.user(&auth.user);
         if leases.is_empty() || user.is_some_and(|user| has_role(user, ROOT)) {
             return None;
         }

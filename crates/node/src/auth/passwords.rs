@@ -112,7 +112,7 @@ fn parse_hash(hash: &str) -> Option<(u32, [u8; SALT_BYTES])> {
 pub(crate) struct PasswordRequest {
     pub(crate) caller: Caller,
     pub(crate) request: Request,
-    pub(crate) who: AuthInfo,
+    pub(crate) auth: AuthInfo,
 }
 
 /// The requests of this member's clients whose passwords are being hashed.

@@ -149,8 +149,8 @@ fn requests_without_a_login_are_refused() {
 fn a_range_without_an_end_is_not_a_single_key() {
     let users = users();
     let check = |end: &'static [u8]| {
-        let (who, end) = (ann(&users), Bytes::from_static(end));
-        users.check_keys(&who, PermissionType::Read, &"a".into(), &end)
+        let (auth, end) = (ann(&users), Bytes::from_static(end));
+        users.check_keys(&auth, PermissionType::Read, &"a".into(), &end)
     };
     assert_eq!((check(b""), check(b"c"), check(b"\0")), (Ok(()), Ok(()), DENIED));
 }
@@ -189,10 +189,10 @@ fn leases_need_permission_for_their_keys() {
 #[test]
 fn a_user_authenticated_at_an_old_revision_is_refused() {
     let mut users = users();
-    let who = ann(&users);
+    let auth = ann(&users);
     let role = AuthRoleAddRequest { name: "another".into() };
     users.apply(&role.into()).expect("an auth request").expect("add the role");
-    assert_eq!(users.check(&who, &put("a").into()), Err(Error::AuthOldRevision));
+    assert_eq!(users.check(&auth, &put("a").into()), Err(Error::AuthOldRevision));
     assert_eq!(users.check(&ann(&users), &put("a").into()), Ok(()));
 }
 

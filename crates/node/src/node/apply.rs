@@ -53,11 +53,11 @@ const LEVEL_OF_MANY_LEASES: u32 = 4;
 const OLD_MAX_LEASES: usize = 250_000;
 
 impl State {
-    fn begin(&mut self, who: &AuthInfo, request: Request) -> Work {
+    fn begin(&mut self, auth: &AuthInfo, request: Request) -> Work {
         let checked = self.alarms.check(&request, self.level.agreed);
         let checked = checked.and_then(|()| self.followed.check(&request));
-        let checked = checked.and_then(|()| self.users.check(who, &request));
-        match (checked, self.users.lease_keys(who, &request, &self.store)) {
+        let checked = checked.and_then(|()| self.users.check(auth, &request));
+        match (checked, self.users.lease_keys(auth, &request, &self.store)) {
             (Err(error), _) => Work::Done(Err(error)),
             (Ok(()), Some(keys)) => Work::Check(keys, request),
             (Ok(()), None) => self.begin_allowed(request),
@@ -213,7 +213,7 @@ impl Node {
 
     /// Begins to apply the command of a committed entry.
     fn begin(&mut self, position: LogPosition, command: Command) -> Applying {
-        let Command { id, request, who, claim, status_change } = command;
+        let Command { id, request, auth, claim, status_change } = command;
         let purges = match &request {
             Request::Compact(compact) if compact.physical => Some(compact.revision),
             _ => None,
@@ -225,7 +225,7 @@ impl Node {
         let work = match &request {
             Request::Authenticate(login) => Work::Done(self.log_in(position.index, login)),
             request if request.changes_members() => {
-                Work::Done(self.change_members(id, &who.unwrap_or_default(), request))
+                Work::Done(self.change_members(id, &auth.unwrap_or_default(), request))
             }
             _ if claim.is_some() || status_change.is_some() => {
                 let claim_result = claim.map_or(Ok(()), |claim| self.claimed(claim));
@@ -234,7 +234,7 @@ impl Node {
                 let done = claim_result.and(status_result).map(|()| Response::Nothing);
                 Work::Done(done.map_err(Error::Damaged))
             }
-            _ => self.state.begin(&who.unwrap_or_default(), request),
+            _ => self.state.begin(&auth.unwrap_or_default(), request),
         };
         Applying { position, id, purges, revokes, work }
     }

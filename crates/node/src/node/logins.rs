@@ -40,7 +40,7 @@ impl Node {
     }
 
     /// Resolves the credentials of a request to a user.
-    pub(super) fn who(
+    pub(super) fn resolve_user(
         &mut self,
         session: u64,
         credentials: Option<&Credentials>,
@@ -81,12 +81,12 @@ impl Node {
         credentials: Option<&Credentials>,
         request: &Request,
     ) -> Result<AuthInfo> {
-        let who = match request {
+        let auth = match request {
             // A client that logs in may send an old token: do not check it.
             Request::Authenticate(_) | Request::AuthStatus(_) => AuthInfo::default(),
-            _ => self.who(session, credentials)?,
+            _ => self.resolve_user(session, credentials)?,
         };
-        self.state.users.check(&who, request).map(|()| who)
+        self.state.users.check(&auth, request).map(|()| auth)
     }
 
     /// Refuses a watch whose keys its user may not read.
@@ -96,11 +96,11 @@ impl Node {
         credentials: Option<&Credentials>,
         watch: &WatchCreateRequest,
     ) -> Result<()> {
-        let who = self.who(session, credentials)?;
+        let auth = self.resolve_user(session, credentials)?;
         // An empty key means the smallest one.
         let smallest = Bytes::from_static(&[0]);
         let key = if watch.key.is_empty() { &smallest } else { &watch.key };
-        self.state.users.check_keys(&who, PermissionType::Read, key, &watch.range_end)
+        self.state.users.check_keys(&auth, PermissionType::Read, key, &watch.range_end)
     }
 
     /// Begins to hash the password of a request. For a login the hash is compared with the stored
@@ -109,7 +109,7 @@ impl Node {
         &mut self,
         caller: Caller,
         mut request: Request,
-        who: AuthInfo,
+        auth: AuthInfo,
     ) -> Result<()> {
         if let Request::Authenticate(login) = &mut request {
             if !self.state.users.is_enabled() {
@@ -122,7 +122,7 @@ impl Node {
             login.hashed_password.clone_from(&user.password);
         }
         let (waiting, cost) =
-            (PasswordRequest { caller, request, who }, self.config.logins.bcrypt_cost);
+            (PasswordRequest { caller, request, auth }, self.config.logins.bcrypt_cost);
         let hashing = self.passwords.begin(waiting, &mut self.secret, cost)?;
         self.outbox.push(Output::Hash(hashing));
         Ok(())
@@ -131,11 +131,11 @@ impl Node {
     /// Proposes a request whose password is now hashed, unless the password of a login is wrong.
     pub(super) fn hashed(&mut self, hashing: &Hashing) {
         let Some((waiting, result)) = self.passwords.end(hashing) else { return };
-        let PasswordRequest { caller, mut request, who } = waiting;
+        let PasswordRequest { caller, mut request, auth } = waiting;
         if let Request::Authenticate(login) = &mut request {
             login.simple_token = self.secret.letters();
         }
-        if let Err(error) = result.and_then(|()| self.write(caller, request, who)) {
+        if let Err(error) = result.and_then(|()| self.write(caller, request, auth)) {
             self.answer(caller, Err(error));
         }
     }

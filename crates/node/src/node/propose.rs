@@ -163,9 +163,9 @@ impl Node {
         }
         while let Some(id) = leases.next_expired(now) {
             let request = Request::LeaseRevoke(LeaseRevokeRequest { id });
-            let who = users.is_enabled().then(AuthInfo::member);
+            let auth = users.is_enabled().then(AuthInfo::member);
             let next_id = proposals.next_id(me);
-            let command = Command { id: next_id, request, who, ..<_>::default() }.encode_to_vec();
+            let command = Command { id: next_id, request, auth, ..<_>::default() }.encode_to_vec();
             if raft.admits(command.len(), false) != Admit::Now || !raft.propose(command, false) {
                 return;
             }

@@ -61,10 +61,10 @@ impl Node {
     pub(super) fn change_members(
         &mut self,
         id: RequestId,
-        who: &AuthInfo,
+        auth: &AuthInfo,
         request: &Request,
     ) -> Result<Response> {
-        self.state.users.check(who, request)?;
+        self.state.users.check(auth, request)?;
         let invitation = invitation_in(request);
         let lease = invitation.map_or(0, |invitation| invitation.lease);
         if lease != 0 && self.state.store.lease(lease).is_none() {
@@ -387,8 +387,8 @@ impl Node {
 
     /// An internal command, which no client has requested.
     pub(super) fn own_command(&self, request: Request) -> Command {
-        let who = self.state.users.is_enabled().then(AuthInfo::member);
-        Command { request, who, ..Command::default() }
+        let auth = self.state.users.is_enabled().then(AuthInfo::member);
+        Command { request, auth, ..Command::default() }
     }
 
     pub(super) fn propose_change(&mut self, command: Command) {

@@ -164,7 +164,7 @@ impl Node {
         let authorized = self.admit(caller.session, credentials.as_ref(), &request);
         let local = authorized.is_ok() && check::is_local(&request);
         match authorized {
-            Ok(who) if !is_read(&request) => return self.serve(caller, request, who),
+            Ok(auth) if !is_read(&request) => return self.serve(caller, request, auth),
             _ => {}
         }
         let deadline = self.clock.now + self.config.timing.request_ms();
@@ -177,7 +177,7 @@ impl Node {
     }
 
     /// Serves an authorized request that needs no read of the store.
-    fn serve(&mut self, caller: Caller, request: Request, who: AuthInfo) -> Result<()> {
+    fn serve(&mut self, caller: Caller, request: Request, auth: AuthInfo) -> Result<()> {
         match &request {
             Request::Status(_) => self.answer(caller, Ok(Response::Status(self.status()))),
             Request::Defragment(_) => self.defragment(caller),
@@ -185,9 +185,9 @@ impl Node {
             Request::Finish(_) | Request::ArchiveRange(_) => {
                 return self.ask_sidecar(caller, request);
             }
-            _ if has_password(&request) => return self.hash_password(caller, request, who),
-            _ if request.is_change() => return self.write(caller, request, who),
-            _ => match self.state.users.lease_keys(&who, &request, &self.state.store) {
+            _ if has_password(&request) => return self.hash_password(caller, request, auth),
+            _ if request.is_change() => return self.write(caller, request, auth),
+            _ => match self.state.users.lease_keys(&auth, &request, &self.state.store) {
                 Some(keys) => {
                     self.state.paged_reads.push_back((caller, PagedRead::Check(keys, request)));
                 }
@@ -268,7 +268,7 @@ impl Node {
         &mut self,
         caller: Caller,
         mut request: Request,
-        who: AuthInfo,
+        auth: AuthInfo,
     ) -> Result<()> {
         match &mut request {
             Request::MemberAdd(MemberAddRequest { invitation: Some(invitation), .. }) => {
@@ -297,7 +297,7 @@ impl Node {
         let Some((_, me)) = self.me() else { return Err(Error::Stopped) };
         let me = (me, self.identity.boot().nonce);
         let deadline = self.clock.now + self.config.timing.request_ms();
-        self.state.proposals.add(me, caller, (request, who), deadline)
+        self.state.proposals.add(me, caller, (request, auth), deadline)
     }
 
     /// Generates the key of an invitation, unless the client has set one.
@@ -352,7 +352,7 @@ impl Node {
                 .map(|()| self.request_watch(session, &create.into())),
             ReadRequest::Call(request) => self
                 .admit(session, credentials, &request)
-                .and_then(|who| self.answer_call(caller, request, who, budget)),
+                .and_then(|auth| self.answer_call(caller, request, auth, budget)),
         };
         if let Err(error) = result {
             self.answer(caller, Err(error));
@@ -363,7 +363,7 @@ impl Node {
         &mut self,
         caller: Caller,
         request: Request,
-        who: AuthInfo,
+        auth: AuthInfo,
         budget: &mut Budget,
     ) -> Result<()> {
         if let Some(Origin::Member(_)) = self.state.sessions.origin(caller.session) {
@@ -371,12 +371,12 @@ impl Node {
             return Ok(());
         }
         if !is_read(&request) {
-            return self.serve(caller, request, who);
+            return self.serve(caller, request, auth);
         }
         if let Request::Authenticate(_) = request {
-            return self.hash_password(caller, request, who);
+            return self.hash_password(caller, request, auth);
         }
-        match self.state.users.lease_keys(&who, &request, &self.state.store) {
+        match self.state.users.lease_keys(&auth, &request, &self.state.store) {
             Some(keys) => self.resume_read(caller, PagedRead::Check(keys, request), budget),
             None => self.read_state(caller, &request, budget),
         }

@@ -140,8 +140,8 @@ impl Node {
         });
         let me = (me, self.identity.boot().nonce);
         // If too many proposals wait already, the alarm is proposed again later.
-        let who = if self.state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
-        let _ = self.state.proposals.add(me, NO_CALLER, (request, who), now + ALARM_RETRY_MS);
+        let auth = if self.state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
+        let _ = self.state.proposals.add(me, NO_CALLER, (request, auth), now + ALARM_RETRY_MS);
     }
 
     /// Updates the leader's admission control: whether the store worker is behind, and how much

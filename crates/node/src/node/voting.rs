@@ -97,8 +97,8 @@ impl Node {
         }
         // Only this member itself waits for the answer.
         let Some(session) = self.state.sessions.number(Origin::Member(me), 0) else { return };
-        let who = if self.state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
+        let auth = if self.state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
         let remove = MemberRemoveRequest { id: me.0 }.into();
-        let _ = self.write(Caller { session, id: u64::MAX }, remove, who);
+        let _ = self.write(Caller { session, id: u64::MAX }, remove, auth);
     }
 }
