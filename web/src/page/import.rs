@@ -12,7 +12,7 @@ use web_sys::File;
 use super::{BulkUndo, Page, progress};
 use crate::browser::{files, time};
 use crate::rules::export::Reader;
-use crate::rules::import::{self, Pair, Waiting};
+use crate::rules::import::{self, Batcher, Pair};
 use crate::rules::progress::Progress;
 use crate::rules::text;
 
@@ -29,7 +29,7 @@ pub(crate) struct Import {
     page: Page,
     pub(crate) progress: RwSignal<Progress>,
     /// Whether to import into a cluster that is not new, overwriting its keys.
-    pub(crate) over: RwSignal<bool>,
+    pub(crate) overwrite: RwSignal<bool>,
     /// The name and size of the file whose import was interrupted. Choosing it again resumes the
     /// import, although the cluster is no longer new.
     unfinished_file: StoredValue<Option<(String, f64)>>,
@@ -42,7 +42,7 @@ impl Import {
         Self {
             page,
             progress: RwSignal::default(),
-            over: RwSignal::default(),
+            overwrite: RwSignal::default(),
             unfinished_file: StoredValue::new(None),
             undo: BulkUndo::new(page),
         }
@@ -56,18 +56,18 @@ impl Import {
     async fn run(self, file: File) -> Result<String, String> {
         let total = self.read(&file, async |_| Ok(())).await?;
         let chosen = Some((file.name(), file.size()));
-        if self.unfinished_file.get_value() != chosen && !self.over.get_untracked() {
+        if self.unfinished_file.get_value() != chosen && !self.overwrite.get_untracked() {
             self.ensure_new_cluster().await?;
         }
         if self.unfinished_file.get_value() != chosen {
             self.undo.remember(None);
         }
         self.unfinished_file.set_value(chosen);
-        let (mut queue, mut done) = (Waiting::default(), 0);
+        let (mut batcher, mut done) = (Batcher::default(), 0);
         let put = async |pairs: Option<Vec<Pair>>| {
             let last = pairs.is_none();
-            queue.push(pairs.unwrap_or_default());
-            while let Some(batch) = queue.next(last) {
+            batcher.push(pairs.unwrap_or_default());
+            while let Some(batch) = batcher.next(last) {
                 self.put(&batch).await.map_err(|why| {
                     format!("{why} {done} of {total} keys are in. Choose the same file to go on.")
                 })?;
@@ -91,7 +91,7 @@ impl Import {
         let (mut reader, mut offset) = (Reader::default(), 0.0);
         while offset < file.size() {
             let piece = files::read(file, offset, offset + PIECE_BYTES).await?;
-            on_pairs(Some(reader.take(&piece)?)).await?;
+            on_pairs(Some(reader.feed(&piece)?)).await?;
             offset += PIECE_BYTES;
         }
         on_pairs(None).await?;
@@ -118,11 +118,11 @@ impl Import {
 
     async fn put(self, pairs: &[Pair]) -> Result<(), String> {
         match self
-            .request_with_retries(&Request::Txn(import::txn(pairs, self.over.get_untracked())))
+            .request_with_retries(&Request::Txn(import::txn(pairs, self.overwrite.get_untracked())))
             .await?
         {
             Response::Txn(answer) => {
-                import::are_in(pairs, &answer)?;
+                import::check_imported(pairs, &answer)?;
                 self.undo.remember_puts(&answer);
                 Ok(())
             }

@@ -115,7 +115,7 @@ pub struct Reader {
 
 impl Reader {
     /// Consumes more bytes of the file. Returns the pairs in the lines that are now complete.
-    pub fn take(&mut self, bytes: &[u8]) -> Result<Vec<(Bytes, Bytes)>, String> {
+    pub fn feed(&mut self, bytes: &[u8]) -> Result<Vec<(Bytes, Bytes)>, String> {
         let mut pairs = Vec::new();
         let mut rest = bytes;
         while let Some(end) = rest.iter().position(|byte| *byte == b'\n') {
@@ -249,7 +249,7 @@ mod tests {
         let mut reader = Reader::default();
         let mut pairs = Vec::new();
         for piece in file.chunks(step) {
-            pairs.extend(reader.take(piece)?);
+            pairs.extend(reader.feed(piece)?);
         }
         assert_eq!(reader.end()?, pairs.len() as u64);
         Ok(pairs)

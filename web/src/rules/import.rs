@@ -21,9 +21,9 @@ pub type Pair = (Bytes, Bytes);
 
 /// Buffers pairs, and splits them into batches that fit into a transaction.
 #[derive(Default)]
-pub struct Waiting(Vec<Pair>);
+pub struct Batcher(Vec<Pair>);
 
-impl Waiting {
+impl Batcher {
     /// Adds pairs.
     pub fn push(&mut self, pairs: Vec<Pair>) {
         self.0.extend(pairs);
@@ -31,7 +31,7 @@ impl Waiting {
 
     /// The pairs of the next transaction. Only full batches are returned, unless `flush` is set.
     pub fn next(&mut self, flush: bool) -> Option<Vec<Pair>> {
-        let count = fitting(self.0.iter().map(|(key, value)| key.len() + value.len()));
+        let count = batch_len(self.0.iter().map(|(key, value)| key.len() + value.len()));
         let full = count == TXN_OPS || count < self.0.len();
         match self.0.is_empty() {
             false if full || flush => Some(self.0.drain(..count.max(1)).collect()),
@@ -42,7 +42,7 @@ impl Waiting {
 
 /// The number of changes that fit into one transaction, from their sizes; 0 if the first one needs
 /// a transaction of its own.
-pub fn fitting(sizes: impl Iterator<Item = usize>) -> usize {
+pub fn batch_len(sizes: impl Iterator<Item = usize>) -> usize {
     let mut sum = 0;
     let fits = |size: &usize| {
         sum += size;
@@ -53,7 +53,7 @@ pub fn fitting(sizes: impl Iterator<Item = usize>) -> usize {
 
 /// A transaction that puts the pairs if none of their keys exists, and otherwise reads the keys.
 /// With `overwrite`, it puts them unconditionally.
-pub fn txn(pairs: &[Pair], over: bool) -> TxnRequest {
+pub fn txn(pairs: &[Pair], overwrite: bool) -> TxnRequest {
     let absent =
         |(key, _): &Pair| Compare::new(key.clone(), CompareResult::Equal, TargetUnion::Version(0));
     let put = |(key, value): &Pair| {
@@ -64,14 +64,14 @@ pub fn txn(pairs: &[Pair], over: bool) -> TxnRequest {
         RequestOp::Range(RangeRequest { key: key.clone(), ..RangeRequest::default() })
     };
     TxnRequest {
-        compare: pairs.iter().filter(|_| !over).map(absent).collect(),
+        compare: pairs.iter().filter(|_| !overwrite).map(absent).collect(),
         success: pairs.iter().map(put).collect(),
         failure: pairs.iter().map(read).collect(),
     }
 }
 
 /// Checks the answer to a [`txn`]: the cluster must now have the pairs. The error is for the user.
-pub fn are_in(pairs: &[Pair], answer: &TxnResponse) -> Result<(), String> {
+pub fn check_imported(pairs: &[Pair], answer: &TxnResponse) -> Result<(), String> {
     if answer.succeeded {
         return Ok(());
     }
@@ -98,18 +98,18 @@ mod tests {
 
     #[test]
     fn transactions_use_the_limits() {
-        let mut waiting = Waiting::default();
-        waiting.push((0..TXN_OPS + 1).map(|n| pair(n, 1)).collect());
-        assert_eq!(waiting.next(false).map(|batch| batch.len()), Some(TXN_OPS));
-        assert_eq!(waiting.next(false), None);
-        assert_eq!(waiting.next(true).map(|batch| batch.len()), Some(1));
-        assert_eq!(waiting.next(true), None);
-        waiting.push((0..3).map(|n| pair(n, BATCH_BYTES / 2)).collect());
-        assert_eq!(waiting.next(false).map(|batch| batch.len()), Some(1));
+        let mut batcher = Batcher::default();
+        batcher.push((0..TXN_OPS + 1).map(|n| pair(n, 1)).collect());
+        assert_eq!(batcher.next(false).map(|batch| batch.len()), Some(TXN_OPS));
+        assert_eq!(batcher.next(false), None);
+        assert_eq!(batcher.next(true).map(|batch| batch.len()), Some(1));
+        assert_eq!(batcher.next(true), None);
+        batcher.push((0..3).map(|n| pair(n, BATCH_BYTES / 2)).collect());
+        assert_eq!(batcher.next(false).map(|batch| batch.len()), Some(1));
         let large = pair(9, 2 * BATCH_BYTES);
-        let mut waiting = Waiting::default();
-        waiting.push(vec![large.clone(), pair(1, 1)]);
-        assert_eq!(waiting.next(false), Some(vec![large]));
+        let mut batcher = Batcher::default();
+        batcher.push(vec![large.clone(), pair(1, 1)]);
+        assert_eq!(batcher.next(false), Some(vec![large]));
     }
 
     #[test]
@@ -126,12 +126,13 @@ mod tests {
                 .collect(),
             ..TxnResponse::default()
         };
-        assert_eq!(are_in(&pairs, &found(&pairs)), Ok(()));
-        let message = are_in(&pairs, &found(&[pair(1, 1), pair(2, 2)])).expect_err("another value");
+        assert_eq!(check_imported(&pairs, &found(&pairs)), Ok(()));
+        let message =
+            check_imported(&pairs, &found(&[pair(1, 1), pair(2, 2)])).expect_err("another value");
         assert!(message.contains("“k2” has another value"), "{message}");
         let mut gone = found(&pairs);
         gone.responses[0] = ResponseOp::Range(RangeResponse::default());
-        let message = are_in(&pairs, &gone).expect_err("a key was deleted");
+        let message = check_imported(&pairs, &gone).expect_err("a key was deleted");
         assert!(message.contains("“k1” was deleted"), "{message}");
     }
 }

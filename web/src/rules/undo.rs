@@ -70,7 +70,7 @@ pub fn txn(steps: &[Step]) -> TxnRequest {
 /// Removes the steps of the next transaction from the list and returns them.
 pub fn next(steps: &mut Vec<Step>) -> Vec<Step> {
     let size = |step: &Step| step.key.len() + step.old.as_ref().map_or(0, |kv| kv.value.len());
-    steps.drain(..import::fitting(steps.iter().map(size)).max(1)).collect()
+    steps.drain(..import::batch_len(steps.iter().map(size)).max(1)).collect()
 }
 
 /// Reads the state of these keys at a revision.

@@ -144,7 +144,7 @@ fn ImportRow() -> impl IntoView {
     let import = Import::new(page);
     let is_new = Memo::new(move |_| page.revision().is_none_or(|revision| revision == 1));
     let has_started = move || import.progress.with(|progress| *progress != Progress::Idle);
-    let imports_here = move || is_new.get() || import.over.get() || has_started();
+    let imports_here = move || is_new.get() || import.overwrite.get() || has_started();
     view! {
         <div class="deed" data-deed="import">
             <p>
@@ -153,7 +153,7 @@ fn ImportRow() -> impl IntoView {
             </p>
             <Show when=move || !is_new.get()>
                 <label class="check">
-                    <input type="checkbox" bind:checked=import.over/>
+                    <input type="checkbox" bind:checked=import.overwrite/>
                     <span>"Into this cluster, over keys of the same names"</span>
                 </label>
             </Show>
