@@ -19,7 +19,7 @@ pub(crate) struct Committed {
     /// The entries, in order.
     pub(crate) entries: VecDeque<Entry>,
     /// The partly applied command that precedes `entries`, if any.
-    pub(crate) under_way: Option<Applying>,
+    pub(crate) in_progress: Option<Applying>,
 }
 
 /// A command that is being applied.
@@ -44,7 +44,7 @@ pub(crate) enum Work {
 
 impl Committed {
     pub(crate) fn is_empty(&self) -> bool {
-        self.entries.is_empty() && self.under_way.is_none()
+        self.entries.is_empty() && self.in_progress.is_none()
     }
 }
 

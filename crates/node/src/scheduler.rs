@@ -49,7 +49,7 @@ const COPY_RETRY_MS: u64 = 60_000;
 
 /// The state of the store's files, and of the job that changes them.
 pub(crate) struct StoreScheduler {
-    pub(crate) under_way: Option<JobKind>,
+    pub(crate) in_progress: Option<JobKind>,
     /// The current generation, or 0 before there is a file.
     pub(crate) generation: u64,
     /// The current generation and the beginning of the log, as last recorded in the log.
@@ -79,7 +79,7 @@ pub(crate) struct StoreScheduler {
 impl StoreScheduler {
     pub(crate) fn new(stored: Option<Stored>) -> Self {
         Self {
-            under_way: None,
+            in_progress: None,
             generation: stored.map_or(0, |stored| stored.generation),
             named: stored,
             next: Next::None,
@@ -139,7 +139,7 @@ impl StoreScheduler {
     /// Requests a copy of the store's file for a caller. Returns the generation for which the
     /// caller waits. A copy that has begun already does not count: it may lack later compactions.
     pub(crate) fn want_copy(&mut self) -> u64 {
-        let begun = self.next != Next::None || matches!(self.under_way, Some(JobKind::Begin(_)));
+        let begun = self.next != Next::None || matches!(self.in_progress, Some(JobKind::Begin(_)));
         let generation = self.next_generation() + u64::from(begun);
         self.requested_generation = self.requested_generation.max(generation);
         generation

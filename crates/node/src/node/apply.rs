@@ -168,9 +168,9 @@ impl Node {
     /// Applies committed entries in order, as far as the budget allows.
     fn apply_committed(&mut self, budget: &mut Budget) -> Result<(), String> {
         while !budget.is_spent() {
-            let under_way = self.state.committed.under_way.take();
-            let resumed = under_way.is_some();
-            let applying = match under_way {
+            let in_progress = self.state.committed.in_progress.take();
+            let resumed = in_progress.is_some();
+            let applying = match in_progress {
                 Some(applying) => applying,
                 None => {
                     let Some(entry) = self.state.committed.entries.pop_front() else { break };
@@ -191,7 +191,7 @@ impl Node {
                 }
             };
             self.advance(applying, budget)?;
-            if resumed && self.state.committed.under_way.is_none() {
+            if resumed && self.state.committed.in_progress.is_none() {
                 // The turn ends after a command that took several turns, because the store can
                 // freeze its changes for a flush only between two commands.
                 budget.exhaust();
@@ -256,7 +256,7 @@ impl Node {
         };
         let Some(result) = result else {
             let applying = Applying { position, id, purges, revokes, work };
-            self.state.committed.under_way = Some(applying);
+            self.state.committed.in_progress = Some(applying);
             return Ok(());
         };
         if let Err(Error::Damaged(damage)) = result {

@@ -34,11 +34,11 @@ impl Node {
     /// Gives the host a job, if there is one and none is in progress.
     pub(super) fn start_job(&mut self) {
         // A member that has not joined its cluster, or was refused, does not change its directory.
-        if self.scheduler.under_way.is_some() || self.raft.is_none() {
+        if self.scheduler.in_progress.is_some() || self.raft.is_none() {
             return;
         }
         let Some((kind, job)) = self.choose_job() else { return };
-        self.scheduler.under_way = Some(kind);
+        self.scheduler.in_progress = Some(kind);
         self.outbox.push(Output::Job(job));
     }
 
@@ -123,7 +123,7 @@ impl Node {
 
     /// Handles the result of a job.
     pub(super) fn done(&mut self, done: Done) {
-        let Some(kind) = self.scheduler.under_way.take() else { return };
+        let Some(kind) = self.scheduler.in_progress.take() else { return };
         match (kind, done) {
             (JobKind::Flush, Done::Base(base)) => self.flushed(base),
             (JobKind::Purge, Done::Base(base)) => {
