@@ -126,13 +126,13 @@ impl BulkUndo {
     ) -> Result<Vec<Step>, Error> {
         kvs.retain(|kv| revisions.contains(&kv.mod_revision));
         let base_revision = revisions.first().map_or(1, |first| first - 1);
-        let (mut steps, mut batch_size) = (Vec::new(), undo::READ_AT_ONCE);
+        let (mut steps, mut batch_size) = (Vec::new(), undo::READS_PER_TXN);
         while steps.len() < kvs.len() {
             let batch = &kvs[steps.len()..kvs.len().min(steps.len() + batch_size)];
             match self.txn(undo::read(batch, base_revision)).await {
                 Ok((_, read)) => steps.extend(batch.iter().zip(read).map(|(kv, read)| {
-                    let ResponseOp::Range(read) = read else { return Step::back(kv, None) };
-                    Step::back(kv, read.kvs.into_iter().next())
+                    let ResponseOp::Range(read) = read else { return Step::undo_put(kv, None) };
+                    Step::undo_put(kv, read.kvs.into_iter().next())
                 })),
                 // The response exceeds the size limit of a link.
                 Err(Error::Invalid(_)) if batch_size > 1 => batch_size = (batch_size / 4).max(1),

@@ -64,7 +64,7 @@ impl Deleted {
         };
         self.pairs.update(|all| {
             all.extend(pairs);
-            let excess = all.len().saturating_sub(undo::KEPT);
+            let excess = all.len().saturating_sub(undo::DELETED_KEYS_MAX);
             drop(all.drain(..excess));
         });
         self.outcome.set(Some(Outcome::Done(description, answered)));

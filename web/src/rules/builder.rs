@@ -16,10 +16,14 @@ pub const RESULTS: &[&str] = &["=", "≠", "<", ">"];
 pub const VERBS: &[&str] = &["put", "get", "delete"];
 
 /// The fields of a line: either key, property, comparison and operand, or operation, key and value.
-pub type Words = Vec<String>;
+pub type LineFields = Vec<String>;
 
 /// Builds the transaction. The error is for the user.
-pub fn txn(guards: &[Words], then: &[Words], otherwise: &[Words]) -> Result<TxnRequest, String> {
+pub fn txn(
+    guards: &[LineFields],
+    then: &[LineFields],
+    otherwise: &[LineFields],
+) -> Result<TxnRequest, String> {
     Ok(TxnRequest {
         compare: guards.iter().map(|fields| guard(fields)).collect::<Result<_, _>>()?,
         success: then.iter().map(|fields| operation(fields)).collect::<Result<_, _>>()?,
@@ -100,7 +104,7 @@ pub fn describe(answer: &TxnResponse) -> Vec<String> {
 mod tests {
     use super::*;
 
-    fn fields(line: &str) -> Words {
+    fn fields(line: &str) -> LineFields {
         line.split('|').map(String::from).collect()
     }
 

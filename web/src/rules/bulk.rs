@@ -10,13 +10,13 @@ use crate::rules::scope::Scope;
 const PREVIEW_KEYS: i64 = 8;
 
 /// The request that lists the first keys that would be deleted, and counts all of them.
-pub fn look(prefix: &str) -> RangeRequest {
+pub fn preview_request(prefix: &str) -> RangeRequest {
     Scope { prefix: prefix.into(), ..Scope::default() }.range(PREVIEW_KEYS)
 }
 
 /// Deletes the keys with a prefix, if none of them has changed since a revision.
 pub fn delete(prefix: &str, revision: i64) -> TxnRequest {
-    let RangeRequest { key, range_end, .. } = look(prefix);
+    let RangeRequest { key, range_end, .. } = preview_request(prefix);
     let next_revision = TargetUnion::ModRevision(revision + 1);
     let unchanged = Compare::new(key.clone(), CompareResult::Less, next_revision);
     let delete = DeleteRangeRequest { key, range_end: range_end.clone(), prev_kv: false };

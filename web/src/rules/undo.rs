@@ -10,10 +10,10 @@ use api::limits::TXN_OPS;
 use crate::rules::import;
 
 /// The most deleted keys that can be restored one by one.
-pub const KEPT: usize = 20;
+pub const DELETED_KEYS_MAX: usize = 20;
 
 /// The number of keys that are read in one transaction.
-pub const READ_AT_ONCE: usize = TXN_OPS;
+pub const READS_PER_TXN: usize = TXN_OPS;
 
 /// The change that restores a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ impl Step {
     }
 
     /// Undoes the put that wrote `kv`.
-    pub fn back(kv: &KeyValue, old: Option<KeyValue>) -> Self {
+    pub fn undo_put(kv: &KeyValue, old: Option<KeyValue>) -> Self {
         Self { key: kv.key.clone(), undone_revision: kv.mod_revision, old }
     }
 
@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn a_put_is_undone_to_the_previous_state() {
-        let steps = [Step::back(&kv("new"), None), Step::back(&kv("k"), Some(kv("k")))];
+        let steps = [Step::undo_put(&kv("new"), None), Step::undo_put(&kv("k"), Some(kv("k")))];
         let txn = txn(&steps);
         assert_eq!(txn.compare[1].operand(), TargetUnion::ModRevision(5));
         assert!(matches!(&txn.success[..], [RequestOp::DeleteRange(_), RequestOp::Put(_)]));

@@ -5,7 +5,7 @@ use leptos::prelude::*;
 
 use super::context::page;
 use crate::page::TIMEOUTS;
-use crate::rules::builder::{self, RESULTS, TARGETS, VERBS, Words};
+use crate::rules::builder::{self, LineFields, RESULTS, TARGETS, VERBS};
 use crate::rules::command;
 
 /// The kind of a field: free text with a placeholder, or a drop-down list.
@@ -30,7 +30,7 @@ struct Line {
     values: Vec<RwSignal<String>>,
 }
 
-fn read(lines: RwSignal<Vec<Line>>) -> Vec<Words> {
+fn read(lines: RwSignal<Vec<Line>>) -> Vec<LineFields> {
     let values = |line: &Line| line.values.iter().map(|value| value.get()).collect();
     lines.with(|lines| lines.iter().map(values).collect())
 }

@@ -28,7 +28,7 @@ pub(super) fn DeleteMany() -> impl IntoView {
         preview.set(None);
         let requested = prefix.get_untracked();
         spawn_local(async move {
-            match page.request(&Request::Range(bulk::look(&requested))).await.result {
+            match page.request(&Request::Range(bulk::preview_request(&requested))).await.result {
                 Ok(Response::Range(page)) if page.count == 0 => {
                     show(Ok("No key starts with this.".into()));
                 }
