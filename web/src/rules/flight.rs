@@ -48,7 +48,7 @@ impl Flights {
     }
 
     /// Handles a recorded message. Returns false if it is not drawn.
-    pub fn take(&mut self, now: f64, recorded: RecordedMessage) -> bool {
+    pub fn add(&mut self, now: f64, recorded: RecordedMessage) -> bool {
         if self.in_flight.len() >= IN_FLIGHT_MAX
             || (is_heartbeat(recorded.kind) && !self.is_due(now, &recorded))
         {
@@ -103,7 +103,7 @@ mod tests {
     #[test]
     fn a_message_is_drawn_until_it_arrives() {
         let mut flights = Flights::default();
-        assert!(flights.take(10.0, recorded(Kind::Append)));
+        assert!(flights.add(10.0, recorded(Kind::Append)));
         let halfway = flights.messages(10.0 + FLIGHT_MS / 2.0);
         assert_eq!((halfway.len(), halfway[0].progress), (1, 0.5));
         assert!(flights.messages(10.0 + FLIGHT_MS).is_empty());
@@ -112,11 +112,11 @@ mod tests {
     #[test]
     fn only_some_heartbeats_and_bursts_are_drawn() {
         let mut flights = Flights::default();
-        assert!(flights.take(0.0, recorded(Kind::Heartbeat)));
-        assert!(!flights.take(100.0, recorded(Kind::Heartbeat)));
-        assert!(flights.take(HEARTBEAT_INTERVAL_MS, recorded(Kind::Heartbeat)));
+        assert!(flights.add(0.0, recorded(Kind::Heartbeat)));
+        assert!(!flights.add(100.0, recorded(Kind::Heartbeat)));
+        assert!(flights.add(HEARTBEAT_INTERVAL_MS, recorded(Kind::Heartbeat)));
         let drawn =
-            (0..2 * IN_FLIGHT_MAX).filter(|_| flights.take(1.0, recorded(Kind::Append))).count();
+            (0..2 * IN_FLIGHT_MAX).filter(|_| flights.add(1.0, recorded(Kind::Append))).count();
         assert_eq!(drawn, IN_FLIGHT_MAX - 2);
     }
 }

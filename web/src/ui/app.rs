@@ -79,7 +79,7 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
 /// The lessons about the members of this page.
 fn lessons(page: Page, live: Live) -> Lessons {
     let facts = Signal::derive(move || {
-        let mut facts = live.still.with(live::facts);
+        let mut facts = live.static_scene.with(live::facts);
         page.lesson_facts.add_to(&mut facts);
         facts
     });

@@ -209,13 +209,13 @@ fn LessonView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
     Effect::new(move |_| {
         let facts = lessons.facts.get();
         let mut advanced = lesson_progress.get();
-        advanced.take(&stored_lesson.read_value(), &facts);
+        advanced.advance(&stored_lesson.read_value(), &facts);
         if advanced != lesson_progress.get_untracked() {
             lesson_progress.set(advanced);
         }
     });
     let is_complete = Memo::new(move |_| {
-        lesson_progress.with(|lesson_progress| lesson_progress.at == step_count)
+        lesson_progress.with(|lesson_progress| lesson_progress.current_step == step_count)
     });
     Effect::new(move |_| {
         if let (true, Some(open)) = (is_complete.get(), lessons.open.get_untracked()) {
@@ -269,7 +269,7 @@ fn StepItem(
     lessons: Lessons,
 ) -> impl IntoView {
     let step_state = Memo::new(move |_| {
-        lesson_progress.with(|lesson_progress| match at.cmp(&lesson_progress.at) {
+        lesson_progress.with(|lesson_progress| match at.cmp(&lesson_progress.current_step) {
             std::cmp::Ordering::Less => StepState::Done,
             std::cmp::Ordering::Greater => StepState::Later,
             _ if lesson_progress.waits_for_guess(&stored_lesson.read_value()) => {

@@ -21,7 +21,7 @@ const REPLAY_DELAY_MS: u32 = 400;
 pub(super) struct Live {
     page: Page,
     /// The current state of the cluster, without messages.
-    pub(super) still: RwSignal<Scene>,
+    pub(super) static_scene: RwSignal<Scene>,
     in_flight: RwSignal<Vec<Message>>,
     flights: StoredValue<Flights>,
     recorder: StoredValue<Recorder>,
@@ -38,7 +38,7 @@ impl Live {
     pub(super) fn open(page: Page) -> Self {
         let live = Self {
             page,
-            still: RwSignal::default(),
+            static_scene: RwSignal::default(),
             in_flight: RwSignal::default(),
             flights: StoredValue::new(Flights::new(visit::prefers_reduced_motion())),
             recorder: StoredValue::default(),
@@ -51,7 +51,7 @@ impl Live {
         Effect::new(move |_| live.changed(members.get()));
         Effect::new(move |_| {
             let faults = page.experiments.faults.get();
-            live.still.update(|scene| scene.faults = faults);
+            live.static_scene.update(|scene| scene.faults = faults);
         });
         live.set_recording(true);
         // A hidden page draws no frames, and therefore needs no messages.
@@ -72,7 +72,7 @@ impl Live {
 
     fn changed(self, members: Vec<Member>) {
         let elected = self.recorder.try_update_value(|r| r.members(time::epoch_ms(), &members));
-        self.still.update(|scene| scene.members = members);
+        self.static_scene.update(|scene| scene.members = members);
         if elected == Some(true) {
             let offer = move || {
                 let election = self.recorder.with_value(Recorder::election);
@@ -90,8 +90,7 @@ impl Live {
 
     fn record(self, message: RecordedMessage) {
         self.recorder.update_value(|recorder| recorder.sent(&message));
-        let drawn =
-            self.flights.try_update_value(|flights| flights.take(time::epoch_ms(), message));
+        let drawn = self.flights.try_update_value(|flights| flights.add(time::epoch_ms(), message));
         if drawn == Some(true) {
             self.animate();
         }
@@ -136,7 +135,7 @@ impl Live {
     fn shown(self) -> Scene {
         match &*self.replay.read() {
             Some((replay, started)) => replay.scene(self.frame.get() - started),
-            None => Scene { messages: self.in_flight.get(), ..self.still.get() },
+            None => Scene { messages: self.in_flight.get(), ..self.static_scene.get() },
         }
     }
 }

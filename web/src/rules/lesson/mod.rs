@@ -5,13 +5,13 @@
 //! [`LessonProgress`] uses the [`Facts`] about a cluster to complete its steps. The cluster
 //! consists of the members of this page, or of simulated ones.
 
-mod course;
 mod facts;
 mod parse;
+mod progress;
 mod text;
 
-pub use course::{Guessed, LessonProgress};
 pub use facts::{Condition, Facts};
+pub use progress::{Guessed, LessonProgress};
 pub use text::{Run, runs};
 
 /// The cluster that a lesson is about.

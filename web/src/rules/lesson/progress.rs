@@ -6,7 +6,7 @@ use super::{Facts, Guess, Lesson};
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LessonProgress {
     /// The index of the current step. At the end it is the number of steps.
-    pub at: usize,
+    pub current_step: usize,
     /// The chosen answer to the question of each step.
     chosen: Vec<Option<String>>,
     /// The facts at the beginning of the current step, once they are known.
@@ -28,10 +28,10 @@ pub struct Guessed {
 
 impl LessonProgress {
     /// Handles new facts, and completes steps whose conditions hold.
-    pub fn take(&mut self, lesson: &Lesson, facts: &Facts) {
+    pub fn advance(&mut self, lesson: &Lesson, facts: &Facts) {
         let mut now = facts.clone();
         now.extend(&self.saved);
-        let Some(step) = lesson.steps.get(self.at) else { return };
+        let Some(step) = lesson.steps.get(self.current_step) else { return };
         if self.waits_for_guess(lesson) {
             return;
         }
@@ -45,22 +45,22 @@ impl LessonProgress {
         now.extend(&self.saved);
         self.after.push(now);
         self.before = None;
-        self.at += 1;
+        self.current_step += 1;
         // The next step begins with the same facts, and may already be complete.
-        self.take(lesson, facts);
+        self.advance(lesson, facts);
     }
 
     /// Records the answer to the question of the current step.
     pub fn guess(&mut self, answer: &str) {
-        self.chosen.resize(self.at + 1, None);
-        self.chosen[self.at] = Some(answer.into());
+        self.chosen.resize(self.current_step + 1, None);
+        self.chosen[self.current_step] = Some(answer.into());
         self.before = None;
     }
 
     /// Whether the current step asks a question before it shows its task.
     pub fn waits_for_guess(&self, lesson: &Lesson) -> bool {
-        let guess = lesson.steps.get(self.at).and_then(|step| step.guess.as_ref());
-        guess.is_some() && self.chosen(self.at).is_none()
+        let guess = lesson.steps.get(self.current_step).and_then(|step| step.guess.as_ref());
+        guess.is_some() && self.chosen(self.current_step).is_none()
     }
 
     /// The chosen answer of a step.
@@ -77,7 +77,7 @@ impl LessonProgress {
     /// Inserts facts into a text of a step: the facts at the end of a completed step, at the start
     /// of the current step, or else the latest facts.
     pub fn fill(&self, step: usize, text: &str, facts: &Facts) -> String {
-        let at_start = self.before.as_ref().filter(|_| step == self.at);
+        let at_start = self.before.as_ref().filter(|_| step == self.current_step);
         if let Some(known) = self.after.get(step).or(at_start) {
             return known.fill(text);
         }
@@ -116,23 +116,23 @@ until: leader != none
     fn steps_complete_themselves_after_the_guess() {
         let lesson = Lesson::parse(LESSON).unwrap();
         let mut progress = LessonProgress::default();
-        progress.take(&lesson, &facts(5, "1"));
-        progress.take(&lesson, &facts(5, "1"));
-        assert_eq!(progress.at, 0);
-        progress.take(&lesson, &facts(6, "1"));
-        assert_eq!((progress.at, progress.waits_for_guess(&lesson)), (1, true));
+        progress.advance(&lesson, &facts(5, "1"));
+        progress.advance(&lesson, &facts(5, "1"));
+        assert_eq!(progress.current_step, 0);
+        progress.advance(&lesson, &facts(6, "1"));
+        assert_eq!((progress.current_step, progress.waits_for_guess(&lesson)), (1, true));
         assert_eq!(progress.fill(1, "since {old}, {revision}", &facts(9, "1")), "since 6, 9");
         // Events before the answer do not count.
-        progress.take(&lesson, &facts(9, "3"));
+        progress.advance(&lesson, &facts(9, "3"));
         progress.guess("1");
         for leader in ["3", "none"] {
-            progress.take(&lesson, &facts(9, leader));
-            assert_eq!(progress.at, 1, "{leader}");
+            progress.advance(&lesson, &facts(9, leader));
+            assert_eq!(progress.current_step, 1, "{leader}");
         }
         let guess = lesson.steps[1].guess.as_ref().unwrap();
         assert_eq!(progress.guessed(1, guess), None);
-        progress.take(&lesson, &facts(9, "2"));
-        assert_eq!(progress.at, 2);
+        progress.advance(&lesson, &facts(9, "2"));
+        assert_eq!(progress.current_step, 2);
         let guessed = Guessed { chosen: "1".into(), right: "2".into() };
         assert_eq!(progress.guessed(1, guess), Some(guessed));
         assert_eq!(progress.fill(0, "{revision}", &facts(9, "2")), "6");
