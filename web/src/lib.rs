@@ -45,7 +45,7 @@ pub fn start() {
             _ => source,
         };
         let address = match address {
-            Ok(address) if source == Source::Server => address.of_console(),
+            Ok(address) if source == Source::Server => address.for_console(),
             Ok(address) => Ok(complete_address(address, source).await),
             error => error,
         };

@@ -41,7 +41,7 @@ impl Page {
         from: &str,
     ) -> Result<String, String> {
         let key = self.invitation(options).await?;
-        Ok(visit::base_url() + &self.address().of_invitation(&key, from))
+        Ok(visit::base_url() + &self.address().invitation_url(&key, from))
     }
 
     /// The greeting for a user who has followed an invitation.

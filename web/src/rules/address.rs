@@ -73,7 +73,7 @@ impl Address {
     }
 
     /// The relative URL of the invitation with this key. `from` is the inviter's name, or empty.
-    pub fn of_invitation(&self, key: &str, from: &str) -> String {
+    pub fn invitation_url(&self, key: &str, from: &str) -> String {
         let from = sanitize_person_name(from)
             .map_or_else(String::new, |name| format!("&from={}", link::escaped(name.as_bytes())));
         format!("?cluster={}{}#join={key}{from}", self.cluster, self.hub_parameter())
@@ -108,7 +108,7 @@ impl Address {
 
     /// Returns this address if it is valid for a page of a server, which runs no member and shows
     /// only that server's cluster.
-    pub fn of_console(self) -> Result<Self, String> {
+    pub fn for_console(self) -> Result<Self, String> {
         match self.cluster == DEFAULT_CLUSTER && self.member.is_none() {
             true => Ok(self),
             false => Err("This page comes from a server: it shows that server's cluster only. To \
@@ -126,7 +126,7 @@ impl Address {
     }
 
     /// The relative URL of a page that runs only one member of the same cluster.
-    pub fn of_member(&self, name: &str) -> String {
+    pub fn member_url(&self, name: &str) -> String {
         let mut address = format!("?member={name}");
         if self.is_mixed() {
             address += &format!("&members={}", self.initial.join(","));
@@ -138,7 +138,7 @@ impl Address {
     }
 
     /// The relative URL of the page of another cluster.
-    pub fn of_cluster(&self, name: &str) -> String {
+    pub fn cluster_url(&self, name: &str) -> String {
         format!("?cluster={name}{}", self.hub_parameter())
     }
 
@@ -240,7 +240,7 @@ mod tests {
     #[test]
     fn an_invitation_leads_to_the_same_cluster() {
         let key = "0123456789abcdef0123456789abcdef";
-        let address = parse(&parse("?cluster=lab&hub=https://a.example").of_invitation(key, " "));
+        let address = parse(&parse("?cluster=lab&hub=https://a.example").invitation_url(key, " "));
         assert_eq!((address.cluster.as_str(), address.join.as_deref()), ("lab", Some(key)));
         assert_eq!(address.hub.as_deref(), Some("wss://a.example"));
         let ann = parse("?member=ann");
@@ -253,7 +253,7 @@ mod tests {
         let key = "0123456789abcdef0123456789abcdef";
         let invited = |from: &str| {
             // The page receives its address without escapes.
-            let link = parse("?cluster=lab").of_invitation(key, from);
+            let link = parse("?cluster=lab").invitation_url(key, from);
             parse(&link.replace("%20", " ").replace("%C3%85", "Å").replace("%2B", "+"))
         };
         let welcome = |from: &str| invited(from).welcome("https://a.example/kvorum/");
@@ -268,10 +268,10 @@ mod tests {
     #[test]
     fn a_servers_page_has_one_address() {
         for query in ["", "?utm=x", "?cluster=default"] {
-            assert_eq!(parse(query).of_console(), Ok(parse("")));
+            assert_eq!(parse(query).for_console(), Ok(parse("")));
         }
         for query in ["?member=2", "?cluster=lab", "?member=4"] {
-            assert!(parse(query).of_console().is_err(), "{query}");
+            assert!(parse(query).for_console().is_err(), "{query}");
         }
     }
 
@@ -306,7 +306,7 @@ mod tests {
             assert!(hub(invalid).is_err(), "{invalid}");
         }
         let address = parse("?hub=https://a.example&cluster=lab");
-        for other in [address.of_member("2"), address.of_cluster("b")] {
+        for other in [address.member_url("2"), address.cluster_url("b")] {
             assert_eq!(parse(&other).hub, address.hub);
         }
     }
@@ -314,7 +314,7 @@ mod tests {
     #[test]
     fn the_address_of_a_member_leads_to_the_same_cluster() {
         for query in ["?cluster=lab", "", "?cluster=lab&member=3&members=3,a"] {
-            let member = parse(&parse(query).of_member("3"));
+            let member = parse(&parse(query).member_url("3"));
             assert_eq!(member.cluster, parse(query).cluster);
             assert_eq!(member.member.as_deref(), Some("3"));
             assert_eq!(member.initial, parse(query).initial);

@@ -199,7 +199,7 @@ fn NewName() -> impl IntoView {
     let error = RwSignal::new(None::<String>);
     let open = move |event: web_sys::SubmitEvent| {
         event.prevent_default();
-        let query = address.with_value(|address| address.of_cluster(&name.get_untracked()));
+        let query = address.with_value(|address| address.cluster_url(&name.get_untracked()));
         match Address::parse(&query) {
             // The new cluster opens in another tab, because this tab runs the members of the
             // current one.

@@ -199,7 +199,7 @@ fn Actions(name: String, heading: String, card: Memo<Card>) -> impl IntoView {
     let question = expect_context::<Question>();
     let address = page.address();
     let can_move = address.member.as_deref() != Some(&name);
-    let own_tab = address.of_member(&name);
+    let own_tab = address.member_url(&name);
     let (name, heading) = (StoredValue::new(name), StoredValue::new(heading));
     let error = RwSignal::new(None::<String>);
     let may_vote = move || card.with(|c| c.state.runs()) && page.observes(&name.read_value());
