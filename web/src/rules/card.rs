@@ -260,7 +260,7 @@ fn as_sentence(reason: &str) -> String {
 }
 
 /// A short text for where a member keeps its data.
-pub fn storage_word(lifecycle: Option<&Lifecycle>) -> Option<&'static str> {
+pub fn storage_label(lifecycle: Option<&Lifecycle>) -> Option<&'static str> {
     match lifecycle?.storage.as_ref()? {
         Storage::Files => Some("keeps files"),
         Storage::Memory(_) => Some("in memory only"),

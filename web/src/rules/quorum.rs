@@ -33,7 +33,7 @@ impl Quorum {
     }
 
     /// Explains the effect of a member that does not run, and the remedy.
-    pub fn without(self, card: &Card, observes: bool) -> Option<String> {
+    pub fn absence_note(self, card: &Card, observes: bool) -> Option<String> {
         let is_away = card.location == Location::Nowhere && !card.state.runs() && card.remove;
         let spare = self.running.checked_sub(self.voters / 2 + 1).filter(|_| is_away)?;
         let others = match spare {
@@ -67,7 +67,7 @@ mod tests {
     fn the_number_of_members_that_may_fail_is_shown() {
         let warning_for = |running, away| {
             let cards = cards(running, away);
-            Quorum::of(&cards, &[]).without(&cards[running].1, false)
+            Quorum::of(&cards, &[]).absence_note(&cards[running].1, false)
         };
         assert!(warning_for(2, 1).expect("one is away").contains("If one more goes"));
         assert!(warning_for(4, 1).expect("one is away").contains("one more may go"));
@@ -94,6 +94,6 @@ mod tests {
         assert!(!quorum.holds(), "one of three");
         let all = Quorum::of(&cards[..4], &[]);
         let gone = &cards[6].1;
-        assert!(all.without(gone, true).expect("the member is away").contains("no vote"));
+        assert!(all.absence_note(gone, true).expect("the member is away").contains("no vote"));
     }
 }

@@ -6,7 +6,7 @@ use super::backup::{BackupOffer, Backups};
 use super::branch::BranchPage;
 use super::data::Data;
 use super::dialog::{Question, QuestionDialog};
-use super::first_minute::FirstMinute;
+use super::first_commands::FirstCommands;
 use super::header::Header;
 use super::keys::KeysPanel;
 use super::lessons::{LessonPanel, Lessons};
@@ -64,7 +64,7 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
             <BackupOffer/>
             <LessonPanel lessons/>
             <Members live lessons/>
-            <FirstMinute/>
+            <FirstCommands/>
             <KeysPanel/>
             <Data/>
         </main>

@@ -40,14 +40,14 @@ impl Backups {
         self.terminal_input
             .run(format!("etcdctl snapshot save {cluster}-{:.10}.db", String::from(now)));
         if !untrack(|| self.last_offer()).is_empty() {
-            self.remember(archive::offered(Date::now(), self.page.revision().unwrap_or(0)));
+            self.remember(archive::encode_offer(Date::now(), self.page.revision().unwrap_or(0)));
         }
     }
 }
 
 /// The state before the first offer, which comes as soon as the cluster has any data.
 fn never_offered() -> String {
-    archive::offered(0.0, 1)
+    archive::encode_offer(0.0, 1)
 }
 
 /// The key of the last offer in local storage.
@@ -92,7 +92,7 @@ pub(super) fn BackupOffer() -> impl IntoView {
             archive::is_offer_due(&backups.last_offer(), Date::now(), current)
         })
     };
-    let later = move |_| backups.remember(archive::offered(Date::now(), 0));
+    let later = move |_| backups.remember(archive::encode_offer(Date::now(), 0));
     view! {
         <Show when=is_due>
             <div class="notice" data-notice="backup" role="status">

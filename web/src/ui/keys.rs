@@ -12,14 +12,14 @@ use super::editor::KeyEditor;
 use super::feed::Feed;
 use super::leases::LeaseList;
 use super::list::KeyList;
-use super::tabs::{Part, Tabs};
+use super::tabs::{Tab, Tabs};
 use super::waiting::Waiting;
 use crate::page::{BulkUndo, Deleted, Editor, Keys};
 use crate::rules::key_table::{Caption, Freshness, KeyTable};
 use crate::rules::link;
 
 /// The tabs below the keys.
-const PARTS: &[Part] = &[
+const TABS: &[Tab] = &[
     ("Events", || view! { <Feed/> }.into_any()),
     ("Leases", || view! { <LeaseList/> }.into_any()),
     ("Transaction", || view! { <Builder/> }.into_any()),
@@ -76,7 +76,7 @@ pub(super) fn KeysPanel() -> impl IntoView {
             </div>
             <EquivalentCommand/>
             <Undo/>
-            <Tabs name="More about the keys" parts=PARTS/>
+            <Tabs name="More about the keys" parts=TABS/>
         </section>
     }
 }

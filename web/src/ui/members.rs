@@ -93,8 +93,8 @@ fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
     let report = Memo::new(move |_| page.report(&stored_name.read_value()));
     let heading = format!("member-{}", text::token(&name));
     let storage = move || storage_text(page.lifecycle(&stored_name.read_value()).as_ref());
-    let without = move || {
-        card.with(|card| quorum.get().without(card, page.observes(&stored_name.read_value())))
+    let absence_note = move || {
+        card.with(|card| quorum.get().absence_note(card, page.observes(&stored_name.read_value())))
     };
     // The last values of a stopped member would look like current ones.
     let shown = move || report.get().filter(|_| card.with(|c| c.state.runs()));
@@ -117,14 +117,14 @@ fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
             <Figures report=Signal::derive(shown)/>
             <Links report=Signal::derive(shown)/>
             <p class="note">{move || card.with(|c| c.note.clone())}</p>
-            <p class="note" data-field="without">{without}</p>
+            <p class="note" data-field="without">{absence_note}</p>
             <Actions name=name.clone() heading=heading.clone() card/>
         </article>
     }
 }
 
 fn storage_text(lifecycle: Option<&Lifecycle>) -> Option<String> {
-    card::storage_word(lifecycle).map(|label| format!(" · {label}"))
+    card::storage_label(lifecycle).map(|label| format!(" · {label}"))
 }
 
 fn location_text(location: Location) -> &'static str {

@@ -20,7 +20,7 @@ mod difference;
 mod editor;
 mod feed;
 mod field;
-mod first_minute;
+mod first_commands;
 mod first_steps;
 mod focus;
 mod fold;

@@ -7,11 +7,11 @@ use web_sys::KeyboardEvent;
 use super::focus;
 
 /// The name and the content of a tab.
-pub(super) type Part = (&'static str, fn() -> AnyView);
+pub(super) type Tab = (&'static str, fn() -> AnyView);
 
 /// A row of tabs, which are initially closed. A click on the open tab closes it.
 #[component]
-pub(super) fn Tabs(name: &'static str, parts: &'static [Part]) -> impl IntoView {
+pub(super) fn Tabs(name: &'static str, parts: &'static [Tab]) -> impl IntoView {
     let open_tab = RwSignal::new(None::<usize>);
     let on_key = move |event: KeyboardEvent, at: usize| {
         let to = match event.key().as_str() {
@@ -25,7 +25,7 @@ pub(super) fn Tabs(name: &'static str, parts: &'static [Part]) -> impl IntoView 
         open_tab.set(Some(to));
         focus::move_to(&format!("#tab-{to}"));
     };
-    let tab = |(at, (name, _)): (usize, &Part)| {
+    let tab = |(at, (name, _)): (usize, &Tab)| {
         let click = move |_| {
             open_tab.update(|open_tab| *open_tab = Some(at).filter(|at| *open_tab != Some(*at)))
         };
@@ -44,7 +44,7 @@ pub(super) fn Tabs(name: &'static str, parts: &'static [Part]) -> impl IntoView 
             </button>
         }
     };
-    let panel = |(at, (_, content)): (usize, &'static Part)| {
+    let panel = |(at, (_, content)): (usize, &'static Tab)| {
         let opened = Memo::new(move |before: Option<&bool>| {
             before == Some(&true) || open_tab.get() == Some(at)
         });
