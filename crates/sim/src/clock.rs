@@ -1,13 +1,14 @@
-//! Virtual time and the future events. Time advances only from one event to the next.
+//! Virtual time, the clocks of hosts, and the queue of scheduled events. Time advances only from
+//! one event to the next.
 
 use std::collections::BTreeMap;
 
 /// The clock of one host, which may run fast or slow, and jump forwards or back.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct HostClock {
-    /// A moment in virtual time, …
+    /// The virtual time at which the clock was last set.
     real: u64,
-    /// … and the time that the clock showed then.
+    /// The time that the clock showed at that moment.
     local: u64,
     /// The speed of the clock, in thousandths of virtual time.
     pub(crate) rate: u64,
@@ -41,7 +42,8 @@ impl HostClock {
     }
 }
 
-/// A future event.
+/// A scheduled event. `conn` identifies a connection to the hub, and `wire` a direct link between
+/// members. An event with a `process_id` is dropped if that process has exited.
 #[derive(Clone, Debug)]
 pub(crate) enum Event {
     /// A member's host tries to reach the hub.
@@ -50,8 +52,7 @@ pub(crate) enum Event {
     ToHub { conn: u64, bytes: Vec<u8> },
     /// The hub notices that the other end has closed this connection.
     Closed { conn: u64 },
-    /// A frame reaches a member over this connection. If none is given, it arrives over the
-    /// connection that the member has then.
+    /// A frame reaches a member over `conn`, or over the member's current connection if `None`.
     ToMember { machine: String, conn: Option<u64>, bytes: Vec<u8> },
     /// A member's host notices that the hub closed this connection.
     LinkDown { machine: String, conn: u64, again: bool },
@@ -65,7 +66,7 @@ pub(crate) enum Event {
     ByWire { machine: String, wire: u64, bytes: Vec<u8> },
     /// A frame reaches a console.
     ToConsole { console: String, bytes: Vec<u8> },
-    /// The disk has synced everything that was written before.
+    /// The disk has synced all earlier writes.
     Synced { machine: String, process_id: u64 },
     /// A host whose log has too little free space checks again.
     CheckFreeSpace { machine: String, process_id: u64 },
@@ -73,12 +74,12 @@ pub(crate) enum Event {
     Job { machine: String, process_id: u64 },
     /// The process on a machine has ended.
     Ended { machine: String, process_id: u64 },
-    /// The hub has saved which cluster owns this name.
+    /// The hub has saved the binding of this name to a cluster id.
     Saved { name: String },
 }
 
 impl Event {
-    /// The machine that must not be frozen for the event, if there is one.
+    /// The machine that handles the event. While that machine is frozen, the event is deferred.
     pub(crate) fn machine(&self) -> Option<&str> {
         match self {
             Self::Connect { machine, .. }
@@ -101,7 +102,7 @@ impl Event {
     }
 }
 
-/// Events by time. Events at the same time are in the order in which they were added.
+/// The scheduled events, ordered by time and then by insertion.
 #[derive(Debug, Default)]
 pub(crate) struct Agenda {
     /// The virtual time, in milliseconds.

@@ -39,20 +39,19 @@ pub struct Settings {
     pub latency_ms: u64,
     /// The milliseconds that a disk takes to sync.
     pub sync_ms: u64,
-    /// The election timeout: the time without a message from a leader after which a follower stands
-    /// for election.
+    /// The election timeout, in milliseconds.
     pub election_ms: u64,
     /// The names of members without a vote.
     pub learners: Vec<String>,
-    /// The names of members that clients reach at addresses of their own.
+    /// The names of members that have their own client URLs.
     pub servers: Vec<String>,
     /// How members reach each other.
     pub links: Links,
     /// The key of the cluster, if it is private.
     pub cluster_key: Option<u128>,
-    /// What the hosts do wrong, if anything.
+    /// The fault that all hosts have, if any.
     pub host_fault: Option<HostFault>,
-    /// The limits of members for memory, log and store.
+    /// The members' limits for memory, log and store.
     pub limits: StorageLimits,
 }
 
@@ -80,10 +79,10 @@ impl Settings {
     }
 }
 
-/// The most steps at one moment in virtual time. More are taken for an endless loop.
+/// The most steps at one moment in virtual time. More steps indicate an endless loop.
 const STEPS_AT_ONCE: u64 = 100_000;
 
-/// The session of a machine's own client.
+/// The session id of the client that runs on each machine.
 const SESSION: u64 = 1;
 
 /// Nodes, their disks, their network and their clients, under one clock.
@@ -97,15 +96,14 @@ pub struct Cluster {
     pub(crate) last_process_id: u64,
     /// The network between members.
     pub net: Net,
-    /// The trace of what happens.
+    /// The trace of the nodes' outputs.
     pub trace: Trace,
     /// The messages that clients have received, oldest first, each with the name of its machine or
-    /// console. The reader empties this.
+    /// console. The caller drains this.
     pub replies: Vec<(String, ServerMessage)>,
-    /// The frames that members have sent over direct links, if they are recorded. The reader
-    /// empties this.
+    /// The frames sent over direct links; `None` disables recording. The caller drains this.
     pub flights: Option<Vec<Flight>>,
-    /// The machines whose nodes have received an input. The reader empties this.
+    /// The machines whose nodes have received an input. The caller drains this.
     pub touched: BTreeSet<String>,
 }
 
@@ -132,7 +130,7 @@ impl Cluster {
         }
     }
 
-    /// Sets what the hosts do wrong from now on, if anything.
+    /// Sets or clears the fault that all hosts have from now on.
     pub fn set_host_fault(&mut self, fault: Option<HostFault>) {
         self.settings.host_fault = fault;
         for machine in self.machines.values_mut() {
@@ -154,14 +152,14 @@ impl Cluster {
         self.machines.insert(machine.into(), Machine { cluster_key, ..new });
     }
 
-    /// Sets the key of the cluster that the machine's host knows.
+    /// Sets the cluster key with which the machine's node starts.
     pub fn set_key(&mut self, name: &str, key: Option<u128>) {
         if let Some(machine) = self.machines.get_mut(name) {
             machine.cluster_key = key;
         }
     }
 
-    /// All machines, in order.
+    /// The names of all machines, sorted.
     #[must_use]
     pub fn machines(&self) -> Vec<String> {
         self.machines.keys().cloned().collect()
@@ -179,7 +177,7 @@ impl Cluster {
         self.machines.get(machine)?.report.as_ref()
     }
 
-    /// The raft id of a machine or a member, once it has reported it.
+    /// The raft id of the machine or member with this name, once its node has reported one.
     #[must_use]
     pub fn raft_id(&self, name: &str) -> Option<u64> {
         let machine = self.machines.get(name).and_then(|machine| machine.report.as_ref());
@@ -254,7 +252,8 @@ impl Cluster {
         self.agenda.now = self.agenda.now.max(until);
     }
 
-    /// Processes events until `done` returns true, or up to a time. Returns whether it did.
+    /// Processes events until `done` returns true or the time `until` is reached. Returns the last
+    /// result of `done`.
     pub fn run_to(&mut self, until: u64, mut done: impl FnMut(&Self) -> bool) -> bool {
         while !done(self) {
             if !self.step(until) {

@@ -1,4 +1,5 @@
-//! Direct links between members, such as servers have. Of two members, the first by name dials.
+//! Direct links between members, as between servers. The simulator calls such a link a *wire*. Of
+//! two members, the one with the smaller name dials.
 //!
 //! ```text
 //!  start ──► Dial each other machine ──► wire ──► WireUp at both ends
@@ -19,17 +20,17 @@ use crate::net::Flight;
 /// The milliseconds before a refused member dials again.
 const REFUSED_MS: u64 = 1000;
 
-/// The numbers of direct links are above this one, and those of connections to the hub below.
+/// Ids of wires are above this value, and ids of connections to the hub are below it.
 const FIRST: u64 = 1 << 24;
 
-/// The direct links by their numbers, which are never reused. Both ends use the same number.
+/// The wires by their ids, which are never reused. Both ends use the id as their link id.
 #[derive(Debug)]
 pub(crate) struct Wires {
     ends: BTreeMap<u64, [End; 2]>,
     last: u64,
 }
 
-/// One end of a link: a run of a machine.
+/// One end of a wire: a process on a machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct End {
     machine: String,
@@ -43,8 +44,8 @@ impl Default for Wires {
 }
 
 impl Wires {
-    /// Whether a link is a direct one.
-    pub(crate) fn has(link: LinkId) -> bool {
+    /// Whether a link is a wire, and not a connection to the hub.
+    pub(crate) fn is_wire(link: LinkId) -> bool {
         u64::from(link) > FIRST
     }
 
@@ -83,7 +84,7 @@ impl Cluster {
         self.agenda.after(delay, Event::Dial { machine, to });
     }
 
-    /// The current run of a machine, if it can have a link.
+    /// The process on a machine, if it runs and may connect.
     fn reachable(&self, machine: &str) -> Option<End> {
         let at =
             self.machines.get(machine).filter(|machine| machine.wants_link && !machine.ending)?;
@@ -95,7 +96,7 @@ impl Cluster {
         if self.wires.join(machine, to) {
             return;
         }
-        // The members connect when the one that does not run starts.
+        // If a machine is down, it dials when it starts.
         let (Some(from), Some(to)) = (self.reachable(machine), self.reachable(to)) else { return };
         self.wires.last += 1;
         let wire = self.wires.last;
@@ -112,7 +113,7 @@ impl Cluster {
         }
     }
 
-    /// Whether the run on a machine is at an end of a wire.
+    /// Whether the current process on a machine is an end of this wire.
     fn is_end(&self, machine: &str, wire: u64) -> bool {
         let process_id = self.process_id(machine);
         let ends = self.wires.ends.get(&wire);
@@ -148,7 +149,7 @@ impl Cluster {
         }
     }
 
-    /// Handles that a node closes a direct link.
+    /// Closes a wire at the request of a node, and schedules the next dial.
     pub(crate) fn close_wire(&mut self, machine: &str, wire: u64, code: CloseCode) {
         let again = match code {
             CloseCode::Replaced => RECONNECT_MS,
@@ -180,7 +181,7 @@ impl Cluster {
         self.input(machine, Input::LinkDown { link: wire as u32 });
     }
 
-    /// The links that a machine has.
+    /// The ids of a machine's wires and of its connection to the hub.
     pub(crate) fn links(&self, machine: &str) -> Vec<u32> {
         let running = self.machines.get(machine).and_then(|machine| machine.running.as_ref());
         let conn = running.and_then(|running| running.conn);

@@ -25,11 +25,11 @@ pub(crate) type DiskDirectory = FaultyDirectory<MemDirectory>;
 /// The contents of a directory, by file name.
 pub type Image = BTreeMap<String, Vec<u8>>;
 
-/// A directory.
+/// A member's directory, in which faults can be injected.
 #[derive(Clone, Debug)]
 pub struct Disk {
     directory: DiskDirectory,
-    /// The faults that remain when a disk is repaired.
+    /// The faults that [`Self::clear_faults`] does not clear.
     permanent_faults: Faults,
 }
 
@@ -81,7 +81,7 @@ impl Disk {
         self.directory.set(Faults { lies, ..self.directory.faults() });
     }
 
-    /// Removes the faults.
+    /// Clears the injected faults.
     pub fn mend(&self) {
         self.directory.set(self.permanent_faults.clone());
     }
@@ -104,10 +104,7 @@ impl Disk {
         Some((name, used))
     }
 
-    /// Opens the member's directory.
-    ///
-    /// # Errors
-    /// If it is not a member's directory. The error says why.
+    /// Opens the log and the store, and recovers their contents.
     pub(crate) fn open(&self, log_id: u64) -> Result<Opened<DiskDirectory>, String> {
         let log = LogOptions { log_id, ..LOG };
         let opened = Opened::open(self.directory.clone(), log, STORE_WORKER, node::generation);

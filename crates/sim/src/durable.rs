@@ -1,4 +1,5 @@
-//! Tracks which entries of a log are durable. A host with a fault may tell its node something else.
+//! Tracks which log entries are really durable, even if a faulty host reports otherwise to its
+//! node.
 
 use wal::{Batch, Record};
 
@@ -6,12 +7,12 @@ use wal::{Batch, Record};
 #[derive(Debug, Default)]
 pub(crate) struct Durable {
     last: u64,
-    /// Batches that are written but not synced: number, first and last index.
+    /// Batches that are written but not synced, as (batch number, first index, last index).
     written: Vec<(u64, u64, u64)>,
 }
 
 impl Durable {
-    /// The last entry that would survive a crash.
+    /// The index of the last entry that would survive a crash.
     pub(crate) fn last(&self) -> u64 {
         let replaced = self.written.iter().map(|(_, first, _)| first - 1).min();
         replaced.map_or(self.last, |before| before.min(self.last))
@@ -28,14 +29,14 @@ impl Durable {
         }
     }
 
-    /// Batches up to this number are synced.
+    /// Records that all batches up to this number are synced.
     pub(crate) fn synced(&mut self, number: u64) {
         for (_, _, last) in self.written.extract_if(.., |(written, ..)| *written <= number) {
             self.last = last;
         }
     }
 
-    /// Removes what a crash has lost.
+    /// Discards the unsynced batches after a crash.
     pub(crate) fn crashed(&mut self) {
         self.last = self.last();
         self.written.clear();

@@ -1,4 +1,4 @@
-//! Parts of another cluster's history, as scripts write them.
+//! Parses the script command `follow`, which passes changes of an upstream cluster to a replica.
 
 use api::Bytes;
 use api::follow::FollowRequest;
@@ -10,11 +10,11 @@ use mvcc::history::history_row;
 
 use crate::request::Result;
 
-/// Parses `follow REV KEY=VALUE KEY … [lease=ID] [compact=REV] [finished=yes]`: puts and deletions
-/// at one revision of cluster 7.
+/// Parses `follow REV KEY=VALUE KEY … [lease=ID] [compact=REV] [finished=yes]`: puts (`KEY=VALUE`)
+/// and deletions (`KEY`) at one revision of an upstream cluster with the id 7.
 pub(crate) fn parse(args: &mut ArgumentConsumer<'_>) -> Result<FollowRequest> {
     let mut part = FollowRequest { cluster: 7, ..FollowRequest::default() };
-    part.revision = args.next_pos().ok_or("follow to which revision?")?.parse()?;
+    part.revision = args.next_pos().ok_or("missing revision")?.parse()?;
     part.compact_revision = args.take_key("compact").map_or(Ok(0), str::parse)?;
     part.finished = args.take_key("finished").is_some();
     if let Some(id) = args.take_key("lease") {

@@ -1,12 +1,5 @@
-//! Faults of hosts, which break their contract with the node. The simulator must detect each of
-//! them.
-//!
-//! ```text
-//!            recovered log, forgetful        Persisted, too early
-//!  Disk ───────────────────────────► Node ◄────────────────────── Disk, which may not sync at all
-//!                                     ▲
-//!  client ── a watch, shifted ────────┘
-//! ```
+//! Deliberate bugs of hosts, which break their contract with the node. The simulator must detect
+//! each of them.
 
 use api::session::{ClientMessage, WatchCall};
 use api::watch::WatchRequest;
@@ -14,20 +7,20 @@ use node::testing;
 use storage::SharedBase;
 use wal::{Batch, Record, Recovered};
 
-/// What all hosts of a cluster do wrong.
+/// A bug that all hosts of a cluster have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HostFault {
     /// Disks report a sync that they have not done.
     NoSync,
-    /// `Persisted` comes before the sync for a batch that holds a vote and no entry.
+    /// `Persisted` is reported before the sync, for a batch with a vote and no entry.
     VotePersistedEarly,
-    /// `Persisted` comes before the sync for a batch that holds entries.
+    /// `Persisted` is reported before the sync, for a batch with entries.
     EntriesPersistedEarly,
-    /// `Persisted` comes before the sync for a batch that names a generation of the store.
+    /// `Persisted` is reported before the sync, for a batch that records a generation of the store.
     GenerationPersistedEarly,
-    /// A node gets its log without the vote when it starts.
+    /// The vote is dropped from the recovered log at each start.
     VoteForgotten,
-    /// A node gets its log without the last entry when it starts.
+    /// The last entry is dropped from the recovered log at each start.
     EntryForgotten,
     /// A watch begins one revision too late.
     WatchLate,
@@ -52,7 +45,7 @@ impl HostFault {
         }
     }
 
-    /// Changes a client's message on its way to the node.
+    /// Shifts the start revision in a request that creates a watch.
     pub(crate) fn alter(self, message: &mut ClientMessage) {
         if let ClientMessage::Watch(WatchCall { request: WatchRequest::Create(create), .. }) =
             message
@@ -62,7 +55,7 @@ impl HostFault {
         }
     }
 
-    /// Changes the log that a node gets when it starts.
+    /// Drops the vote or the last entry from a recovered log.
     pub(crate) fn forget(self, log: &mut Recovered, base: Option<&SharedBase>) {
         match self {
             Self::VoteForgotten => testing::forget_vote(log),

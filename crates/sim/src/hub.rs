@@ -1,4 +1,5 @@
-//! The hub: the relay, its connections, and the saved bindings of cluster names.
+//! The simulated hub: the relay, its connections, and its saved *bindings*, which map the name of a
+//! cluster to its id.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -13,12 +14,11 @@ use relay::{AccessPolicy, Relay};
 
 use crate::clock::Event;
 use crate::cluster::{Cluster, Links};
-use crate::trace::Kind;
 
 /// The milliseconds before a host tries to connect to the hub again.
 pub(crate) const RECONNECT_MS: u64 = 100;
 
-/// The other end of a connection.
+/// The client of a connection to the hub.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum End {
     /// A machine.
@@ -31,14 +31,15 @@ pub(crate) enum End {
 pub(crate) struct Hub {
     /// The relay; `None` while the process does not run.
     pub(crate) relay: Option<Relay>,
-    /// The saved bindings.
+    /// The bindings on the hub's disk, which survive a restart.
     pub(crate) bindings: BTreeMap<String, ClusterId>,
+    /// The clients by connection id.
     pub(crate) ends: BTreeMap<u64, End>,
     /// The pieces of large answers that consoles have received, by console and session.
     pieces: BTreeMap<(String, u64), Vec<u8>>,
     last: u64,
-    /// The number of strangers so far. Their connections are numbered from the highest number down,
-    /// so that they do not change the numbers of others.
+    /// The number of calls of [`Cluster::stranger`] so far. Their connection ids count down from
+    /// the maximum, so that they do not change the ids of other connections.
     strangers: u64,
 }
 
@@ -62,7 +63,7 @@ impl Hub {
         self.relay = Some(Relay::new(relay::Config { page, bindings, ..Default::default() }));
     }
 
-    /// A number for a new connection.
+    /// Registers a new connection, and returns its id.
     pub(crate) fn connect(&mut self, end: End) -> u64 {
         self.last += 1;
         self.ends.insert(self.last, end);
@@ -70,7 +71,6 @@ impl Hub {
     }
 }
 
-/// The cluster's hub, and the connections to it.
 impl Cluster {
     /// Closes the machine's connections, which are not restored automatically.
     pub fn unlink(&mut self, name: &str) {
@@ -112,7 +112,7 @@ impl Cluster {
         self.hub.start();
     }
 
-    /// A console registers in the room of a cluster.
+    /// Connects a console, which registers for this cluster.
     pub fn console(&mut self, name: &str, cluster: &str) {
         let conn = self.hub.connect(End::Console(name.into()));
         self.hub_input(relay::Input::Opened { conn, policy: AccessPolicy::All });
@@ -122,7 +122,7 @@ impl Cluster {
         self.agenda.after(self.settings.latency_ms, Event::ToHub { conn, bytes });
     }
 
-    /// A stranger connects as a console, sends one frame that only a member may send, and
+    /// Connects an unknown console that sends one frame that only members may send, and
     /// disconnects. This must not affect members.
     pub fn stranger(&mut self, cluster: &str) {
         let nth = self.hub.strangers;
@@ -296,7 +296,7 @@ impl Cluster {
             self.trace.reply(self.agenda.now, console, &message);
             self.replies.push((console.into(), message));
         } else {
-            self.trace.note(self.agenda.now, console, Kind::Hub, bytes);
+            self.trace.arrival(self.agenda.now, console, bytes);
         }
     }
 }

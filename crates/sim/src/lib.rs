@@ -9,7 +9,7 @@
 //! ```
 //!
 //! A *machine* is a directory and the process that runs on it. It usually has the name of its
-//! member. A copied directory is another machine with the same member.
+//! member. A copied directory is another machine with the same member. A *run* is one simulation.
 
 pub mod clock;
 pub mod cluster;

@@ -11,10 +11,10 @@ use crate::direct::Wires;
 use crate::disk::{Disk, DiskDirectory, Image};
 use crate::durable::Durable;
 
-/// The result of a start.
+/// The result of starting a node.
 pub type Started = Result<(), String>;
 
-/// The milliseconds after which a full disk is tried again.
+/// The interval at which a full or stuck disk is retried, in milliseconds.
 const FULL_DISK_RETRY_MS: u64 = 50;
 
 /// A directory, and the settings of the member that is started on it.
@@ -25,30 +25,30 @@ pub(crate) struct Machine {
     pub(crate) token: String,
     pub(crate) cluster_key: Option<u128>,
     pub(crate) initial: Vec<String>,
-    /// How the member takes part in changes of the members.
+    /// The member's options for membership changes.
     pub(crate) changes: Changes,
-    /// The level of the build that is started.
+    /// The feature level of the installed build.
     pub(crate) level: u32,
     pub(crate) disk: Disk,
     pub(crate) durable: Durable,
     pub(crate) running: Option<Running>,
     /// Whether the host tries to connect to the hub and to other members.
     pub(crate) wants_link: bool,
-    /// Whether the machine is frozen: time passes, but it processes no events until later.
+    /// Whether the machine is frozen: time passes, but its events are deferred.
     pub(crate) frozen: bool,
     pub(crate) waiting: Vec<Event>,
-    /// Whether the disk completes no syncs.
+    /// Whether the disk is stuck, and completes no syncs.
     pub(crate) sync_held: bool,
-    /// Whether the process is ending. The node does nothing more, but its state can still be
-    /// checked.
+    /// Whether the process is about to exit. The node gets no more input, but the invariants can
+    /// still be checked on it.
     pub(crate) ending: bool,
-    /// Whether a sync is due that the disk does not complete.
+    /// Whether a sync is waiting for the stuck disk.
     pub(crate) sync_due: bool,
     pub(crate) report: Option<MemberReport>,
-    /// The time at which the node last ran, and the least interval between two such times.
+    /// The time of the node's last tick.
     pub(crate) woken_at: u64,
+    /// The minimum interval between two ticks, in milliseconds.
     pub(crate) turn_ms: u64,
-    /// The clock of the host.
     pub(crate) clock: HostClock,
     /// The milliseconds that the disk takes to sync, if they differ from those of other disks.
     pub(crate) sync_ms: Option<u64>,
@@ -58,15 +58,14 @@ pub(crate) struct Machine {
 
 /// A node and its host.
 pub(crate) struct Running {
-    /// The number of this run, counted over all runs in the cluster. Events for earlier runs are
-    /// dropped.
+    /// The id of this process, unique in the cluster. Events for earlier processes are dropped.
     pub(crate) process_id: u64,
     pub(crate) node: Node,
     pub(crate) journal: Journal<DiskDirectory>,
     pub(crate) store_worker: StoreWorker<DiskDirectory>,
-    /// Whether the host will check the free space of the log again.
+    /// Whether an [`Event::CheckFreeSpace`] is scheduled.
     pub(crate) looks: bool,
-    /// The connection to the hub, which has the same number as the link.
+    /// The id of the connection to the hub, which is also the node's link id.
     pub(crate) conn: Option<u64>,
 }
 
@@ -104,13 +103,12 @@ impl Machine {
         }
     }
 
-    /// The running node, if it is still this run.
+    /// The running process, if it has this id.
     pub(crate) fn in_process(&mut self, process_id: u64) -> Option<&mut Running> {
         self.running.as_mut().filter(|running| running.process_id == process_id)
     }
 }
 
-/// Actions on machines.
 impl Cluster {
     /// Starts a node on the machine's directory.
     pub fn start(&mut self, name: &str) -> Started {
@@ -172,12 +170,12 @@ impl Cluster {
         }
     }
 
-    /// Asks the node on a machine to leave in order.
+    /// Asks the node on a machine to shut down gracefully.
     pub fn leave(&mut self, name: &str) {
         self.input(name, Input::Leave);
     }
 
-    /// Sets how the member takes part in changes of the members, from its next start on.
+    /// Sets the member's options for membership changes, from its next start on.
     pub fn set_changes(&mut self, name: &str, changes: Changes) {
         if let Some(machine) = self.machines.get_mut(name) {
             machine.changes = changes;
@@ -189,7 +187,7 @@ impl Cluster {
         self.set_disk(name, Image::new());
     }
 
-    /// The last entry of the log that is really durable, whatever the node was told.
+    /// The index of the last entry that is really durable, whatever the host reported to the node.
     #[must_use]
     pub fn durable(&self, name: &str) -> u64 {
         self.machines.get(name).map_or(0, |machine| machine.durable.last())
@@ -209,14 +207,14 @@ impl Cluster {
         }
     }
 
-    /// Installs another build, of this level, from the next start on.
+    /// Installs a build with this feature level, which is used from the next start on.
     pub fn install(&mut self, name: &str, level: u32) {
         if let Some(machine) = self.machines.get_mut(name) {
             machine.level = level;
         }
     }
 
-    /// Stops the syncs of a machine's disk, or allows them again. A sync that is due then completes
+    /// Blocks or unblocks the syncs of a machine's disk. When unblocked, a waiting sync completes
     /// at once.
     pub fn hold_syncs(&mut self, name: &str, hold: bool) {
         let Some(machine) = self.machines.get_mut(name) else { return };
@@ -255,7 +253,7 @@ impl Cluster {
         }
     }
 
-    /// Sets the least interval at which a member's node runs.
+    /// Sets the minimum interval between two ticks of a machine's node.
     pub fn slow_turns(&mut self, name: &str, turn_ms: u64) {
         if let Some(machine) = self.machines.get_mut(name) {
             machine.turn_ms = turn_ms;
@@ -299,7 +297,7 @@ impl Cluster {
         }
     }
 
-    /// Moves the clock of a machine back. A timer that its host has set fires nevertheless.
+    /// Moves the clock of a machine back. The host's timer still fires, so the node gets a tick.
     pub fn step_back(&mut self, name: &str, by_ms: u64) {
         let now = self.agenda.now;
         if let Some(machine) = self.machines.get_mut(name) {
@@ -308,7 +306,7 @@ impl Cluster {
         self.input(name, Input::Tick);
     }
 
-    /// The number of a machine's current run, counted over all runs in the cluster.
+    /// The id of the process on a machine. Each start gets a new id.
     #[must_use]
     pub fn process_id(&self, name: &str) -> Option<u64> {
         Some(self.machines.get(name)?.running.as_ref()?.process_id)
@@ -321,7 +319,7 @@ impl Cluster {
         }
     }
 
-    /// Continues a frozen machine. It now processes the events that have come meanwhile.
+    /// Resumes a frozen machine, which now processes its deferred events.
     pub fn thaw(&mut self, name: &str) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         machine.frozen = false;
@@ -446,7 +444,7 @@ impl Cluster {
         let Some(running) = &mut machine.running else { return };
         match output {
             Output::Send { link, frame } => {
-                if Wires::has(link) {
+                if Wires::is_wire(link) {
                     self.wire_sends(name, link.into(), frame);
                 } else if let Some(conn) = running.conn.filter(|conn| *conn as u32 == link) {
                     let event = Event::ToHub { conn, bytes: frame };

@@ -9,7 +9,7 @@ use api::lease::{LeaseGrantRequest, LeaseGrantResponse};
 use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest, AlarmResponse, AlarmType};
 use api::session::{Request, Response};
 
-/// The state after all requests so far.
+/// The state after all applied requests.
 #[derive(Clone, Debug, Default)]
 pub struct Model {
     /// Keys and leases.
@@ -30,10 +30,8 @@ impl Model {
         self.alarms.iter().copied().collect()
     }
 
-    /// Applies a request. The headers inside a transaction's response stay empty.
-    ///
-    /// # Errors
-    /// If the request is refused.
+    /// Applies a request, and returns the response or the error that etcd would return. The headers
+    /// inside a transaction's response stay empty.
     pub fn apply(&mut self, request: &Request) -> Result<Response, Error> {
         let no_space = self.alarms.iter().any(|alarm| alarm.alarm() == AlarmType::NoSpace);
         if no_space && needs_space(request) {
@@ -60,7 +58,7 @@ impl Model {
             }
             _ => unreachable!("other requests are not in the log"),
         };
-        response.header_mut().expect("it has a header").revision = self.revision();
+        response.header_mut().expect("every response has a header").revision = self.revision();
         Ok(bare(response))
     }
 
@@ -104,14 +102,14 @@ impl Model {
                 let responses = ops.iter().map(read).collect();
                 Response::Txn(TxnResponse { succeeded, responses, ..TxnResponse::default() })
             }
-            _ => unreachable!("only reads are read"),
+            _ => unreachable!("the request is not a read"),
         };
-        response.header_mut().expect("it has a header").revision = revision;
+        response.header_mut().expect("every response has a header").revision = revision;
         bare(response)
     }
 }
 
-/// Whether a request puts a key.
+/// Whether the NOSPACE alarm rejects a request: it puts a key or grants a lease.
 fn needs_space(request: &Request) -> bool {
     fn puts(ops: &[RequestOp]) -> bool {
         ops.iter().any(|op| match op {

@@ -1,4 +1,4 @@
-//! Faults of the network between members, by rules of a script or at random.
+//! The network between members. It drops, duplicates and delays frames, by rules or at random.
 
 use std::collections::BTreeMap;
 
@@ -9,17 +9,17 @@ use crate::random::Random;
 /// The effect of a rule on a matching frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FrameFault {
-    /// The frame waits until it is released.
+    /// The frame is held until a script releases it.
     Hold,
     /// The frame is lost.
     Drop,
-    /// The frame arrives, and a copy waits until it is released.
+    /// The frame arrives, and a copy is held until a script releases it.
     Keep,
     /// The frame arrives twice.
     Double,
     /// The frame is delayed by this many milliseconds.
     Delay(u64),
-    /// The frame is lost in this many of 1000 cases.
+    /// The frame is lost with this probability, in thousandths.
     Lose(u64),
 }
 
@@ -49,7 +49,7 @@ pub struct Filter {
     pub kinds: Vec<String>,
 }
 
-/// A description of a frame between members.
+/// The properties of a frame that a [`Filter`] matches.
 #[derive(Clone, Debug)]
 pub(crate) struct Label {
     pub(crate) from: String,
@@ -71,13 +71,13 @@ impl Filter {
 pub struct Faults {
     /// The frame is lost.
     pub drop: u64,
-    /// The frame arrives twice, the second time late.
+    /// The frame arrives twice, and the copy is delayed.
     pub double: u64,
-    /// The frame is late.
+    /// The frame is delayed.
     pub late: u64,
     /// The longest delay, in milliseconds.
     pub late_ms: u64,
-    /// A late frame arrives over the link that its receiver has then, even after restarts.
+    /// A delayed frame survives reconnects and restarts: it arrives on the receiver's current link.
     pub across: u64,
 }
 
@@ -96,11 +96,11 @@ pub struct Net {
     rules: Vec<(Filter, FrameFault)>,
     pub(crate) held: Vec<Held>,
     random: Random,
-    /// The most bytes that reach each throttled machine in a millisecond.
+    /// The bandwidth of each throttled machine, in bytes per millisecond.
     throttles: BTreeMap<String, u64>,
-    /// The time at which all earlier frames to a throttled machine have arrived.
+    /// For each throttled machine, the time at which all earlier frames will have arrived.
     busy: BTreeMap<String, u64>,
-    /// The number of frames that were lost, duplicated or late at random.
+    /// The number of frames that were lost, duplicated or delayed at random.
     pub injected: u64,
 }
 
@@ -109,7 +109,7 @@ pub struct Net {
 pub(crate) struct Arrival {
     /// The delay beyond the usual latency.
     pub(crate) delay: u64,
-    /// Whether the frame arrives over the link that its receiver has then.
+    /// Whether the frame arrives on the receiver's current link, even after a reconnect.
     pub(crate) across: bool,
 }
 
@@ -142,17 +142,16 @@ impl Net {
         self.rules.push((filter, deed));
     }
 
-    /// Removes the newest rule.
     pub(crate) fn remove_newest_rule(&mut self) {
         self.rules.pop();
     }
 
-    /// Removes all rules. Frames that wait are not released.
+    /// Removes all rules. Held frames are not released.
     pub fn clear(&mut self) {
         self.rules.clear();
     }
 
-    /// Returns when a frame arrives; several times if it is duplicated.
+    /// Applies faults and throttling to a frame. Returns an arrival for each copy that is not lost.
     pub(crate) fn pass(&mut self, now: u64, label: &Label, bytes: &[u8]) -> Vec<Arrival> {
         let mut arrivals = self.arrivals(label, bytes);
         if let Some(rate) = self.throttles.get(&label.to) {
@@ -206,7 +205,7 @@ impl Net {
         Arrival { delay, across: across > 0 && self.random.in_1000(across) }
     }
 
-    /// Takes the matching frames that wait.
+    /// Takes the held frames that match.
     pub(crate) fn release(&mut self, filter: &Filter) -> Vec<Held> {
         let (go, stay) =
             std::mem::take(&mut self.held).into_iter().partition(|h| filter.fits(&h.label));
@@ -215,14 +214,13 @@ impl Net {
     }
 }
 
-/// Actions of scripts on frames.
 impl Cluster {
     /// Delivers a frame to a machine now, over its current link.
     pub fn deliver(&mut self, machine: &str, bytes: Vec<u8>) {
         self.agenda.after(0, Event::ToMember { machine: machine.into(), conn: None, bytes });
     }
 
-    /// Releases the matching frames that wait, in their order. Returns their number.
+    /// Delivers the held frames that match, in order. Returns their number.
     pub fn release(&mut self, filter: &Filter) -> usize {
         let held = self.net.release(filter);
         let count = held.len();
@@ -241,7 +239,8 @@ impl Cluster {
         }
     }
 
-    /// Intercepts the next frame with raft messages or writes from a member to a machine.
+    /// Runs the cluster until a member sends raft messages or writes to a machine, and takes that
+    /// frame off the network.
     pub fn catch(&mut self, from: &str, to: &str, until: u64) -> Option<Vec<u8>> {
         let kinds = node::testing::kinds().chain(["forward"]).map(str::to_string).collect();
         let filter = Filter { from: Some(from.into()), to: Some(to.into()), kinds };

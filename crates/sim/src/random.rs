@@ -25,7 +25,7 @@ impl Random {
         low + self.next_u64() % high.saturating_sub(low).max(1)
     }
 
-    /// Returns true in `cases` of 1000 cases.
+    /// Returns true with a probability of `cases` in 1000.
     pub fn in_1000(&mut self, cases: u64) -> bool {
         self.next_u64() % 1000 < cases
     }
@@ -41,7 +41,7 @@ impl Digest {
         self.0 = Random::new(self.0 ^ number).next_u64();
     }
 
-    /// Adds bytes and their number.
+    /// Adds bytes, prefixed with their length.
     pub fn bytes(&mut self, bytes: &[u8]) {
         self.number(bytes.len() as u64);
         for chunk in bytes.chunks(8) {

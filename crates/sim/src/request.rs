@@ -1,8 +1,8 @@
-//! Parses the requests in scripts, and prints answers for traces.
+//! Parses the client requests of golden scripts, and formats responses for traces.
 //!
 //! ```text
 //!  put a=1 [prev]          get KEYS [serializable] [rev=N] [count]     del KEYS [prev]
-//!  txn if "version(KEYS) = 0" then "put a=1" "keep a" else "get a"     keep: the old value
+//!  txn if "version(KEYS) = 0" then "put a=1" "keep a" else "get a"     keep: put, ignore_value
 //!  watch KEYS [progress] [rev=N] [id=N]    unwatch ID    members [linearizable]    status    end
 //!  compact REV [physical]        alarm get|disarm MEMBER     hashkv
 //!  grant ID SECONDS   revoke ID   keep-alive ID   ttl ID [keys]   leases    put … lease=ID
@@ -44,8 +44,8 @@ use crate::{follow, users};
 
 pub(crate) type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// Parses the arguments after a client's name. `id` is the number of the request, and `raft_id`
-/// returns the raft id of a member.
+/// Parses the arguments after a client's name. `id` is the id of the request, and `raft_id` looks
+/// up a member by name.
 pub(crate) fn parse(
     verb: &str,
     id: u64,
@@ -56,7 +56,7 @@ pub(crate) fn parse(
         "put" => Request::Put(parse_put(&mut args)?),
         "get" => Request::Range(parse_get(&mut args)?),
         "del" => {
-            let (key, range_end) = parse_keys(args.next_pos().ok_or("del what?")?);
+            let (key, range_end) = parse_keys(args.next_pos().ok_or("missing keys")?);
             let prev_kv = args.next_pos() == Some("prev");
             Request::DeleteRange(DeleteRangeRequest { key, range_end, prev_kv })
         }
@@ -67,7 +67,7 @@ pub(crate) fn parse(
         }
         "status" => Request::Status(StatusRequest {}),
         "compact" => {
-            let revision = args.next_pos().ok_or("compact what?")?.parse()?;
+            let revision = args.next_pos().ok_or("missing revision")?.parse()?;
             let physical = args.next_pos() == Some("physical");
             Request::Compact(CompactionRequest { revision, physical })
         }
@@ -75,18 +75,18 @@ pub(crate) fn parse(
             Some("get") => Request::Alarm(AlarmRequest::default()),
             Some("disarm") => Request::Alarm(AlarmRequest {
                 action: AlarmAction::Deactivate.into(),
-                member_id: args.next_pos().and_then(raft_id).ok_or("disarm whose?")?,
+                member_id: args.next_pos().and_then(raft_id).ok_or("unknown member")?,
                 alarm: AlarmType::NoSpace.into(),
             }),
-            _ => return Err("alarm get or disarm".into()),
+            _ => return Err("expected get or disarm".into()),
         },
         "grant" => {
-            let id = args.next_pos().ok_or("grant what?")?.parse()?;
-            let ttl = args.next_pos().ok_or("for how long?")?.parse()?;
+            let id = args.next_pos().ok_or("missing lease id")?.parse()?;
+            let ttl = args.next_pos().ok_or("missing TTL")?.parse()?;
             Request::LeaseGrant(LeaseGrantRequest { id, ttl })
         }
         "revoke" | "keep-alive" | "ttl" => {
-            let id = args.next_pos().ok_or("which lease?")?.parse()?;
+            let id = args.next_pos().ok_or("missing lease id")?.parse()?;
             match verb {
                 "revoke" => Request::LeaseRevoke(LeaseRevokeRequest { id }),
                 "keep-alive" => Request::LeaseKeepAlive(LeaseKeepAliveRequest { id }),
@@ -99,11 +99,11 @@ pub(crate) fn parse(
         "leases" => Request::LeaseLeases(LeaseLeasesRequest {}),
         "defragment" => Request::Defragment(DefragmentRequest {}),
         "move-leader" => {
-            let target_id = args.next_pos().and_then(raft_id).ok_or("to which member?")?;
+            let target_id = args.next_pos().and_then(raft_id).ok_or("unknown member")?;
             Request::MoveLeader(MoveLeaderRequest { target_id })
         }
         "member-add" => {
-            let name = args.next_pos().ok_or("add whom?")?;
+            let name = args.next_pos().ok_or("missing member name")?;
             let peer_urls = vec![format!("http://{name}.relay:2380")];
             let is_learner = args.next_pos() == Some("learner");
             Request::MemberAdd(MemberAddRequest { peer_urls, is_learner, ..<_>::default() })
@@ -117,11 +117,11 @@ pub(crate) fn parse(
             Request::MemberAdd(MemberAddRequest { invitation, ..<_>::default() })
         }
         "member-remove" => {
-            let id = args.next_pos().and_then(raft_id).ok_or("remove whom?")?;
+            let id = args.next_pos().and_then(raft_id).ok_or("unknown member")?;
             Request::MemberRemove(MemberRemoveRequest { id })
         }
         "member-promote" => {
-            let id = args.next_pos().and_then(raft_id).ok_or("promote whom?")?;
+            let id = args.next_pos().and_then(raft_id).ok_or("unknown member")?;
             Request::MemberPromote(MemberPromoteRequest { id })
         }
         "stream" => {
@@ -134,13 +134,13 @@ pub(crate) fn parse(
         "hashkv" => Request::HashKv(HashKvRequest::default()),
         "watch" => return parse_watch(args),
         "unwatch" => {
-            let watch_id = args.next_pos().ok_or("unwatch what?")?.parse()?;
+            let watch_id = args.next_pos().ok_or("missing watch id")?.parse()?;
             return Ok(ClientMessage::Watch(
                 WatchRequest::from(WatchCancelRequest { watch_id }).into(),
             ));
         }
         "end" => return Ok(ClientMessage::End(End {})),
-        other => return Err(format!("no request {other:?}").into()),
+        other => return Err(format!("unknown request {other:?}").into()),
     };
     args.reject_next()?;
     Ok(ClientMessage::Request(Call::new(id, request)))
@@ -163,7 +163,7 @@ fn parse_put(args: &mut ArgumentConsumer<'_>) -> Result<PutRequest> {
     while let Some(word) = args.next_pos() {
         match word {
             "prev" => put.prev_kv = true,
-            other => return Err(format!("no {other:?} in a put").into()),
+            other => return Err(format!("unknown option {other:?}").into()),
         }
     }
     Ok(put)
@@ -174,12 +174,12 @@ fn parse_get(args: &mut ArgumentConsumer<'_>) -> Result<RangeRequest> {
     if let Some(revision) = args.take_key("rev") {
         range.revision = revision.parse()?;
     }
-    (range.key, range.range_end) = parse_keys(args.next_pos().ok_or("get what?")?);
+    (range.key, range.range_end) = parse_keys(args.next_pos().ok_or("missing keys")?);
     while let Some(word) = args.next_pos() {
         match word {
             "serializable" => range.serializable = true,
             "count" => range.count_only = true,
-            other => return Err(format!("no {other:?} in a get").into()),
+            other => return Err(format!("unknown option {other:?}").into()),
         }
     }
     Ok(range)
@@ -193,11 +193,11 @@ fn parse_watch(mut args: ArgumentConsumer<'_>) -> Result<ClientMessage> {
     if let Some(id) = args.take_key("id") {
         watch.watch_id = id.parse()?;
     }
-    (watch.key, watch.range_end) = parse_keys(args.next_pos().ok_or("watch what?")?);
+    (watch.key, watch.range_end) = parse_keys(args.next_pos().ok_or("missing keys")?);
     while let Some(word) = args.next_pos() {
         match word {
             "progress" => watch.progress_notify = true,
-            other => return Err(format!("no {other:?} in a watch").into()),
+            other => return Err(format!("unknown option {other:?}").into()),
         }
     }
     Ok(ClientMessage::Watch(WatchRequest::Create(watch).into()))
@@ -207,7 +207,9 @@ fn parse_txn(args: &mut ArgumentConsumer<'_>) -> Result<TxnRequest> {
     let mut txn = TxnRequest::default();
     let mut part = "";
     for argument in args.by_ref() {
-        let Argument::Positional(word) = argument else { return Err("quote what txn does".into()) };
+        let Argument::Positional(word) = argument else {
+            return Err("missing quotes in txn".into());
+        };
         match (part, word.as_str()) {
             (_, "if" | "then" | "else") => part = word,
             ("if", word) => txn.compare.push(parse_compare(word)?),
@@ -222,7 +224,7 @@ fn parse_txn(args: &mut ArgumentConsumer<'_>) -> Result<TxnRequest> {
 /// Parses a condition: `version(a) = 1`, also with `create`, `mod` or `value`, and `!=`, `<` or
 /// `>`.
 fn parse_compare(text: &str) -> Result<Compare> {
-    let wrong = || format!("no comparison: {text:?}");
+    let wrong = || format!("invalid comparison: {text:?}");
     let (what, rest) = text.split_once('(').ok_or_else(wrong)?;
     let (key, rest) = rest.split_once(") ").ok_or_else(wrong)?;
     let (sign, value) = rest.split_once(' ').ok_or_else(wrong)?;
@@ -245,7 +247,7 @@ fn parse_compare(text: &str) -> Result<Compare> {
 }
 
 fn parse_op(text: &str) -> Result<RequestOp> {
-    let (verb, rest) = text.split_once(' ').ok_or_else(|| format!("no operation: {text:?}"))?;
+    let (verb, rest) = text.split_once(' ').ok_or_else(|| format!("invalid op: {text:?}"))?;
     match verb {
         "keep" => {
             let key = bytes(rest);
@@ -265,7 +267,7 @@ fn parse_op(text: &str) -> Result<RequestOp> {
             let delete = DeleteRangeRequest { key, range_end, prev_kv: false };
             Ok(RequestOp::DeleteRange(delete))
         }
-        _ => Err(format!("no operation: {text:?}").into()),
+        _ => Err(format!("invalid op: {text:?}").into()),
     }
 }
 
@@ -293,7 +295,7 @@ fn show_members(members: &[Member]) -> String {
     members.iter().map(show).collect::<Vec<_>>().join(" ")
 }
 
-/// Prints an answer in one line.
+/// Formats a message to a client as one line.
 pub(crate) fn show_reply(message: &ServerMessage) -> String {
     match message {
         ServerMessage::Response(Answer { id, result: Ok(response) }) => {

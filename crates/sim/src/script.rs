@@ -1,6 +1,7 @@
 //! Golden scripts: commands to a simulated cluster, and the trace that they cause.
 //!
-//! [`run`] takes a script as a string, so that the same scripts run natively and in wasm.
+//! [`run`] takes a script as a string, so that the same scripts run natively and in wasm. Below, P
+//! and Q are machines, and M is a member.
 //!
 //! ```text
 //!  cluster N [seed=S] [learners=A,B] [latency=MS] [sync=MS]   machines 1 to N, not started
@@ -10,11 +11,11 @@
 //!            [run=ENTRIES] [keep=ENTRIES] [quota=BYTES] [slice=KEYS]
 //!            [kept=BYTES] [reads=KEYS] [rows=ROWS] [log=BYTES] [piece=BYTES]   see `StorageLimits`
 //!  machine P member=M [cluster=C] [token=T] [initial=A,B]      another machine with a directory
-//!          [key=none|K]                                        the cluster's key that it knows
+//!          [key=none|K]                                        its cluster key
 //!  changes P [joins] [invited] [guest] [in-memory] [alone] [hasty]
-//!                           how it joins or leaves from its next start on: `alone` forms a new
-//!                           cluster from its data, and `hasty` leads without etcd's strict checks
-//!                           of changes
+//!                           sets options for membership changes from the next start on: `alone`
+//!                           forms a new cluster from the data, `hasty` disables etcd's strict
+//!                           reconfiguration check
 //!  install P LEVEL                       the build to use from its next start
 //!  trace KIND…              the lines to print: see `trace::Kind`; without a kind, none
 //!  start [P…]               starts these machines, or all that are stopped
@@ -24,11 +25,12 @@
 //!  puts CLIENT COUNT [size=BYTES]        puts the keys k0, k1 and so on
 //!  crash P… [keep]          unsynced bytes are lost; with `keep` they are kept
 //!  leave P   freeze P…   thaw P…   wipe P   copy P Q   save P NAME   roll-back P NAME
-//!  hold-sync P   let-sync P   fill P BYTES   mend P       limits the free space; repairs the disk
+//!  hold-sync P   let-sync P   blocks and unblocks the syncs of the disk
+//!  fill P BYTES   mend P    limits the free space; clears the faults of the disk
 //!  step-back P MS           sets its clock back
 //!  slow P MS                the minimum time between two inputs of its node
 //!  slow-jobs P MS           the duration of each step of a job
-//!  full P   room P          its links are full; they have space again
+//!  full P   room P          marks the send queues of its links as full; as writable
 //!  cut P                    breaks its links to other members, but not to the hub, until `link`
 //!  unlink P   link P   kill-hub   start-hub   console NAME [cluster=C]
 //!  strangers COUNT          consoles that send forbidden frames
@@ -63,7 +65,7 @@ use crate::trace::Kind;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// Includes the texts of scripts by their names, because there are no files in a browser.
+/// Embeds scripts by name, because a browser has no files.
 macro_rules! scripts {
     ($($name:literal,)*) => {
         &[$(($name, include_str!(concat!("../scripts/", $name, ".txt"))),)*]
@@ -152,14 +154,14 @@ pub const ALL: &[(&str, &str)] = scripts![
 /// Runs a script, and returns it with the actual output.
 ///
 /// # Panics
-/// If the script is wrong.
+/// Panics if the script is invalid.
 #[must_use]
 pub fn run(script: &str) -> String {
     let mut runner = Runner::default();
     goldenscript::generate(&mut runner, script).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// The milliseconds for which `until` waits by default.
+/// The default timeout of commands that wait, in milliseconds.
 const PATIENCE_MS: u64 = 10_000;
 
 /// The default name and token of the cluster.
@@ -169,11 +171,13 @@ const TOKEN: &str = "token";
 struct Runner {
     cluster: Cluster,
     saved: BTreeMap<String, Image>,
-    /// The number of the last request, and the number of requests without an answer.
+    /// The id of the last request.
     requests: u64,
+    /// The number of requests without an answer.
     open: i64,
-    /// The user of each login without an answer, and the token of each user's last login.
+    /// The user of each pending login, by request id.
     logins: BTreeMap<u64, String>,
+    /// The latest token of each user.
     tokens: BTreeMap<String, String>,
     /// The key of the last invitation that a client has received.
     invitation: Option<u128>,
@@ -244,11 +248,11 @@ impl Runner {
                 self.cluster.part(&a, &b);
             }
             "forge" => self.forge(&mut args)?,
-            // A relay changes a byte of a frame.
+            // Simulates a relay that tampers with a frame.
             "alter" => {
                 let (from, to) = ends(&mut args)?;
                 let until = self.cluster.now() + PATIENCE_MS;
-                let mut bytes = self.cluster.catch(&from, &to, until).ok_or("no frame came")?;
+                let mut bytes = self.cluster.catch(&from, &to, until).ok_or("no frame was sent")?;
                 let last = bytes.len() - 1;
                 bytes[last] ^= 1;
                 self.cluster.deliver(&to, bytes);
@@ -258,10 +262,10 @@ impl Runner {
                 self.replace(&from, &to, &[0xff; 9], None)?;
             }
             "stray" => {
-                let at = args.take_key("at").ok_or("at which machine?")?.to_string();
+                let at = args.take_key("at").ok_or("missing at=")?.to_string();
                 let (from, to) = ends(&mut args)?;
                 let until = self.cluster.now() + PATIENCE_MS;
-                let bytes = self.cluster.catch(&from, &to, until).ok_or("no frame came")?;
+                let bytes = self.cluster.catch(&from, &to, until).ok_or("no frame was sent")?;
                 self.cluster.deliver(&at, bytes);
             }
             "kill-hub" => self.cluster.kill_hub(),
@@ -283,7 +287,7 @@ impl Runner {
         Ok(String::new())
     }
 
-    /// Commands whose first argument is a machine, or a client.
+    /// Runs a command whose first argument is a machine or a client.
     fn at_machine(&mut self, verb: &str, mut args: ArgumentConsumer<'_>) -> Result<String> {
         let at = word(&mut args)?;
         match verb {
@@ -338,7 +342,7 @@ impl Runner {
                 self.saved.insert(word(&mut args)?, self.cluster.image(&at));
             }
             "roll-back" => {
-                let image = self.saved.get(&word(&mut args)?).ok_or("nothing was saved so")?;
+                let image = self.saved.get(&word(&mut args)?).ok_or("unknown saved image")?;
                 self.cluster.set_disk(&at, image.clone());
             }
             verb => return self.ask(verb, &at, args),
@@ -414,7 +418,7 @@ impl Runner {
     fn trace(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<()> {
         let mut kinds = Vec::new();
         while let Some(word) = args.next_pos() {
-            kinds.push(Kind::named(word).ok_or_else(|| format!("no kind {word:?}"))?);
+            kinds.push(Kind::named(word).ok_or_else(|| format!("unknown kind {word:?}"))?);
         }
         self.cluster.trace.show(kinds);
         Ok(())
@@ -462,7 +466,7 @@ impl Runner {
                 };
                 self.cluster.run_to(until, |cluster| answers(cluster) >= open)
             }
-            other => return Err(format!("until {other:?}?").into()),
+            other => return Err(format!("unknown condition {other:?}").into()),
         };
         let not = if came { "" } else { "not " };
         Ok(format!("{:>5} {not}{what}", self.cluster.now()))
@@ -470,7 +474,7 @@ impl Runner {
 }
 
 fn word(args: &mut ArgumentConsumer<'_>) -> Result<String> {
-    args.next_pos().map(str::to_string).ok_or_else(|| "a word is missing".into())
+    args.next_pos().map(str::to_string).ok_or_else(|| "missing argument".into())
 }
 
 fn words(args: &mut ArgumentConsumer<'_>) -> Vec<String> {
@@ -486,8 +490,8 @@ fn list(text: Option<&str>) -> Vec<String> {
 }
 
 fn ends(args: &mut ArgumentConsumer<'_>) -> Result<(String, String)> {
-    let from = args.take_key("from").ok_or("from whom?")?.to_string();
-    let to = args.take_key("to").ok_or("to whom?")?.to_string();
+    let from = args.take_key("from").ok_or("missing from=")?.to_string();
+    let to = args.take_key("to").ok_or("missing to=")?.to_string();
     Ok((from, to))
 }
 

@@ -1,7 +1,7 @@
 //! A readable trace of a simulation, with one line for each output of a node.
 //!
 //! ```text
-//!  TIME MACHINE what                  TIME in ms since the beginning
+//!  TIME MACHINE OUTPUT                TIME in ms since the beginning
 //!    12 1     -> 2 hello …          a frame to member 2
 //!    12 1     -> 2 append t1 after 1@t1 [2@t1 put a=1] commit 1
 //!                                   term 1; the previous entry; the entries; commit index
@@ -32,7 +32,7 @@ use crate::request::show_reply;
 /// The kinds of lines, which a trace can show or omit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
-    /// Hellos, lists and refusals.
+    /// The handshake and the formation of the cluster: hellos, lists of members, and refusals.
     Hello,
     /// Raft's messages, except heartbeats and their answers.
     Raft,
@@ -75,7 +75,9 @@ impl Kind {
 pub struct Trace {
     shown: BTreeSet<Kind>,
     lines: Vec<String>,
+    /// The names of members by raft id.
     names: BTreeMap<u64, String>,
+    /// The last role of each machine, as text.
     roles: BTreeMap<String, String>,
     /// The time of the last step, and the number of steps at that time.
     steps: (u64, u64),
@@ -85,9 +87,9 @@ pub struct Trace {
     pub frames: u64,
     /// The number of jobs of each kind.
     pub jobs: BTreeMap<&'static str, u64>,
-    /// The machine that has begun to finish a generation, until the simulation takes this.
+    /// The last machine that began to finish a generation. A crash trigger takes this value.
     pub finisher: Option<String>,
-    /// The machine that has begun to write a piece of a snapshot, until the simulation takes this.
+    /// The last machine that began to write a snapshot piece. A crash trigger takes this value.
     pub filler: Option<String>,
     /// A hash of all outputs of the nodes and their times.
     digest: Digest,
@@ -152,7 +154,10 @@ impl Trace {
     /// Counts a step. Panics if there are more than `max` at one time.
     pub(crate) fn step(&mut self, now: u64, max: u64) {
         self.steps = if self.steps.0 == now { (now, self.steps.1 + 1) } else { (now, 1) };
-        assert!(self.steps.1 < max, "no time passes at {now}: a node wants to be woken for ever");
+        assert!(
+            self.steps.1 < max,
+            "time is stuck at {now}: a node requests ticks in an endless loop"
+        );
     }
 
     /// Records an output of a node.
@@ -197,7 +202,7 @@ impl Trace {
         self.line(now, machine, Kind::Role, |_| "ends: its disk failed".into());
     }
 
-    /// Records an action on the cluster.
+    /// Adds a line that describes an injected fault or another action on the cluster.
     pub fn remark(&mut self, now: u64, text: &str) {
         self.line(now, "*", Kind::Role, |_| text.into());
     }
@@ -336,13 +341,8 @@ impl Trace {
         }
     }
 
-    /// Records a frame that reaches a machine. Only frames of the hub itself are shown.
+    /// Records a frame that reaches a machine or a console. Only the hub's own frames are shown.
     pub(crate) fn arrival(&mut self, now: u64, machine: &str, bytes: &[u8]) {
-        self.note(now, machine, Kind::Hub, bytes);
-    }
-
-    /// Shows a frame of the hub.
-    pub(crate) fn note(&mut self, now: u64, machine: &str, kind: Kind, bytes: &[u8]) {
         let text = match Frame::decode(bytes) {
             Ok(Frame::Attached(_)) => "<- attached".into(),
             Ok(Frame::Present(identity)) => format!("<- present {}", show_identity(&identity)),
@@ -350,7 +350,7 @@ impl Trace {
             Ok(Frame::Refused { code, reason }) => format!("<- refused {code:?}: {reason}"),
             _ => return,
         };
-        self.line(now, machine, kind, |_| text);
+        self.line(now, machine, Kind::Hub, |_| text);
     }
 
     /// Describes a frame between members; `None` for any other frame.
@@ -424,15 +424,15 @@ fn digest_output(digest: &mut Digest, output: &Output) {
     }
 }
 
-/// The name under which a completed job is counted.
+/// The name of a job in the statistics; `None` if the job is not counted.
 fn achievement(job: &Job) -> Option<&'static str> {
     match job {
-        Job::Flush { .. } => Some("runs moved"),
+        Job::Flush { .. } => Some("layers flushed"),
         Job::Purge => Some("parts purged"),
         Job::Fill(_) => Some("pieces of snapshots written"),
-        Job::Finish { summary: Some(_) } => Some("snapshots taken"),
-        Job::Finish { summary: None } => Some("files written anew"),
-        Job::Abandon => Some("generations given up"),
+        Job::Finish { summary: Some(_) } => Some("snapshots installed"),
+        Job::Finish { summary: None } => Some("files rewritten"),
+        Job::Abandon => Some("generations abandoned"),
         Job::Begin { .. } | Job::Copy | Job::Switch => None,
     }
 }

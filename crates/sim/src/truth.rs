@@ -1,4 +1,5 @@
-//! The committed entries of the cluster, and the correct state after each of them.
+//! The ground truth for the invariants: the committed entries of the cluster, and the correct state
+//! after each of them.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,7 @@ use crate::model::Model;
 pub struct Committed {
     /// A hash of the log up to this entry.
     pub chain: u64,
-    /// The term of the first member that knew that the entry is committed.
+    /// The term of the member that first committed the entry.
     pub term: u64,
     /// The revision before and after the entry.
     pub revisions: (i64, i64),
@@ -27,7 +28,7 @@ pub struct Committed {
 pub struct CommittedLog {
     entries: Vec<Committed>,
     model: Model,
-    /// The index of each request, by its content, for requests that are never sent twice.
+    /// The index of each unique request (see [`is_unique`]), by its encoding.
     indexes: BTreeMap<Vec<u8>, u64>,
 }
 
@@ -56,7 +57,7 @@ impl CommittedLog {
         self.at(index).map_or(1, |entry| entry.revisions.1)
     }
 
-    /// The last index that a leader before this term could know to be committed.
+    /// The last index that was committed in a term before this one.
     #[must_use]
     pub fn last_before(&self, term: u64) -> u64 {
         self.entries.partition_point(|entry| entry.term < term) as u64
@@ -68,7 +69,7 @@ impl CommittedLog {
         self.at(*self.indexes.get(&request.encode_to_vec())?)
     }
 
-    /// Adds the next committed entry. Returns false if its request was committed before.
+    /// Adds the next committed entry from its encoded `data`, as [`Self::append`] does.
     pub fn commit(&mut self, chain: u64, term: u64, data: &[u8]) -> bool {
         self.append(chain, term, testing::request_of(data).map(|(_, request)| request))
     }

@@ -1,4 +1,4 @@
-//! Requests about users and roles in scripts, and their answers.
+//! Parses the requests for auth, users and roles in golden scripts, and formats their responses.
 //!
 //! ```text
 //!  auth enable|disable|status    login NAME [PASSWORD]
@@ -24,7 +24,7 @@ use crate::request::{Result, parse_keys};
 /// Parses the arguments after `verb` and a client's name.
 pub(crate) fn parse(verb: &str, args: &mut ArgumentConsumer<'_>) -> Result<Request> {
     let mut next = || args.next_pos().map(str::to_owned);
-    let mut word = || next().ok_or("a word is missing");
+    let mut word = || next().ok_or("missing argument");
     let action = if verb == "login" { String::new() } else { word()? };
     Ok(match (verb, action.as_str()) {
         ("auth", "enable") => AuthEnableRequest {}.into(),
@@ -59,7 +59,7 @@ pub(crate) fn parse(verb: &str, args: &mut ArgumentConsumer<'_>) -> Result<Reque
                 "read" => PermissionType::Read,
                 "write" => PermissionType::Write,
                 "readwrite" => PermissionType::ReadWrite,
-                _ => return Err(format!("no permission {what:?}").into()),
+                _ => return Err(format!("unknown permission {what:?}").into()),
             };
             let (key, range_end) = parse_keys(&keys);
             let perm = Some(Permission { perm_type: what.into(), key, range_end });
@@ -70,11 +70,11 @@ pub(crate) fn parse(verb: &str, args: &mut ArgumentConsumer<'_>) -> Result<Reque
             let (key, range_end) = parse_keys(&word()?);
             AuthRoleRevokePermissionRequest { role, key, range_end }.into()
         }
-        (verb, action) => return Err(format!("no {verb} {action:?}").into()),
+        (verb, action) => return Err(format!("unknown request: {verb} {action:?}").into()),
     })
 }
 
-/// Prints an answer in one line, without its token.
+/// Formats a response as one line, without tokens. `None` if the response is of another kind.
 pub(crate) fn show(response: &Response) -> Option<String> {
     Some(match response {
         Response::AuthEnable(_) => "permissions are checked".into(),

@@ -1,4 +1,4 @@
-//! A member that was disconnected for long catches up on a slow link while clients write.
+//! A member that was down for a long time catches up on a slow link while clients write.
 //!
 //! This simulates a store of 2 GiB, 10,000 puts per second, and a link of 200 Mbit/s with a latency
 //! of 150 ms. Times are unchanged. Sizes and numbers are 256 times smaller, except for the size of
@@ -9,7 +9,7 @@
 //!  store                 2 GiB                    8 MiB
 //!  puts of 200 bytes     10,000/s                 39/s
 //!  link                  25,000 bytes/ms          97 bytes/ms
-//!  a piece               512 KiB                  2 KiB
+//!  a snapshot piece      512 KiB                  2 KiB
 //!  changes in memory     20,000 rows, 16 MiB      78 rows, 64 KiB
 //!  entries in the log    5000 entries, 64 MiB     19 entries, 256 KiB
 //! ```
@@ -33,7 +33,7 @@ fn put(cluster: &mut Cluster, id: u64, bytes: usize) {
     assert!(cluster.send_message("1", &ClientMessage::Request(Call::new(id, request))));
 }
 
-/// The number of entries that a member has not applied.
+/// The number of committed entries that member 3 has not applied.
 fn lag(cluster: &Cluster) -> u64 {
     let view = |machine| cluster.node(machine).and_then(node::Node::raft_view);
     let (leader, follower) = (view("1").unwrap(), view("3"));
@@ -63,7 +63,7 @@ fn a_follower_far_behind_catches_up() {
     assert!(cluster.run_to(10_000, Cluster::is_led));
     cluster.crash("3", Crash::Keep);
     let mut puts = 0;
-    // Four of these keys fill a piece.
+    // Four of these keys fill a snapshot piece.
     while puts < (STORE_BYTES / 480) as u64 {
         puts += 1;
         put(&mut cluster, puts, 450);

@@ -16,21 +16,19 @@ fn a_successful_run() {
     assert!(!message.contains("FAILED"), "{message}");
 }
 
-/// If an invariant is violated, the output names it, shows the last events, and how to repeat the
-/// run.
+/// A failed run prints the end of its trace, the violated invariant, and the command to replay it.
 #[test]
 fn a_failed_run() {
     let of_a_broken_build = |seed: u64| {
-        let (code, message) =
-            vopr(&["one", &seed.to_string(), "of", "an entry that a start forgets"]);
+        let (code, message) = vopr(&["one", &seed.to_string(), "of", "an entry lost on restart"]);
         (code != Some(0)).then_some((seed, code, message))
     };
-    let (seed, code, message) = (0..20).find_map(of_a_broken_build).expect("it is noticed");
+    let (seed, code, message) = (0..20).find_map(of_a_broken_build).expect("a seed fails");
     assert_eq!(code, Some(129));
     let end = format!("FAILED seed {seed}: safety, ");
-    let (account, end) = message.split_once(&end).expect("it says what was broken");
+    let (account, end) = message.split_once(&end).expect("the failure is printed");
     let lines = account.lines().filter(|line| line.contains(" append ")).count();
-    assert!(lines > 0, "the run is not reported:\n{account}");
+    assert!(lines > 0, "the trace is missing:\n{account}");
     assert!(end.ends_with(&format!("replay with: cargo xtask vopr {seed}\n")), "{end}");
 }
 

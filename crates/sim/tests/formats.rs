@@ -1,6 +1,6 @@
-//! The encodings that other builds have to understand, as text in `formats/*.txt` with one message
-//! per line. Existing lines must not change. New fields extend a line, and new kinds of messages
-//! add one. `UPDATE_GOLDENFILES=1` updates the files.
+//! Golden tests of the encodings that other builds must be able to decode. `formats/*.txt` has one
+//! message per line. Existing lines must not change. New fields extend a line, and new kinds of
+//! messages add one. `UPDATE_GOLDENFILES=1` updates the files.
 //!
 //! ```text
 //!  {1:7 2:"key" 3:{1:0x9} 4:#00ff}    fields by their numbers: a varint, text, a message with a
@@ -163,15 +163,16 @@ fn messages_of_clients_keep_their_encoding() {
     let create = WatchCreateRequest { key: "k".into(), watch_id: 2, ..<_>::default() };
     let response = WatchResponse { watch_id: 2, events: vec![Event::default()], ..<_>::default() };
     let answer = |result| ServerMessage::Response(Answer { id: 1, result }).encode_to_vec();
-    // All calls by their numbers. Requests and responses use the same number as a field, here
-    // without contents.
+    // Finds every kind of request by decoding an empty message for each field number. Responses use
+    // the same numbers.
     let calls = (1..=u8::MAX).filter_map(|number| {
         let field = [0x82 | (number & 15) << 3, number >> 4, 0];
-        let request = Request::decode(&field[..]).expect("a message");
+        let request = Request::decode(&field[..]).expect("decode the request");
         (request != Request::Nothing).then_some(request)
     });
     let name = |request: &Request| format!("{request:?}").split('(').next().map(String::from);
-    let calls = calls.map(|request| (name(&request).expect("one"), call(request).encode_to_vec()));
+    let calls =
+        calls.map(|request| (name(&request).expect("a variant"), call(request).encode_to_vec()));
     let others = [
         ("Watch", watch(WatchRequest::Create(create))),
         ("End", ClientMessage::End(End {}).encode_to_vec()),
@@ -232,7 +233,7 @@ fn records_of_the_log_keep_their_encoding() {
 #[test]
 fn rows_of_the_store_keep_their_encoding() {
     // Lease 1 with a TTL of 60 seconds. Only a store can create such a list.
-    let leases = LeaseList::decode(&b"\x0a\x08\x01\0\0\0\0\0\0\0\x12\x01\x3c"[..]).expect("a list");
+    let leases = LeaseList::decode(&b"\x0a\x08\x01\0\0\0\0\0\0\0\x12\x01\x3c"[..]).expect("decode");
     let summary = Summary {
         revision: 1,
         compact_revision: 2,
@@ -252,24 +253,25 @@ fn rows_of_the_store_keep_their_encoding() {
 fn piece() -> Vec<u8> {
     let mut store = Store::new();
     let put = PutRequest { key: "k".into(), value: "v".into(), ..<_>::default() };
-    store.put(&put).expect("puts");
+    store.put(&put).expect("put");
     let delete = DeleteRangeRequest { key: "k".into(), ..<_>::default() };
-    store.delete_range(&delete).expect("deletes");
-    let layer = store.freeze("".into()).expect("nothing is on its way");
+    store.delete_range(&delete).expect("delete");
+    let layer = store.freeze("".into()).expect("no flush is running");
     let options =
         StoreWorkerOptions { cache_bytes: 1 << 20, step_rows: 9, job_steps: 9, reserve_bytes: 0 };
     let (mut store_worker, _) =
-        StoreWorker::open(MemDirectory::new(), options, None).expect("it is empty");
+        StoreWorker::open(MemDirectory::new(), options, None).expect("open an empty store");
     store_worker.begin(Job::Flush { generation: 1, layer });
     loop {
-        if let Progress::Done(Done::Base(base)) = store_worker.step().expect("memory takes it") {
-            let piece = read_piece(&*base, Revision::first(0), usize::MAX).expect("it reads");
+        if let Progress::Done(Done::Base(base)) = store_worker.step().expect("run the flush") {
+            let piece = read_piece(&*base, Revision::first(0), usize::MAX).expect("read a piece");
             return piece.rows.into();
         }
     }
 }
 
-/// Compares samples with the file of this name. The first `head` bytes of each are not protobuf.
+/// Compares samples with the golden file `name`. The first `prefix_len` bytes of each sample are
+/// not protobuf.
 fn check<N: Display>(name: &str, samples: impl IntoIterator<Item = (N, Vec<u8>)>, head: usize) {
     let mut text = String::new();
     for (name, bytes) in samples {
@@ -280,9 +282,9 @@ fn check<N: Display>(name: &str, samples: impl IntoIterator<Item = (N, Vec<u8>)>
     }
     let path = format!("{}/formats/{name}.txt", env!("CARGO_MANIFEST_DIR"));
     if env::var_os("UPDATE_GOLDENFILES").is_some() {
-        fs::write(&path, &text).expect("the file can be written");
+        fs::write(&path, &text).expect("write the golden file");
     }
-    let known = fs::read_to_string(&path).expect("the file is there");
+    let known = fs::read_to_string(&path).expect("read the golden file");
     assert_eq!(known, text, "{path}");
 }
 

@@ -1,5 +1,5 @@
-//! Initial members connect and disconnect while they form a cluster. All must end up in the same
-//! one. `SEEDS=N` sets the number of runs.
+//! Initial members crash and are partitioned while they form a cluster. All must end up in the same
+//! cluster. `SEEDS=N` sets the number of runs.
 
 use std::collections::BTreeSet;
 use std::env;
@@ -9,8 +9,7 @@ use sim::random::Random;
 use sim::{Cluster, Settings};
 use storage::Crash;
 
-/// The time in which members connect and disconnect. Two majorities may begin to form a cluster in
-/// it.
+/// The duration of the faults. Two majorities may begin to form a cluster in this time.
 const TROUBLE_MS: u64 = 8000;
 
 #[test]
@@ -36,7 +35,7 @@ fn two_majorities_never_form_two_clusters() {
                     let (from, to, kinds) = (Some(one), Some(other), Vec::new());
                     cluster.net.rule(Filter { from, to, kinds }, FrameFault::Drop);
                 }
-                _ if !cluster.is_running(&one) => cluster.start(&one).expect("it starts"),
+                _ if !cluster.is_running(&one) => cluster.start(&one).expect("start the node"),
                 _ => {}
             }
         }
@@ -47,12 +46,12 @@ fn two_majorities_never_form_two_clusters() {
         );
         cluster.net.clear();
         for name in members.iter().filter(|name| !cluster.is_running(name)).collect::<Vec<_>>() {
-            cluster.start(name).expect("it starts");
+            cluster.start(name).expect("start the node");
         }
         let until = cluster.now() + 20_000;
         assert!(cluster.run_to(until, |it| it.is_formed() && it.is_led()), "seed {seed}");
         let clusters: BTreeSet<_> = members.iter().map(|name| of(&cluster, name)).collect();
         assert_eq!(clusters.len(), 1, "seed {seed}: {clusters:?}");
     }
-    assert!(formed_without_all > seeds / 20, "only {formed_without_all} began without all");
+    assert!(formed_without_all > seeds / 20, "only {formed_without_all} clusters formed partly");
 }

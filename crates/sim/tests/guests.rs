@@ -1,6 +1,6 @@
-//! Guests join, vote, disappear and return for minutes of virtual time, and the servers restart one
-//! at a time. The cluster must work whenever its servers alone would have a majority. `SEEDS=N
-//! MINUTES=N` runs longer.
+//! Guests (members that are not permanent) join, vote, disappear and return for minutes of virtual
+//! time, and the servers restart one at a time. The cluster must work whenever its servers alone
+//! would have a majority. `SEEDS=N MINUTES=N` runs longer.
 
 use std::env;
 
@@ -19,7 +19,7 @@ const KEY: u128 = 7;
 /// timeouts.
 const SERVES_MS: u64 = 7000;
 
-/// The time between two events.
+/// The longest pause between two rounds of crashes and restarts.
 const PAUSE_MS: u64 = 20_000;
 
 struct Party {
@@ -37,7 +37,7 @@ impl Party {
         let mut cluster = Cluster::new(settings);
         for name in &servers {
             cluster.add(name, name, "default", "token", &servers);
-            cluster.start(name).expect("it starts");
+            cluster.start(name).expect("start the node");
         }
         for name in &guests {
             cluster.add(name, name, "default", "token", std::slice::from_ref(name));
@@ -48,7 +48,7 @@ impl Party {
         Self { cluster, servers, guests, asked: 0 }
     }
 
-    /// Repeats a request to a member until it succeeds or the time is over.
+    /// Retries a request to a member until it succeeds or times out.
     fn succeeds(&mut self, machine: &str, request: &Request) -> bool {
         let until = self.cluster.now() + SERVES_MS;
         while self.cluster.now() < until {
@@ -94,7 +94,7 @@ fn guests_that_leave_do_not_cost_the_majority() {
             ..Invitation::default()
         };
         let add = MemberAddRequest { invitation: Some(invitation), ..<_>::default() }.into();
-        assert!(party.succeeds("1", &add), "seed {seed}: nobody can be invited");
+        assert!(party.succeeds("1", &add), "seed {seed}: the invitation fails");
         let mut most_voters = 0;
         while party.cluster.now() < minutes * 60_000 {
             let pause = random.between(1, PAUSE_MS);
@@ -102,7 +102,7 @@ fn guests_that_leave_do_not_cost_the_majority() {
             for guest in party.guests.clone() {
                 match (party.cluster.is_running(&guest), random.in_1000(400)) {
                     (true, true) => party.cluster.crash(&guest, Crash::Lose),
-                    (false, true) => party.cluster.start(&guest).expect("it starts"),
+                    (false, true) => party.cluster.start(&guest).expect("start the node"),
                     _ => {}
                 }
             }
@@ -112,21 +112,21 @@ fn guests_that_leave_do_not_cost_the_majority() {
             match party.cluster.is_running(server) {
                 true if spare > 0 => party.cluster.crash(&server.clone(), Crash::Lose),
                 true => {}
-                false => party.cluster.start(&server.clone()).expect("it starts"),
+                false => party.cluster.start(&server.clone()).expect("start the node"),
             }
             let here = party.runs(&party.servers.clone());
             let put = PutRequest { key: "k".into(), ..PutRequest::default() }.into();
             let (now, guests) = (party.cluster.now(), party.runs(&party.guests.clone()));
             assert!(
                 party.succeeds(&here[0], &put),
-                "seed {seed}, {now} ms: {} of {} servers and the guests {guests:?} serve nobody",
+                "seed {seed}, {now} ms: {} of {} servers and the guests {guests:?} do not serve",
                 here.len(),
                 party.servers.len(),
             );
-            let report = party.cluster.report(&here[0]).expect("it runs");
+            let report = party.cluster.report(&here[0]).expect("the node runs");
             most_voters = most_voters.max(report.peers.len() + 1 - report.observers.len());
         }
         let expected = party.servers.len() + usize::from(party.servers.len().is_multiple_of(2));
-        assert_eq!(most_voters, expected, "seed {seed}: a guest's vote counts where it may");
+        assert_eq!(most_voters, expected, "seed {seed}: the highest number of voters");
     }
 }

@@ -15,7 +15,7 @@ fn broken_hosts_are_detected() {
         for _ in 0..thread::available_parallelism().map_or(1, NonZero::get) {
             scope.spawn(|| {
                 while let Some(mutant) = MUTANTS.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    assert!(is_noticed(mutant), "{}: not noticed", mutant.name);
+                    assert!(is_noticed(mutant), "{}: not detected", mutant.name);
                 }
             });
         }

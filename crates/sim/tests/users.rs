@@ -30,7 +30,7 @@ fn no_directory_holds_a_password() {
         let until = cluster.now() + 10_000;
         assert!(cluster.run_to(until, |cluster| cluster.replies.len() > id));
     }
-    let (_, last) = cluster.replies.last().expect("it has answered");
+    let (_, last) = cluster.replies.last().expect("the login is answered");
     let ServerMessage::Response(Answer { result: Ok(Response::Authenticate(_)), .. }) = last else {
         panic!("{last:?}");
     };

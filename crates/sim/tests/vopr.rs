@@ -5,7 +5,7 @@ use std::{env, fs};
 use sim::trace::Kind;
 use sim::vopr::{Plan, TRACES, Tally, simulate, simulate_with, trace_hash, traces};
 
-/// The number of seeds. They are divided into four tests, which run in parallel.
+/// The number of seeds. They are divided among `SHARDS` tests, which run in parallel.
 const SEEDS: u64 = 300;
 const PARTS: u64 = 4;
 
@@ -32,7 +32,7 @@ fn part(part: u64) -> Tally {
         assert!(tally.injected() > 40 * tally.runs, "{tally:?}");
         assert!(tally.faults.len() >= 27, "{tally:?}");
         assert!(tally.faults.values().all(|times| *times > 2), "{tally:?}");
-        for job in ["runs moved", "parts purged", "snapshots taken", "files written anew"] {
+        for job in ["layers flushed", "parts purged", "snapshots installed", "files rewritten"] {
             assert!(tally.jobs.get(job).is_some_and(|times| *times > 20), "{job}: {tally:?}");
         }
     }
@@ -59,7 +59,7 @@ fn runs_4() {
     part(3);
 }
 
-/// The hashes of some runs are saved. A Worker in a browser must compute the same ones.
+/// Compares the hashes of some runs with `traces.txt`. A test in a browser checks the same hashes.
 /// `UPDATE_GOLDENFILES=1` updates them.
 #[test]
 fn traces_are_unchanged() {
@@ -72,7 +72,7 @@ fn traces_are_unchanged() {
     }
 }
 
-/// A trace does not change a run.
+/// Recording a trace must not change a run.
 #[test]
 fn a_run_depends_only_on_its_seed() {
     for seed in 0..4 {

@@ -1,15 +1,16 @@
-//! Runs simulated clusters from the command line, for `cargo xtask vopr`.
+//! Runs random simulations of clusters from the command line, for `cargo xtask vopr`. The name is
+//! that of TigerBeetle's simulator. A *mutant* is a deliberate bug that the simulator must detect.
 //!
 //! ```text
-//!  vopr one SEED [of NAME]        one run with its trace; NAME is a mutant
+//!  vopr one SEED [of NAME]        one run with its trace, optionally with the mutant NAME
 //!  vopr minutes N from SEED       runs for N minutes
 //!  vopr runs N from SEED          N runs
-//!  vopr mutants [WORD]            tests all mutants, or those named WORD, until a run finds them
-//!  vopr notice NAME within N      at most N runs, until one finds that this build is NAME
+//!  vopr mutants [WORD]            checks that each mutant with WORD in its name is detected
+//!  vopr notice NAME within N      in a build with the mutant NAME: checks that N runs detect it
 //! ```
 //!
-//! Exit codes: 0 for success, 127 for a crash, 128 if a cluster did not heal, 129 if an invariant
-//! was violated.
+//! Exit codes: 0 for success, 127 for a crash, 128 if a cluster did not recover, 129 if an
+//! invariant was violated.
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -19,10 +20,9 @@ use sim::trace::Kind;
 use sim::vopr::mutants::MUTANTS;
 use sim::vopr::{Failure, Outcome, Plan, Tally, simulate, simulate_with};
 
-/// The interval between reports of progress.
 const PROGRESS: Duration = Duration::from_secs(10);
 
-/// The number of lines that are printed of a failed run: its last ones.
+/// The number of lines that are printed from the end of a failed run's trace.
 const LINES: usize = 150;
 
 const KINDS: [Kind; 8] = [
@@ -82,7 +82,7 @@ fn one(seed: u64, fault: Option<HostFault>) -> ExitCode {
     judge(seed, &outcome)
 }
 
-/// Runs simulations, beginning with one seed, while `more` returns true.
+/// Simulates consecutive seeds from `first` on, while `more` returns true for the number of runs.
 fn many(first: u64, more: impl Fn(u64) -> bool) -> ExitCode {
     let mut tally = Tally::default();
     let mut shown = Instant::now();
@@ -126,8 +126,8 @@ fn exit_code(went_well: bool) -> ExitCode {
     if went_well { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Runs simulations from seed 0 on until one violates an invariant, and prints which. Crashes and
-/// clusters that do not recover do not count, because each fault is made to violate an invariant.
+/// Simulates seeds from 0 on until one violates an invariant, and prints that seed. Crashes and
+/// clusters that do not recover do not count, because each mutant is meant to violate an invariant.
 fn is_noticed(name: &str, fault: Option<HostFault>, within: u64) -> bool {
     let noticed = (0..within).find_map(|seed| match simulate_with(seed, fault, &[]).result {
         Err(failure @ Failure::Safety(_)) => Some((seed, failure)),
@@ -156,7 +156,7 @@ fn show(tally: &Tally) {
     }
     println!("{:>9} steps", tally.steps);
     println!("{:>9} requests answered, {} failed", tally.answered, tally.failed);
-    println!("{:>9} entries committed, {} events told", tally.committed, tally.events);
+    println!("{:>9} entries committed, {} events sent", tally.committed, tally.events);
     // `cargo xtask test --long vopr` parses the last line.
     println!(
         "{} runs, {} virtual hours, {} faults injected",

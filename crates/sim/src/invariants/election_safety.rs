@@ -4,16 +4,13 @@ use std::collections::BTreeMap;
 
 use super::{Check, NodeState, ensure};
 
-/// The leader of each term.
+/// The raft id and the machine of each term's leader.
 #[derive(Debug, Default)]
 pub struct Leaders(BTreeMap<u64, (u64, String)>);
 
 impl Leaders {
-    /// Checks one node.
-    ///
-    /// # Errors
-    /// If the node leads a term that another member, or another machine of the same member, has
-    /// led.
+    /// Fails if the node leads a term that another member has led, or the same member on another
+    /// machine.
     pub fn check(&mut self, state: &NodeState<'_>) -> Check {
         if !state.view.leads {
             return Ok(());

@@ -1,9 +1,9 @@
 //! Equal hash at equal revision: if two members have the same revision and the same compact
 //! revision, their stores have the same content.
 //!
-//! A hash reads the whole store. So it is computed at every [`EVERY`]th revision, and once more for
-//! all members at the end of a run. `revisions_only_grow` checks separately that a store has the
-//! revision to which its entries lead.
+//! Hashing reads the whole store, so it is done only every [`HASH_INTERVAL`] revisions, and for all
+//! members at the end of a run. `revisions_only_grow` checks that a store's revision matches its
+//! applied entries.
 
 use std::collections::BTreeMap;
 
@@ -17,15 +17,12 @@ pub const EVERY: i64 = 16;
 pub struct Hashes {
     /// The hash for each revision and compact revision, and the first machine that had it.
     known: BTreeMap<(i64, i64), (u32, String)>,
-    /// By machine: the run, and the last revision that was hashed.
+    /// By machine: the process id, and the last revision that was hashed.
     seen: BTreeMap<String, (u64, i64)>,
 }
 
 impl Hashes {
-    /// Checks one node.
-    ///
-    /// # Errors
-    /// If its store differs from another's of the same revision.
+    /// Fails if the node's store differs from another store at the same revision.
     pub fn check(&mut self, state: &NodeState<'_>) -> Check {
         let revision = state.view.revision / EVERY * EVERY;
         let seen = self.seen.entry(state.machine.into()).or_default();

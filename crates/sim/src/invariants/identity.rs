@@ -8,21 +8,16 @@ use super::{Check, ensure};
 
 const NAME: &str = "identity";
 
-/// Checks a member with its own directory.
-///
-/// # Errors
-/// If it is refused or has halted.
+/// Checks that a member on its own directory is not refused and has not halted.
 pub fn check(machine: &str, report: Option<&MemberReport>) -> Check {
     let role = report.map(|report| &report.role);
     ensure(!matches!(role, Some(Role::Refused(_) | Role::Halted(_))), NAME, || {
-        format!("{machine} is itself and may not serve: {role:?}")
+        format!("{machine} does not serve although its directory is intact: {role:?}")
     })
 }
 
-/// Checks a member whose directory is no longer its own, once its peers are connected to it.
-///
-/// # Errors
-/// If it is not refused.
+/// Checks that a member on a wiped or rolled back directory is refused. Its peers must be connected
+/// to it.
 pub fn check_impostor(machine: &str, what: &str, report: Option<&MemberReport>) -> Check {
     let role = report.map(|report| &report.role);
     ensure(matches!(role, Some(Role::Refused(_))), NAME, || {

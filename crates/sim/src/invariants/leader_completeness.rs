@@ -12,10 +12,7 @@ use crate::truth::CommittedLog;
 pub struct CheckedLeaders(BTreeSet<(String, u64)>);
 
 impl CheckedLeaders {
-    /// Checks the log of a new leader.
-    ///
-    /// # Errors
-    /// If the log lacks an entry that was committed before the leader's term.
+    /// Checks that a new leader's log has all entries that were committed before its term.
     pub fn check(&mut self, state: &NodeState<'_>, logs: &Logs, truth: &CommittedLog) -> Check {
         let (machine, term) = (state.machine, state.view.term);
         if !state.view.leads || !self.0.insert((machine.into(), term)) {
@@ -25,7 +22,7 @@ impl CheckedLeaders {
         let last = truth.last_before(term).max(state.view.anchor.0);
         let Some(committed) = truth.at(last) else { return Ok(()) };
         ensure(logs.chain(machine, last) == Some(committed.chain), "leader_completeness", || {
-            format!("{machine} leads term {term} without what was committed up to entry {last}")
+            format!("{machine} leads term {term} without the committed entries up to {last}")
         })
     }
 }

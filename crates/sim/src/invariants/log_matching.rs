@@ -1,11 +1,12 @@
 //! Log matching: if two logs contain an entry with the same index and term, then the logs are
 //! identical in all entries up through the given index (raft, 5.3).
 //!
-//! If a cluster has a single voter, this voter begins to lead a term before it has synced that
-//! term, because no other member relies on it. If a crash loses the term, it may lead the same term
-//! again with other entries. So entries that only this voter had are forgotten when it restarts.
+//! A sole voter begins to lead a term before it has synced that term, because no other member
+//! relies on it. If a crash loses the term, the voter may lead the same term again with other
+//! entries. So when it restarts, the check forgets the entries that only this voter had.
 //!
-//! Each entry has a *chain*, which is a hash of all entries up to it. So one comparison is enough.
+//! Each entry has a *chain*: a hash of all entries up to it. Comparing two chains compares both
+//! prefixes of the logs.
 
 use std::collections::BTreeMap;
 
@@ -16,14 +17,14 @@ use crate::truth::CommittedLog;
 /// The logs of all machines, and all entries so far.
 #[derive(Debug, Default)]
 pub struct Logs {
-    /// By machine: the run, and its log.
+    /// By machine: the process id and the log.
     logs: BTreeMap<String, (u64, Log)>,
-    /// By index and term: the chain.
+    /// The chain of each entry, by index and term.
     seen: BTreeMap<(u64, u64), u64>,
 }
 
-/// The term and chain of each entry of a log. The first one is the last entry before the log, which
-/// is in the store.
+/// The term and chain of each entry of a log, from index `first` on. The first element is the
+/// *anchor*: the last entry that was compacted into the store.
 #[derive(Debug, Default)]
 struct Log {
     first: u64,
@@ -39,10 +40,7 @@ impl Log {
 const NAME: &str = "log_matching";
 
 impl Logs {
-    /// Checks the changes of one log.
-    ///
-    /// # Errors
-    /// If an entry differs from that of another log with the same index and term.
+    /// Checks that the node's new entries match all known entries with the same index and term.
     pub fn check(&mut self, state: &NodeState<'_>, truth: &CommittedLog) -> Check {
         let machine = state.machine;
         if state.view.alone
@@ -61,9 +59,7 @@ impl Logs {
                 _ => self.seen.get(&(anchor, anchor_term)).copied(),
             };
             ensure(chain.is_some(), NAME, || {
-                format!(
-                    "the log of {machine} goes on behind {anchor} of term {anchor_term}, nobody's"
-                )
+                format!("the log of {machine} starts at unknown entry {anchor}, term {anchor_term}")
             })?;
             *log = Log { first: anchor, chains: vec![(anchor_term, chain.unwrap_or_default())] };
         }
@@ -78,7 +74,7 @@ impl Logs {
             digest.bytes(data);
             let chain = *self.seen.entry((index, term)).or_insert(digest.value());
             ensure(chain == digest.value(), NAME, || {
-                format!("the log of {machine} up to entry {index} of term {term} is another's not")
+                format!("the log of {machine} diverges at or before entry {index} of term {term}")
             })?;
             log.chains.push((term, chain));
         }

@@ -7,7 +7,7 @@
 //! | `log_matching` | two logs with a common entry agree on all earlier entries | raft, figure 3 |
 //! | `leader_completeness` | a leader's log has all entries that were committed | raft, figure 3 |
 //! | `state_machine_safety` | all nodes apply the same entry at an index | raft, figure 3 |
-//! | `revisions_only_grow` | a store's revision never decreases, and fits the log | etcd |
+//! | `revisions_only_grow` | a store's revision never decreases, and matches the log | etcd |
 //! | `equal_hash_at_equal_revision` | stores at the same revision are equal | etcd's HashKV |
 //! | `watch_reliable` | no event is lost, repeated or out of order | etcd's watch guarantees |
 //! | `strict_serializability` | answers fit one order of requests in real time | Papadimitriou |
@@ -53,7 +53,7 @@ pub(crate) fn ensure(holds: bool, property: &'static str, text: impl FnOnce() ->
 pub struct NodeState<'a> {
     /// The machine on which the node runs.
     pub machine: &'a str,
-    /// The number of the node's run.
+    /// The id of the node's process, which changes with each restart.
     pub process_id: u64,
     /// The node.
     pub node: &'a Node,
@@ -64,7 +64,7 @@ pub struct NodeState<'a> {
 /// The state of all checks.
 #[derive(Debug, Default)]
 pub struct Invariants {
-    /// The committed entries of the cluster.
+    /// The ground truth for the checks: the entries that the cluster has committed.
     pub truth: CommittedLog,
     elections: election_safety::Leaders,
     logs: log_matching::Logs,
@@ -75,11 +75,9 @@ pub struct Invariants {
 }
 
 impl Invariants {
-    /// Checks every node that has received an input since the last call. `impostor` is a machine
-    /// whose member was removed, or whose directory is not the member's own.
-    ///
-    /// # Errors
-    /// The first violation.
+    /// Checks every node that has received an input since the last call, and returns the first
+    /// violation. `impostor` is exempt from `identity`: it is a machine whose member was removed,
+    /// or whose directory was wiped or rolled back.
     pub fn look(
         &mut self,
         cluster: &mut Cluster,

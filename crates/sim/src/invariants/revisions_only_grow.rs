@@ -1,5 +1,5 @@
-//! Revisions only grow: while a member runs, its applied index and its revision never go back. Its
-//! store always has the revision to which its applied entries lead.
+//! Revisions only grow: while a member runs, its applied index and its revision never decrease. The
+//! revision is always the one that results from the applied entries.
 
 use std::collections::BTreeMap;
 
@@ -8,15 +8,12 @@ use crate::truth::CommittedLog;
 
 const NAME: &str = "revisions_only_grow";
 
-/// By machine: the run, the applied index, and the revision.
+/// By machine: the process id, the applied index, and the revision.
 #[derive(Debug, Default)]
 pub struct Revisions(BTreeMap<String, (u64, u64, i64)>);
 
 impl Revisions {
     /// Checks one node.
-    ///
-    /// # Errors
-    /// If its index or revision went back, or is not the one to which its entries lead.
     pub fn check(&mut self, state: &NodeState<'_>, truth: &CommittedLog) -> Check {
         let (machine, view) = (state.machine, state.view);
         let seen = self.0.entry(machine.into()).or_default();
@@ -32,7 +29,7 @@ impl Revisions {
         let right = truth.revision_at(view.applied);
         ensure(view.revision == right, NAME, || {
             format!(
-                "{machine} is at revision {} after entry {}, which makes it {right}",
+                "{machine} is at revision {} after entry {}, expected {right}",
                 view.revision, view.applied
             )
         })

@@ -14,16 +14,12 @@ use crate::truth::CommittedLog;
 
 const NAME: &str = "state_machine_safety";
 
-/// By machine: the run, and the last commit index that was checked.
+/// By machine: the process id, and the last commit index that was checked.
 #[derive(Debug, Default)]
 pub struct Commits(BTreeMap<String, (u64, u64)>);
 
 impl Commits {
-    /// Checks the entries that one node newly knows as committed.
-    ///
-    /// # Errors
-    /// If two different entries are committed at an index, a request is committed twice, or a
-    /// request that no client has sent is committed.
+    /// Checks the entries by which the node's commit index has advanced.
     pub fn check(
         &mut self,
         state: &NodeState<'_>,
@@ -36,19 +32,21 @@ impl Commits {
         let from = if seen.0 == state.process_id { seen.1 } else { 0 };
         *seen = (state.process_id, view.commit);
         ensure(view.applied <= view.commit, NAME, || {
-            format!("{machine} has applied {} and knows {} as committed", view.applied, view.commit)
+            format!("{machine} has applied {} but committed only {}", view.applied, view.commit)
         })?;
         ensure(from <= view.commit, NAME, || {
             format!("{machine} went back from commit {from} to {}", view.commit)
         })?;
-        // Entries before the log's anchor are in the store, which other properties check.
+        // Entries before the start of the log are in the store, which other properties check.
         let first = (from.min(truth.last()) + 1).max(view.anchor.0);
         for index in first.max(1)..=view.commit {
             let chain = logs.chain(machine, index);
             if index <= truth.last() {
                 let known = truth.at(index).map(|entry| entry.chain);
                 ensure(chain == known, NAME, || {
-                    format!("{machine} commits another entry {index} than others before")
+                    format!(
+                        "{machine} commits an entry {index} that differs from the committed one"
+                    )
                 })?;
             } else {
                 commit(state, index, chain, truth, history)?;
@@ -67,11 +65,11 @@ fn commit(
 ) -> Check {
     let machine = state.machine;
     let (Some((_, data)), Some(chain)) = (state.node.entry(index), chain) else {
-        return ensure(false, NAME, || format!("{machine} commits {index}, which it has not"));
+        return ensure(false, NAME, || format!("{machine} commits {index} but lacks that entry"));
     };
     let first = truth.commit(chain, state.view.term, data);
     ensure(first, NAME, || {
-        format!("what entry {index} of {machine} asks for was committed before")
+        format!("the request in entry {index} of {machine} was committed twice")
     })?;
     match truth.at(index) {
         Some(entry) => history.committed(index, entry),

@@ -5,31 +5,30 @@
 //! # Why this check is complete
 //!
 //! In general one has to search for such an order, which takes exponential time. In a store with
-//! revisions it is known:
+//! revisions the order is known:
 //!
-//! 1. The committed log is an order of all writes. That there is only one such log is what raft's
-//!    own properties say, which are checked beside this one (`state_machine_safety`). Each write of
-//!    this workload is unique (its value, or the end of its range, holds its number), so the
-//!    request of each entry is known. A write that is in no log never happened, and one that is in
-//!    the log twice happened twice. Both can be seen, whatever answer its client got.
-//! 2. A read, a transaction that only reads and a write that changes nothing answer with the
-//!    revision of the state that they saw. So their position is between the write that made this
-//!    revision and the next one. Where exactly does not matter, because nothing changes there.
+//! 1. The committed log orders all writes; `state_machine_safety` checks that there is only one
+//!    such log. Each write of the workload is unique (its value, or the end of its range, contains
+//!    its request id), so each entry maps to one request. A write that is missing from the log, or
+//!    is in it twice, is detected whatever answer its client got.
+//! 2. A read, a read-only transaction and a write that changes nothing return the revision of the
+//!    state that they saw. So their position is between the write that made this revision and the
+//!    next write. The exact position does not matter, because the state is the same.
 //! 3. So all positions are known, and an order exists if and only if
 //!    - every answer is that of the model at its position ([`answered`](History::answered)), and
 //!    - no request has a position before one that was answered before it began.
 //!
 //! For the second condition, each request records the newest committed revision when it begins: its
 //! *floor*. All requests that were answered before have a position at or below the floor, because
-//! only committed writes are answered (which the first condition checks). So a read must have its
-//! revision at or above its floor, and a write must make a revision above it. This is a little
-//! stricter than necessary: a read must see everything that is committed, even if no client knows
-//! of it yet. Reads by ReadIndex do.
+//! only committed writes are answered (which the first condition checks). So a read must return a
+//! revision at or above its floor, and a write must create a revision above it. This is a little
+//! stricter than necessary: a read must see every committed write, even one that is not
+//! acknowledged yet. Reads by ReadIndex meet this condition.
 //!
-//! *Unknown* outcomes: a request that timed out, ended with its session, or never ended may have
+//! *Indefinite* outcomes: a request that timed out, lost its session, or never completed may have
 //! happened at any time after it began. If it is in the log, it must be above its floor. If not,
-//! there is nothing to check. Other errors are *promises*: a refused write never changes anything,
-//! whether it is in the log or not.
+//! there is nothing to check. All other errors are *definite*: the refused write must never take
+//! effect, whether it is in the log or not.
 //!
 //! Serializable reads may return old data. They only have to be correct at the revision in their
 //! answer.
@@ -52,10 +51,11 @@ enum Sort {
     Write,
     Read,
     Serializable,
-    /// A request about something without a revision, such as the TTL of a lease or the members.
+    /// A request for state that has no revision, such as the TTL of a lease or the members.
     Other,
 }
 
+/// A request in flight.
 #[derive(Debug)]
 struct Invocation {
     client: String,
@@ -84,13 +84,13 @@ pub struct History {
 }
 
 impl History {
-    /// The number of the next request.
+    /// The id of the next request.
     #[must_use]
     pub fn next(&self) -> u64 {
         self.last + 1
     }
 
-    /// Records that a client sends a request. Returns its number.
+    /// Records that a client sends a request. Returns the request's id.
     pub fn ask(&mut self, client: &str, request: Request, truth: &CommittedLog) -> u64 {
         self.last += 1;
         let (sort, floor) = (sort(&request), truth.model().revision());
@@ -109,7 +109,7 @@ impl History {
         self.open.contains_key(&id)
     }
 
-    /// The error of a request, if it is the last one that ended with an error.
+    /// The error of a request, if it is the most recent request that failed.
     #[must_use]
     pub fn error_of(&self, id: u64) -> Option<&Error> {
         self.last_error.as_ref().filter(|(last, _)| *last == id).map(|(_, error)| error)
@@ -120,11 +120,8 @@ impl History {
         self.open.retain(|_, asked| asked.client != client);
     }
 
-    /// Checks an entry that is committed for the first time.
-    ///
-    /// # Errors
-    /// If no client has requested it, or if it comes before a request that was answered before it
-    /// began.
+    /// Checks an entry that is committed for the first time. A client must have sent its request,
+    /// which must not have been refused, and must not be ordered before its floor.
     pub fn committed(&self, index: u64, entry: &Committed) -> Check {
         let Some((request, result)) = &entry.command else { return Ok(()) };
         // Members themselves raise alarms and end leases.
@@ -135,19 +132,18 @@ impl History {
         let floor = self.writes.get(&content);
         let promised = self.refused.get(&content).filter(|_| result.is_ok());
         ensure(promised.is_none(), NAME, || {
-            format!("entry {index} does what was refused as {promised:?}: {request:?}")
+            format!("entry {index} applies a write that was refused with {promised:?}: {request:?}")
         })?;
         let (before, after) = entry.revisions;
-        ensure(floor.is_some(), NAME, || format!("nobody asked for entry {index}: {request:?}"))?;
+        ensure(floor.is_some(), NAME, || format!("no client sent entry {index}: {request:?}"))?;
         ensure(floor.is_none_or(|floor| before >= *floor), NAME, || {
-            format!("entry {index} makes revision {after} after {floor:?} was there: {request:?}")
+            format!(
+                "entry {index} creates revision {after}, below its floor {floor:?}: {request:?}"
+            )
         })
     }
 
-    /// Checks the answer to a request.
-    ///
-    /// # Errors
-    /// If the answer is wrong at its position, or the position is too early.
+    /// Checks the answer to a request against the model and against the request's floor.
     pub fn answered(
         &mut self,
         client: &str,
@@ -156,7 +152,7 @@ impl History {
         truth: &CommittedLog,
     ) -> Check {
         let Some(asked) = self.open.remove(&id) else {
-            let text = format!("{client} was answered twice, or never asked #{id}: {result:?}");
+            let text = format!("{client} got an unexpected answer to request #{id}: {result:?}");
             return Err(super::Violation { property: NAME, text });
         };
         let response = match result {
@@ -178,7 +174,7 @@ impl History {
         }
     }
 
-    /// Checks a write that ended with an error. If the error is a promise, it must be kept.
+    /// Checks a failed write. If the error is definite, the write must never take effect.
     fn promised(&mut self, asked: &Invocation, error: Error, truth: &CommittedLog) -> Check {
         let Invocation { client, request, .. } = asked;
         if !is_unique(request) || !is_promise(&error) {
@@ -186,14 +182,14 @@ impl History {
         }
         let done = truth.entry_of(request).and_then(|entry| entry.command.as_ref());
         ensure(!done.is_some_and(|(_, result)| result.is_ok()), NAME, || {
-            format!("{client} was refused {request:?}, which is done: {error}")
+            format!("{client} got an error for {request:?}, which was applied: {error}")
         })?;
         self.refused.insert(request.encode_to_vec(), error);
         Ok(())
     }
 }
 
-/// Whether the error promises that the write has not happened and never will.
+/// Whether the error guarantees that the write has not happened and never will.
 fn is_promise(error: &Error) -> bool {
     !matches!(
         error,
@@ -212,7 +208,7 @@ fn wrote(client: &str, asked: &Invocation, response: &Response, truth: &Committe
     if let Request::Compact(compact) = request {
         let compacted = truth.model().store.compacted;
         return ensure(compact.revision <= compacted, NAME, || {
-            format!("{client} was told that {} is compacted, and {compacted} is", compact.revision)
+            format!("{client} compacted to {}, but the log only to {compacted}", compact.revision)
         });
     }
     if !is_unique(request) {
@@ -220,10 +216,10 @@ fn wrote(client: &str, asked: &Invocation, response: &Response, truth: &Committe
     }
     let right = truth.entry_of(request).and_then(|entry| entry.command.as_ref());
     ensure(right.is_some(), NAME, || {
-        format!("{client} was told of {request:?}, which is not committed: {response:?}")
+        format!("{client} got an answer to {request:?}, which is not committed: {response:?}")
     })?;
     ensure(right.is_none_or(|(_, right)| right.as_ref() == Ok(response)), NAME, || {
-        format!("{client} was told {response:?}, not {right:?}")
+        format!("{client} got {response:?}, expected {right:?}")
     })
 }
 
@@ -231,7 +227,7 @@ fn read(client: &str, asked: &Invocation, response: Response, truth: &CommittedL
     let (request, floor) = (&asked.request, asked.floor);
     let revision = response.header().revision;
     ensure(asked.sort == Sort::Serializable || revision >= floor, NAME, || {
-        format!("{client} read revision {revision} when {floor} was there before it asked")
+        format!("{client} read revision {revision} although {floor} was already committed")
     })?;
     if let Request::Range(range) = request {
         let gone = asked.sort == Sort::Read && (1..asked.compacted).contains(&range.revision);
@@ -241,16 +237,15 @@ fn read(client: &str, asked: &Invocation, response: Response, truth: &CommittedL
         })?;
     }
     ensure(revision <= truth.model().revision(), NAME, || {
-        format!("{client} read revision {revision}, which is not there")
+        format!("{client} read revision {revision}, which is not committed")
     })?;
     let right = truth.model().read_at(request, revision);
     ensure(right == response, NAME, || {
-        format!("{client} read {response:?} by {request:?}, not {right:?}")
+        format!("{client} read {response:?} by {request:?}, expected {right:?}")
     })
 }
 
-/// Checks the error of a read. Two errors are promises: that the revision is in the future, or
-/// compacted.
+/// Checks the error of a read: `FutureRev` and `Compacted` must be true of the requested revision.
 fn refused(asked: &Invocation, error: &Error, truth: &CommittedLog) -> Check {
     let Request::Range(range) = &asked.request else { return Ok(()) };
     let revision = range.revision;
@@ -258,7 +253,7 @@ fn refused(asked: &Invocation, error: &Error, truth: &CommittedLog) -> Check {
     let late = *error == Error::Compacted && revision >= truth.model().store.compacted;
     ensure(!early && !late, NAME, || {
         let (client, floor) = (&asked.client, asked.floor);
-        format!("{client} was refused revision {revision} of {floor}: {error}")
+        format!("{client} cannot read revision {revision} (newest: {floor}): {error}")
     })
 }
 

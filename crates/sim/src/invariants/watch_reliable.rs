@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 use api::Bytes;
 use api::watch::{Event, WatchCreateRequest, WatchResponse};
 
-use super::{Check, Violation, ensure};
+use super::{Check, ensure};
 use crate::truth::CommittedLog;
 
 const NAME: &str = "watch_reliable";
 
-/// The state of a watch at its client.
+/// The client's state of a watch.
 #[derive(Clone, Debug)]
 pub struct Watch {
     key: Bytes,
@@ -48,14 +48,14 @@ impl Watches {
         request
     }
 
-    /// Ends the session of a client. Returns its watches, to be continued in another session.
+    /// Removes the watches of a client whose session has ended. Returns them, to be resumed.
     pub fn lost(&mut self, client: &str) -> Vec<Watch> {
         let range = (client.to_string(), i64::MIN)..=(client.to_string(), i64::MAX);
         let keys: Vec<_> = self.watches.range(range).map(|(key, _)| key.clone()).collect();
         keys.iter().filter_map(|key| self.watches.remove(key)).collect()
     }
 
-    /// How many watches there are.
+    /// The number of watches.
     #[must_use]
     pub fn len(&self) -> usize {
         self.watches.len()
@@ -67,10 +67,7 @@ impl Watches {
         self.watches.is_empty()
     }
 
-    /// Checks a response to a watch.
-    ///
-    /// # Errors
-    /// If it does not contain the next events.
+    /// Checks that a response contains exactly the next events of its watch.
     pub fn check_response(
         &mut self,
         client: &str,
@@ -79,7 +76,7 @@ impl Watches {
     ) -> Check {
         let id = response.watch_id;
         let Some(watch) = self.watches.get_mut(&(client.to_string(), id)) else {
-            return ensure(false, NAME, || format!("{client} knows no watch {id}: {response:?}"));
+            return ensure(false, NAME, || format!("{client} has no watch {id}: {response:?}"));
         };
         if response.canceled {
             return self.ended(client, response, truth);
@@ -93,7 +90,7 @@ impl Watches {
         let last = last.kv.mod_revision;
         let mut right: Vec<Event> = watch.expected(next, last, truth);
         self.events += response.events.len() as u64;
-        // The previous pair of a key may be compacted when the event is sent.
+        // The previous key-value pair may already be compacted when the event is sent.
         let compacted = truth.model().store.compacted;
         for (event, sent) in right.iter_mut().zip(&response.events) {
             if sent.prev_kv.is_none() && event.kv.mod_revision <= compacted {
@@ -102,7 +99,7 @@ impl Watches {
         }
         ensure(right == response.events, NAME, || {
             format!(
-                "watch {id} of {client}, told up to {}, was told {:?} and not {right:?}",
+                "watch {id} of {client} after revision {} got {:?}, expected {right:?}",
                 next - 1,
                 response.events
             )
@@ -111,14 +108,14 @@ impl Watches {
         Ok(())
     }
 
-    /// Checks that a member may cancel a watch: only if the next revision for the watch is
-    /// compacted. The watch then continues from the first available revision.
+    /// Checks a cancellation by the member, which is allowed only if the watch's next revision is
+    /// compacted. The watch is then resumed at the compact revision.
     fn ended(&mut self, client: &str, response: &WatchResponse, truth: &CommittedLog) -> Check {
         let (id, at) = (response.watch_id, response.compact_revision);
         let Some(watch) = self.watches.remove(&(client.to_string(), id)) else { return Ok(()) };
         let compacted = at > 0 && at <= truth.model().store.compacted;
         ensure(compacted && watch.next.is_none_or(|next| next < at), NAME, || {
-            format!("watch {id} of {client} was ended: {response:?}, it was at {:?}", watch.next)
+            format!("watch {id} of {client} was cancelled at {:?}: {response:?}", watch.next)
         })?;
         self.ended.push(Watch { next: Some(at), ..watch });
         Ok(())
@@ -130,14 +127,11 @@ impl Watches {
     }
 
     /// Checks that every watch has received all of its events.
-    ///
-    /// # Errors
-    /// If a watch lacks an event.
     pub fn complete(&self, truth: &CommittedLog) -> Check {
         for ((client, id), watch) in &self.watches {
             let right = watch.next.map(|next| watch.expected(next, i64::MAX, truth));
             ensure(right.as_ref().is_some_and(Vec::is_empty), NAME, || {
-                format!("watch {id} of {client} was not told {right:?}")
+                format!("watch {id} of {client} did not receive {right:?}")
             })?;
         }
         Ok(())
@@ -159,10 +153,4 @@ impl Watch {
         };
         events.into_iter().map(show).collect()
     }
-}
-
-/// The violation if a watch could not be created.
-#[must_use]
-pub fn refused(client: &str, response: &WatchResponse) -> Violation {
-    Violation { property: NAME, text: format!("{client} may not watch: {response:?}") }
 }

@@ -1,4 +1,5 @@
-//! Forged frames, which no member sends.
+//! The script command `forge`, which replaces a frame by a raft message that no correct member
+//! sends.
 
 use api::frame::{Frame, Route};
 use goldenscript::ArgumentConsumer;
@@ -22,7 +23,7 @@ impl Runner {
                 None => id(&self.cluster, usual),
             };
         let mut forged = Forged {
-            kind: args.take_key("kind").ok_or("forge which kind?")?.to_string(),
+            kind: args.take_key("kind").ok_or("missing kind=")?.to_string(),
             from: named("named_from", args, &from)?,
             to: named("named_to", args, &to)?,
             term: number(args, "term")?.unwrap_or(term),
@@ -38,7 +39,7 @@ impl Runner {
             let (term, index, data) = (part().parse()?, part().parse()?, part().into_bytes());
             forged.entries.push((term, index, data));
         }
-        let body = forged.body().ok_or_else(|| format!("no kind {:?}", forged.kind))?;
+        let body = forged.body().ok_or_else(|| format!("unknown kind {:?}", forged.kind))?;
         self.replace(&from, &to, &body, number(args, "counter")?)
     }
 
@@ -52,7 +53,7 @@ impl Runner {
         counter: Option<u64>,
     ) -> Result<()> {
         let until = self.cluster.now() + PATIENCE_MS;
-        let bytes = self.cluster.catch(from, to, until).ok_or("no frame came to replace")?;
+        let bytes = self.cluster.catch(from, to, until).ok_or("no frame was sent")?;
         match Frame::decode(&bytes) {
             Ok(
                 Frame::Peer { route: mut route @ Route::Members { .. }, .. }
@@ -64,7 +65,7 @@ impl Runner {
                 self.cluster.deliver(to, Frame::Peer { route, body }.encode());
                 Ok(())
             }
-            _ => Err("the frame that came is not between members".into()),
+            _ => Err("the intercepted frame is not between members".into()),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Sends the requests of clients, and counts the missing answers.
+//! Sends the client requests of a script, and keeps track of their answers.
 
 use api::kv::PutRequest;
 use api::session::{Answer, Call, ClientMessage, Credentials, Request, Response, ServerMessage};
@@ -22,7 +22,7 @@ impl Runner {
             match &mut message {
                 ClientMessage::Request(call) => call.credentials = Some(Credentials::token(token)),
                 ClientMessage::Watch(call) => call.credentials = Some(Credentials::token(token)),
-                _ => return Err("that is nobody's".into()),
+                _ => return Err("this request takes no credentials".into()),
             }
         }
         if let ClientMessage::Request(Call { id, request: Request::Authenticate(login), .. }) =
@@ -59,6 +59,7 @@ impl Runner {
         }
     }
 
+    /// Drains the replies: counts the answers, and remembers tokens and invitations.
     pub(super) fn count_answers(&mut self) {
         for (_, message) in std::mem::take(&mut self.cluster.replies) {
             if let ServerMessage::Response(Answer { id, result: Ok(response) }) = &message {

@@ -1,4 +1,4 @@
-//! Prints the state of each machine.
+//! The script commands `state` and `timeouts`, which print a line for each machine.
 
 use api::report::Role;
 
@@ -24,8 +24,7 @@ impl Runner {
             let peers = report.peers.iter().map(|peer| format!("{} {:?}", peer.name, peer.link));
             let store = node.store_hash(0);
             let (revision, hash) = store.map_or((0, 0), |store| (store.revision, store.hash));
-            // Reports are rare while only entries are written, so these values come from raft
-            // itself.
+            // A node rarely reports while it only appends entries, so read these from raft.
             let raft = node.raft_view();
             let (anchor, last) = raft.map_or((0, 0), |raft| (raft.anchor.0, raft.last));
             let commit = raft.map_or(report.commit, |raft| raft.commit);

@@ -46,8 +46,8 @@ enum Act {
     SlowTurns,
 }
 
-/// The weight of each act, and whether it does harm. Acts that repair something can happen in every
-/// run, and only some of the harmful ones in each.
+/// Each action with its weight, and whether it is a fault. Repairs are enabled in every run, faults
+/// only in some. The position in this list is the action's bit in `Plan::fault_mask`.
 const ACTS: &[(Act, u64, bool)] = &[
     (Act::Crash, 14, true),
     (Act::Start, 26, false),
@@ -86,12 +86,11 @@ const ACTS: &[(Act, u64, bool)] = &[
     (Act::CrashAtNextSnapshot, 6, true),
 ];
 
-/// The least number of bytes from which a bit to flip is chosen.
+/// The minimum size of a log in which a bit is flipped.
 const FLIP_BYTES: u64 = 2000;
 
-/// The acts.
 impl Simulation {
-    /// Runs a random act on a random machine.
+    /// Runs a random action on a random machine.
     pub(super) fn something_happens(&mut self) -> Result<(), Violation> {
         let act = self.draw_act();
         let machine = self.some_machine();
@@ -131,7 +130,7 @@ impl Simulation {
             Act::MakeRoom if !self.invariants.truth.model().alarms().is_empty() => {
                 for request in self.requests_to_free_space() {
                     self.request(&machine, request);
-                    // The request may end the member, so its answer is checked before that.
+                    // The request may stop the member, so check its answer first.
                     self.look()?;
                 }
             }
@@ -212,16 +211,16 @@ impl Simulation {
         if stuck {
             self.stick(&machine);
         }
-        // With a stuck disk this takes longer: a follower first reports its position through the
-        // hub, and then gets the writes.
+        // With a stuck disk the crash is later: a follower first reports its log position through
+        // the hub, and only then receives the writes.
         let hops = if stuck { 16 } else { 4 };
         let within = hops * (self.plan.latency_ms + self.plan.sync_ms + self.plan.step_ms);
         let at = self.cluster.now() + self.random.between(0, within);
         self.crash_trigger = Some(CrashTrigger::Fired { at, machine });
     }
 
-    /// Stops the syncs of a member, and then sends it one to three writes at once. If it crashes,
-    /// no other member may have relied on the lost data.
+    /// Blocks the syncs of a member, and then sends it one to three writes at once. If it crashes,
+    /// no other member must have relied on the lost data.
     fn stick(&mut self, machine: &str) {
         self.happened("stuck disk at the worst time", machine);
         self.cluster.hold_syncs(machine, true);
@@ -242,7 +241,7 @@ impl Simulation {
         self.cluster.trace.remark(now, &format!("start {machine}"));
         self.cluster.start(machine).map_err(|error| Violation {
             property: "recovery",
-            text: format!("{machine} does not start from what it left: {error}"),
+            text: format!("{machine} does not restart on its own directory: {error}"),
         })?;
         if let Some(oldest) = self.cluster.oldest_log(machine) {
             self.vouched.insert(machine.into(), oldest);
@@ -395,10 +394,10 @@ impl Simulation {
         }
     }
 
-    /// Flips a bit of old synced data while a member does not run. The member must then refuse to
-    /// start, and must start once the bit is restored. Data is old if it was written before the
-    /// member's last start, because the first batch of a run confirms all earlier ones. Later
-    /// damage could be an incomplete write.
+    /// Stops a member and flips a bit of old synced data. The member must then refuse to start, and
+    /// must start once the bit is restored. Data is old if it was written before the member's last
+    /// start, because the first batch of a boot confirms all earlier batches. Damage in later data
+    /// could be mistaken for a torn write.
     fn flip(&mut self, machine: &str) -> Result<(), Violation> {
         // The bytes may include that first batch itself, which no later batch confirms yet. So the
         // last quarter is excluded.
@@ -415,8 +414,7 @@ impl Simulation {
         self.cluster.clear_disk_faults(machine);
         self.cluster.flip(machine, &file, at, bit);
         if self.cluster.start(machine).is_ok() {
-            let text =
-                format!("{machine} starts with bit {bit} of byte {at} of {used} turned over");
+            let text = format!("{machine} starts with bit {bit} of byte {at} of {used} flipped");
             return Err(Violation { property: "recovery", text });
         }
         self.cluster.flip(machine, &file, at, bit);
@@ -449,6 +447,7 @@ impl Simulation {
         self.start(&machine)
     }
 
+    /// Records a fault in the trace and in the statistics.
     pub(super) fn happened(&mut self, fault: &'static str, machine: &str) {
         let now = self.cluster.now();
         self.cluster.trace.remark(now, &format!("{fault}: {machine}"));

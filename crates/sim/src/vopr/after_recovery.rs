@@ -1,5 +1,6 @@
-//! The end of a run: a member of the recovered cluster returns with a directory that was wiped or
-//! rolled back.
+//! The last phase of a run, after the cluster has recovered. In this file a member restarts on a
+//! directory that was wiped or rolled back, and must be refused. `replace` and `guests` have the
+//! other scenarios.
 
 use storage::Crash;
 
@@ -9,11 +10,11 @@ use super::simulation::{Impostor, LED_MS, Simulation};
 use crate::cluster::Cluster;
 use crate::invariants::identity;
 
-/// The time in which a member's peers must have connected to it, and accepted or refused it.
+/// The time limit for a member's peers to connect to it, and to accept or refuse it.
 const SEEN_MS: u64 = 2500;
 
 impl Simulation {
-    /// Runs the end that the plan has chosen.
+    /// Runs the scenario that the plan has chosen.
     pub(super) fn after_recovery(&mut self) -> Result<(), Failure> {
         let what = match self.plan.after_recovery {
             AfterRecovery::None => return Ok(()),
@@ -40,17 +41,17 @@ impl Simulation {
         identity::check_impostor(&machine, what, self.cluster.report(&machine))?;
         self.others_serve(&machine)?;
         self.restore()?;
-        self.wait_for(LED_MS, "a leader whom all follow", Cluster::is_led)?;
+        self.wait_for(LED_MS, "common leader", Cluster::is_led)?;
         self.serves(&machine)?;
         self.settle()
     }
 
-    /// Restarts a member, and waits until all others have accepted this run and writes were
-    /// committed in it.
+    /// Restarts a member, and waits until all peers have accepted this boot and it has served a
+    /// write.
     fn restart(&mut self, machine: &str) -> Result<(), Failure> {
         self.cluster.crash(machine, Crash::Keep);
         self.start(machine)?;
-        self.wait_for(LED_MS, "a leader whom all follow", Cluster::is_led)?;
+        self.wait_for(LED_MS, "common leader", Cluster::is_led)?;
         self.run(self.patient(SEEN_MS))?;
         self.serves(machine)
     }

@@ -1,4 +1,5 @@
-//! The end of a run in which guests join, get votes, and disappear.
+//! A scenario for the end of a run: guests join, become voters, and disappear. A *guest* is a
+//! member that is not permanent, such as a visitor's tab.
 
 use api::Error;
 use api::cluster::{Invitation, MemberAddRequest};
@@ -10,13 +11,13 @@ use super::Failure;
 use super::simulation::{LED_MS, NAME, Simulation};
 use crate::cluster::Cluster;
 
-/// The machines and names of the guests.
+/// The names of the guests, which are also the names of their machines.
 const GUESTS: [&str; 2] = ["guest-1", "guest-2"];
 
 /// The key of the invitation by which the guests join.
 const KEY: u128 = 8;
 
-/// The time in which the guests must get the votes that they may have.
+/// The time limit for the promotion of those guests that may vote.
 const VOTES_MS: u64 = 3000;
 
 impl Simulation {
@@ -45,7 +46,7 @@ impl Simulation {
             self.cluster.set_changes(guest, Changes { is_permanent: false, ..changes });
             self.start(guest)?;
         }
-        self.wait_for(LED_MS, "a leader whom the guests follow, too", Cluster::is_led)?;
+        self.wait_for(LED_MS, "leader with guests", Cluster::is_led)?;
         self.run(self.patient(VOTES_MS))?;
         for guest in GUESTS {
             self.cluster.crash(guest, Crash::Lose);
@@ -55,12 +56,12 @@ impl Simulation {
         for machine in &gone {
             self.cluster.crash(machine, Crash::Lose);
         }
-        self.wait_for(LED_MS, "a leader without guests", Cluster::is_led)?;
+        self.wait_for(LED_MS, "leader without guests", Cluster::is_led)?;
         self.serves(&first)?;
         for machine in &gone {
             self.start(machine)?;
         }
-        self.wait_for(LED_MS, "a leader whom all follow", Cluster::is_led)?;
+        self.wait_for(LED_MS, "common leader", Cluster::is_led)?;
         for machine in self.members.clone() {
             self.serves(&machine)?;
         }

@@ -1,4 +1,5 @@
-//! Clients with leases, and a lock that a lease holds.
+//! The workload with leases, and its two checks: no lease expires early, and a lock that is
+//! attached to a lease has one holder at a time.
 //!
 //! ```text
 //!  request to grant or renew ──► answered ──► the lease lives for its TTL since the request
@@ -31,7 +32,7 @@ const TTL: (u64, u64) = (2, 5);
 /// election timeout to each.
 const ENDED_MS: u64 = 9000;
 
-/// The state of a lease at its client.
+/// The client's state of a lease.
 #[derive(Debug)]
 struct Lease {
     ttl_ms: u64,
@@ -48,7 +49,7 @@ struct Lease {
 pub(super) struct Leases {
     random: Random,
     known: BTreeMap<i64, Lease>,
-    /// The requests that grant or renew a lease, by number: the lease, and the time of the request.
+    /// The pending grants and renewals by request id, as (lease id, time of the request).
     asked: BTreeMap<u64, (i64, u64)>,
     /// The lease that holds the lock, unless its client has released the lock.
     holder: Option<i64>,
@@ -67,7 +68,7 @@ impl Leases {
         self.random.in_1000(300)
     }
 
-    /// Chooses the next request of a client, with the number `id`.
+    /// Generates the next request, which gets this `id`.
     fn draw(&mut self, id: u64, now: u64) -> Request {
         let live: Vec<i64> =
             self.known.iter().filter(|(_, l)| l.is_alive()).map(|(id, _)| *id).collect();
@@ -94,8 +95,8 @@ impl Leases {
             }
             13..15 if self.holder == Some(lease) => {
                 self.holder = None;
-                // This deletes only the lock, and is unique. If it arrives late, another client may
-                // hold the lock.
+                // The range contains only the lock, and its end makes the request unique. The
+                // comparison is needed because another client may hold the lock on arrival.
                 let range_end = format!("{LOCK}\0#{id}").into();
                 let free = DeleteRangeRequest { key: LOCK.into(), range_end, prev_kv: false };
                 let ours = Compare::new(LOCK, CompareResult::Equal, TargetUnion::Lease(lease));
@@ -154,7 +155,7 @@ impl Leases {
         let holds = |id: &i64| self.known.get(id).is_some_and(|l| !l.given_up && l.until > now);
         let held = before.filter(|before| *before != lease).filter(holds);
         ensure(held.is_none(), MUTUAL_EXCLUSION, || {
-            format!("lease {lease} gets the lock at {now}, which lease {held:?} has")
+            format!("lease {lease} gets the lock at {now}, which lease {held:?} holds")
         })
     }
 }
@@ -168,12 +169,12 @@ impl Lease {
     fn check(&self, id: i64) -> Check {
         let early = self.ended.filter(|ended| !self.given_up && *ended < self.until);
         ensure(early.is_none(), NEVER_EARLY, || {
-            format!("lease {id} ends at {early:?}, and was to live until {}", self.until)
+            format!("lease {id} ends at {early:?}, before its deadline {}", self.until)
         })
     }
 }
 
-/// The lease for which a transaction takes the lock, if it does that.
+/// The lease with which a transaction acquires the lock; `None` for other transactions.
 fn locks(txn: &TxnRequest) -> Option<i64> {
     match txn.success.first() {
         Some(RequestOp::Put(put)) if put.key == Bytes::from_static(LOCK.as_bytes()) => {
@@ -184,7 +185,7 @@ fn locks(txn: &TxnRequest) -> Option<i64> {
 }
 
 impl Simulation {
-    /// A client sends a request about a lease.
+    /// Sends a random lease request from a client.
     pub(super) fn ask_with_lease(&mut self, client: &str) {
         let (id, now) = (self.history.next(), self.cluster.now());
         let request = self.leases.draw(id, now);
@@ -197,7 +198,7 @@ impl Simulation {
         while !self.invariants.truth.model().store.leases.is_empty() {
             if self.cluster.now() >= until {
                 let count = self.invariants.truth.model().store.leases.len();
-                return Err(Failure::Liveness(format!("{count} leases do not end")));
+                return Err(Failure::Liveness(format!("{count} leases do not expire")));
             }
             self.run(100)?;
         }

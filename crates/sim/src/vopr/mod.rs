@@ -1,9 +1,9 @@
-//! Random runs of simulated clusters, each determined by a seed. Faults happen first, then the
-//! cluster must recover.
+//! Random simulations in the style of TigerBeetle's VOPR, each determined by a seed. Faults are
+//! injected first, then the cluster must recover.
 //!
 //! ```text
 //!  seed ─► Plan ─► faults (5 to 9 s) ───► faults off ─► does it recover in time? ──► last fault
-//!            │        │ acts: faults and changes of the cluster              │
+//!            │        │ actions: faults and repairs                          │
 //!            │        │ workload: requests of clients              a member is wiped, rolled
 //!            │        └ invariants: checked after every step       back, replaced, or none is
 //!            └ the number of members, the faults, the speed
@@ -13,11 +13,11 @@
 //! cluster did not recover in time, *safety* if a property was violated. The same seed always gives
 //! the same run, natively and in wasm: see [`trace_hash`].
 //!
-//! # Earning trust
+//! # Testing the simulator
 //!
-//! To test the simulator itself, hosts and nodes are broken on purpose, and it must detect each
-//! fault within some number of seeds. [`mutants::MUTANTS`] has the faults of hosts. `mutants.txt`
-//! of this crate has changes of the node's code, which are made in a copy.
+//! Hosts and nodes are broken on purpose, and the simulator must detect each bug within some number
+//! of seeds. [`mutants::MUTANTS`] lists the bugs of hosts. `mutants.txt` of this crate lists
+//! patches of the node's code, which are applied to a copy of the sources.
 
 mod acts;
 mod after_recovery;

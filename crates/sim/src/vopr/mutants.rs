@@ -1,6 +1,6 @@
-//! Faulty hosts, and the number of seeds within which the simulator must detect each fault.
+//! Hosts with deliberate bugs, and the number of seeds within which the simulator must detect each.
 //!
-//! Faults of the node itself are changes of its code, in `crates/sim/mutants.txt`.
+//! The bugs of the node itself are patches, in `crates/sim/mutants.txt`.
 
 use crate::host_fault::HostFault;
 
@@ -22,19 +22,14 @@ const fn host(name: &'static str, fault: HostFault, within: u64, seed: u64) -> M
     Mutant { name, fault, within, seed }
 }
 
-/// All faulty hosts. Those that are easy to detect come first.
+/// All faulty hosts, the easiest to detect first.
 pub const MUTANTS: &[Mutant] = &[
     host("a sync that does nothing", HostFault::NoSync, 50, 0),
-    host("a watch that goes on one revision late", HostFault::WatchLate, 50, 0),
-    host("a watch that goes on one revision early", HostFault::WatchEarly, 50, 0),
-    host("an entry that a start forgets", HostFault::EntryForgotten, 50, 1),
+    host("a watch that resumes one revision late", HostFault::WatchLate, 50, 0),
+    host("a watch that resumes one revision early", HostFault::WatchEarly, 50, 0),
+    host("an entry lost on restart", HostFault::EntryForgotten, 50, 1),
     host("an append acknowledged before it is synced", HostFault::EntriesPersistedEarly, 500, 4),
-    host("a vote that a start forgets", HostFault::VoteForgotten, 2000, 149),
-    host("a vote before it is synced", HostFault::VotePersistedEarly, 5000, 86),
-    host(
-        "a generation that takes over before it is named",
-        HostFault::GenerationPersistedEarly,
-        5000,
-        546,
-    ),
+    host("a vote lost on restart", HostFault::VoteForgotten, 2000, 149),
+    host("a vote sent before it is synced", HostFault::VotePersistedEarly, 5000, 86),
+    host("a generation used before it is logged", HostFault::GenerationPersistedEarly, 5000, 546),
 ];

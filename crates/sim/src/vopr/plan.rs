@@ -16,25 +16,25 @@ pub struct Plan {
     pub learners: u64,
     /// How members are linked to each other.
     pub links: Links,
-    /// The milliseconds in which faults happen.
+    /// The duration of the phase with faults, in milliseconds.
     pub trouble_ms: u64,
     /// The milliseconds that a frame takes to the hub, and from there to its receiver.
     pub latency_ms: u64,
     /// The milliseconds that a disk takes to sync.
     pub sync_ms: u64,
-    /// The longest pause between two acts or requests, in milliseconds.
+    /// The longest pause between two actions or requests, in milliseconds.
     pub pause_ms: u64,
-    /// The number of acts among 1000 events. The others are requests.
+    /// The probability that an action follows a pause, in thousandths. Otherwise a request follows.
     pub faults: u64,
     /// The faults of the network.
     pub frames: Faults,
-    /// The harmful acts that may happen, with one bit for each.
+    /// The faults that are enabled in this run, with one bit for each.
     pub kinds: u64,
     /// The number of keys.
     pub keys: u64,
-    /// The limits of members for memory, log and store.
+    /// The members' limits for memory, log and store.
     pub limits: StorageLimits,
-    /// The least interval at which a member's node runs, in milliseconds.
+    /// The minimum interval between two ticks of a node, in milliseconds.
     pub turn_ms: u64,
     /// The milliseconds that a step of a job takes.
     pub step_ms: u64,
@@ -42,12 +42,12 @@ pub struct Plan {
     pub after_recovery: AfterRecovery,
     /// Whether members start one after the other, with faults before the cluster has formed.
     pub early: bool,
-    /// Whether clients have leases. Then all clocks are correct, because they decide whether a
-    /// lease has expired early.
+    /// Whether clients use leases. Clock faults are then disabled, because they could make a lease
+    /// expire early.
     pub leases: bool,
     /// Whether the cluster is private. Then clients cannot use the hub.
     pub private: bool,
-    /// The factor for all time limits, if links or disks are slow during the whole run.
+    /// The factor for all timeouts. It is above 1 if links or disks are slow during the whole run.
     pub patience: u64,
 }
 
@@ -118,13 +118,13 @@ impl Plan {
     }
 }
 
-/// Chooses the limits. In some runs no change is flushed, in others every change at once.
+/// Chooses the limits. Some runs never flush, and others flush nearly every change.
 fn limits(random: &mut Random) -> StorageLimits {
     if random.in_1000(200) {
         return StorageLimits::NATIVE;
     }
     let size = random.between(1, 12);
-    // A single write often has to visit more keys than this.
+    // A single write often visits more keys than this, and so takes several turns.
     let most = if random.in_1000(500) { 5 } else { 60 };
     StorageLimits {
         flush_rows: size as usize * 8,
@@ -132,7 +132,7 @@ fn limits(random: &mut Random) -> StorageLimits {
         flush_entries: size * 12,
         keep_entries: random.between(1, 40),
         keep_bytes: size as usize * 8192,
-        // Even a file with little content has this size.
+        // Even a nearly empty file reaches the smaller value.
         rewrite_bytes: if random.in_1000(500) { 60_000 } else { 4_000_000 },
         quota_bytes: if random.in_1000(100) { 5000 } else { u64::MAX },
         read_keys: random.between(1, 6) as usize,

@@ -1,4 +1,4 @@
-//! The end of a run in which an operator replaces a member, while others crash and restart.
+//! A scenario for the end of a run: an operator replaces a member, while others crash and restart.
 
 use api::Error;
 use api::cluster::{Invitation, MemberAddRequest, MemberRemoveRequest};
@@ -10,7 +10,7 @@ use super::Failure;
 use super::simulation::{LED_MS, NAME, Simulation};
 use crate::cluster::Cluster;
 
-/// The machine and the name of the new member.
+/// The name of the new member and of its machine.
 const NEW: &str = "new";
 
 /// The key of the invitation by which the new member joins, if it has one.
@@ -20,7 +20,7 @@ const KEY: u128 = 7;
 /// majority for a while.
 const HEALTHY_MS: u64 = 6000;
 
-/// The number of times that a request is sent, with a second in between. A leader refuses it until
+/// The number of attempts for a request, one per second. A leader refuses membership changes until
 /// it has been connected to a majority for five seconds.
 const TRIES: u64 = 12;
 
@@ -37,7 +37,7 @@ impl Simulation {
         if self.random.in_1000(500) {
             self.cluster.crash(&old, Crash::Lose);
         }
-        // Its clients use other members.
+        // The clients of the removed member move to other members.
         self.client_lost(&old);
         self.resume_watches();
         self.removed = Some(old);
@@ -70,11 +70,7 @@ impl Simulation {
         self.start(NEW)?;
         self.maybe_restart_member()?;
         // An invited member waits until the others have been connected for a while.
-        self.wait_for(
-            LED_MS + HEALTHY_MS,
-            "a leader whom the new member follows, too",
-            Cluster::is_led,
-        )?;
+        self.wait_for(LED_MS + HEALTHY_MS, "leader with the new member", Cluster::is_led)?;
         // The new member can serve once it has the log.
         let read = self.range(false);
         self.retry_until_done(NEW, &read, &Error::Compacted)?;
@@ -84,8 +80,8 @@ impl Simulation {
         self.settle()
     }
 
-    /// Repeats a request until it succeeds. `done` is an error that counts as success: it shows
-    /// that an earlier request has succeeded, and only its answer was lost.
+    /// Retries a request until it succeeds. The error `already_done` counts as success: it shows
+    /// that an earlier attempt succeeded, and only its answer was lost.
     pub(super) fn retry_until_done(
         &mut self,
         machine: &str,
@@ -101,7 +97,7 @@ impl Simulation {
             }
             self.run(self.patient(1000))?;
         }
-        Err(Failure::Liveness(format!("{machine} refuses {request:?} for long: {reason}")))
+        Err(Failure::Liveness(format!("{machine} keeps refusing {request:?}: {reason}")))
     }
 
     /// Sometimes crashes and restarts a random member.

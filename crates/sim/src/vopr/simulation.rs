@@ -1,4 +1,5 @@
-//! One run of a simulated cluster: first with faults, then without.
+//! One run of a simulated cluster: a phase with faults, then a phase in which the cluster must
+//! recover. The invariants are checked after every step.
 
 use api::report::Role;
 use api::session::{Answer, Request, ServerMessage};
@@ -18,33 +19,32 @@ use crate::random::Random;
 /// The cluster's name and token.
 pub(super) const NAME: &str = "default";
 
-/// The time in which a cluster without faults must form and elect a leader.
+/// The time limit for a cluster without faults to form and elect a leader.
 const FORMED_MS: u64 = 5000;
 
-/// The longest time that a member needs to leave.
+/// The time limit for a graceful shutdown.
 const LEAVE_MS: u64 = 2200;
 
-/// The time in which all members must follow one leader after the faults. A member may wait for two
+/// The time limit for all members to follow one leader after the faults. A member may wait for two
 /// election timeouts.
 pub(super) const LED_MS: u64 = 5000;
 
-/// The time in which a member must then answer a write or a read.
+/// The time limit for a recovered member to answer a write or a read.
 pub(super) const SERVED_MS: u64 = 2000;
 
-/// The number of times that an operator frees space and clears the alarms.
+/// The most attempts to free space and clear the alarms.
 const ROUNDS: u64 = 4;
 
-/// The time in which members and watches must then catch up.
+/// A period without requests, in which members and watches must catch up.
 const QUIET_MS: u64 = 1500;
 
-/// The number of such periods for which delayed requests may still arrive.
+/// The most quiet periods during which delayed requests may still be committed.
 const QUIET_PERIODS: u64 = 10;
 
-/// The most frames from one member to another in a virtual second without requests. More would be
-/// an endless exchange.
+/// The most frames per second from one idle member to another. More indicate an endless exchange.
 const FRAMES_A_SECOND: u64 = 60;
 
-/// A machine whose directory does not belong to its member, and the files of the real directory.
+/// A machine whose directory was wiped or rolled back, and the files of its original directory.
 pub(super) struct Impostor {
     pub(super) machine: String,
     pub(super) image: Image,
@@ -77,21 +77,21 @@ pub(super) struct Simulation {
     pub(super) leases: Leases,
     /// Watches whose session was lost.
     pub(super) orphans: Vec<Watch>,
-    /// The runs to which the clients on the machines are connected.
+    /// By machine: the id of the process to which its client is connected.
     process_ids: std::collections::BTreeMap<String, u64>,
-    /// The name of the console, if there is one, and the number of consoles so far.
+    /// The name of the connected console, if any.
     pub(super) console: Option<String>,
+    /// The number of consoles so far.
     consoles: u64,
+    /// The machine whose link is disconnected and reconnected at random.
     pub(super) flapping: Option<String>,
     pub(super) impostor: Option<Impostor>,
     /// The machine of a member that was removed from the cluster.
     pub(super) removed: Option<String>,
-    /// By machine: the oldest file of its log at its last start, and the number of bytes that it
-    /// had.
+    /// By machine: the name and the used bytes of the oldest log file, as of the last start.
     pub(super) vouched: std::collections::BTreeMap<String, (String, u64)>,
-    /// The event after which a member crashes.
     pub(super) crash_trigger: Option<CrashTrigger>,
-    /// Clients whose requests could not be sent, because their members had ended.
+    /// Clients whose request could not be sent, because their member was down.
     pub(super) unheard: Vec<String>,
     /// The newest term that had a leader.
     pub(super) led: u64,
@@ -145,7 +145,7 @@ impl Simulation {
         }
     }
 
-    /// Runs the cluster from the beginning to the end.
+    /// Runs all phases.
     pub(super) fn simulate(&mut self) -> Result<(), Failure> {
         if self.plan.patience > 1 {
             self.tally.count("permanently slow links or disks", 1);
@@ -156,7 +156,7 @@ impl Simulation {
             for machine in self.members.clone() {
                 self.start(&machine)?;
             }
-            self.wait_for(FORMED_MS, "a leader of the new cluster", Cluster::is_led)?;
+            self.wait_for(FORMED_MS, "first leader", Cluster::is_led)?;
         }
         self.run_with_faults()?;
         self.recover()?;
@@ -225,7 +225,7 @@ impl Simulation {
         for machine in self.members.clone() {
             self.start(&machine)?;
         }
-        self.wait_for(LED_MS, "a leader whom all follow", Cluster::is_led)?;
+        self.wait_for(LED_MS, "common leader", Cluster::is_led)?;
         self.clear_alarms()?;
         for machine in self.members.clone() {
             self.serves(&machine)?;
@@ -235,7 +235,7 @@ impl Simulation {
         self.settle()
     }
 
-    /// Waits until there is no more activity. Then all watches must be complete, and all stores
+    /// Waits until no more entries are committed. Then all watches must be complete, and all stores
     /// equal.
     pub(super) fn settle(&mut self) -> Result<(), Failure> {
         let mut frames = 0;
@@ -304,7 +304,7 @@ impl Simulation {
             let begun = self.cluster.now();
             let mut result = self.succeeds(machine, request)?;
             if result == Err(api::Error::Timeout.to_string()) {
-                // A snapshot may hide the outcome of a write.
+                // A member that installs a snapshot may never learn the result of a pending write.
                 let again = if write { self.put(self.history.next()) } else { self.range(false) };
                 result = self.succeeds(machine, again)?;
             }
@@ -317,6 +317,7 @@ impl Simulation {
         Ok(())
     }
 
+    /// Sends a request and waits for its answer. The inner error is that of the request.
     pub(super) fn succeeds(
         &mut self,
         machine: &str,
@@ -350,19 +351,19 @@ impl Simulation {
         let until = begun + ms;
         while !done(&self.cluster) {
             if !self.cluster.step(until) {
-                return Err(Failure::Liveness(format!("no {what} {ms} ms after {begun}")));
+                return Err(Failure::Liveness(format!("no {what} within {ms} ms after {begun}")));
             }
             self.look()?;
         }
         Ok(())
     }
 
-    /// The time limit in this run for something that usually takes at most `ms` milliseconds.
+    /// Scales a timeout for the slow links or disks of this run.
     pub(super) fn patient(&self, ms: u64) -> u64 {
         ms * self.plan.patience
     }
 
-    /// Lets virtual time pass.
+    /// Runs the cluster for `ms` milliseconds, with checks after every step.
     pub(super) fn run(&mut self, ms: u64) -> Check {
         let until = self.cluster.now() + ms;
         while self.cluster.step(until) {
@@ -420,7 +421,7 @@ impl Simulation {
         }
     }
 
-    /// Ends the sessions of clients whose member has ended.
+    /// Ends the sessions of clients whose member has stopped or restarted.
     fn forget_ended(&mut self) {
         for machine in self.members.clone() {
             let process_id = self.cluster.process_id(&machine);
@@ -453,7 +454,7 @@ impl Simulation {
 
     /// Opens a console if there is none and the hub runs.
     fn open_console(&mut self) {
-        // If no member is connected to the hub, a console reaches nobody.
+        // If no member is connected to the hub, a console is useless.
         if self.console.is_none() && self.is_served_by_hub() {
             self.consoles += 1;
             let name = format!("c{}", self.consoles);
@@ -462,7 +463,7 @@ impl Simulation {
         }
     }
 
-    /// Connects a stranger as a console, which the hub allows. This must not affect members.
+    /// Lets an unknown console send a forbidden frame to the hub. This must not affect members.
     fn inject_invalid_frame(&mut self) {
         if self.cluster.hub_runs() && self.plan.links != Links::Direct {
             self.cluster.stranger(NAME);
@@ -494,7 +495,7 @@ impl Simulation {
         self.members.iter().find(formed).cloned()
     }
 
-    /// The machine of a leader in a newer term than all leaders so far.
+    /// The machine of a leader whose term is higher than that of all earlier leaders.
     pub(super) fn new_leader(&mut self) -> Option<String> {
         let leaders = self.members.iter().filter_map(|machine| {
             let report = self.cluster.report(machine).filter(|r| r.role == Role::Leader)?;

@@ -1,5 +1,5 @@
-//! The requests of clients. Each write is unique, because its value, or the end of its range,
-//! contains the number of the request. So the request of each log entry is known.
+//! The random requests of clients. Each write is unique, because its value, or the end of its
+//! range, contains the request id. So each log entry maps to one request.
 
 use api::Bytes;
 use api::kv::{
@@ -16,7 +16,6 @@ use crate::invariants::watch_reliable::Watch;
 /// The most watches at once.
 const WATCHES: usize = 6;
 
-/// The requests.
 impl Simulation {
     /// Sends a random request from a random client.
     pub(super) fn ask(&mut self) {
@@ -51,7 +50,7 @@ impl Simulation {
         self.request(client, request);
     }
 
-    /// Sends a request of a client. Returns its number.
+    /// Sends a request of a client. Returns the request's id.
     pub(super) fn request(&mut self, client: &str, request: Request) -> u64 {
         let id = self.history.ask(client, request.clone(), &self.invariants.truth);
         if !self.cluster.send_message(client, &ClientMessage::Request(Call::new(id, request))) {
@@ -175,7 +174,7 @@ impl Simulation {
         RangeRequest { key, range_end, ..RangeRequest::default() }
     }
 
-    /// Continues a watch whose session was lost, or creates a new one.
+    /// Resumes a watch whose session was lost, or creates a new watch.
     fn watch(&mut self, client: &str) {
         let watch = match self.orphans.pop() {
             Some(watch) => watch,

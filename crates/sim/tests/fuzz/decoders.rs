@@ -80,7 +80,7 @@ pub(crate) fn frame(input: &[u8]) -> String {
     kind::<String>(Ok(format!("{frame:?}"))) + &body
 }
 
-/// The type of a decoded value, without its contents, or the error.
+/// The variant names in the debug text of a decoded value, without its contents; or the error.
 fn kind<E: ToString>(read: Result<String, E>) -> String {
     let text = match read {
         Ok(text) => text,
@@ -115,15 +115,15 @@ pub(crate) fn command(input: &[u8]) -> String {
     kind::<String>(Ok(text))
 }
 
-/// A store in one piece with its summary, and parts of a larger store.
+/// Snapshots of a growing store, each as one piece and its summary.
 pub(crate) fn snapshots() -> Vec<Vec<u8>> {
     let mut store = Store::new();
     let mut inputs = vec![with_length(&[])];
     for n in 0..6 {
         let key: Bytes = format!("k{}", n % 4).into();
-        store.put(&PutRequest { key, value: "value".into(), ..Default::default() }).expect("puts");
+        store.put(&PutRequest { key, value: "value".into(), ..Default::default() }).expect("put");
         let delete = DeleteRangeRequest { key: "k1".into(), ..Default::default() };
-        store.delete_range(&delete).expect("deletes");
+        store.delete_range(&delete).expect("delete");
         let (rows, summary) = in_one_piece(&store);
         inputs.push([with_length(&rows), with_length(&summary)].concat());
     }
@@ -136,7 +136,7 @@ const OPTIONS: StoreWorkerOptions =
 fn run_job(store_worker: &mut StoreWorker<MemDirectory>, job: Job) -> Done {
     store_worker.begin(job);
     loop {
-        match store_worker.step().expect("memory takes it") {
+        match store_worker.step().expect("run the job") {
             Progress::Done(done) => return done,
             Progress::More | Progress::Waiting => {}
         }
@@ -146,13 +146,13 @@ fn run_job(store_worker: &mut StoreWorker<MemDirectory>, job: Job) -> Done {
 fn in_one_piece(store: &Store) -> (Bytes, Vec<u8>) {
     let mut store = store.clone();
     let (mut store_worker, _) =
-        StoreWorker::open(MemDirectory::new(), OPTIONS, None).expect("it is empty");
-    let run = store.freeze(Bytes::new()).expect("nothing is on its way");
+        StoreWorker::open(MemDirectory::new(), OPTIONS, None).expect("open an empty store");
+    let run = store.freeze(Bytes::new()).expect("no flush is running");
     let Done::Base(base) = run_job(&mut store_worker, Job::Flush { generation: 1, layer: run })
     else {
-        panic!("it is not moved");
+        panic!("the flush returned no base");
     };
-    let piece = piece::read_piece(&*base, mvcc::Revision::first(0), usize::MAX).expect("reads");
+    let piece = piece::read_piece(&*base, mvcc::Revision::first(0), usize::MAX).expect("read");
     (piece.rows, base.summary().write())
 }
 
@@ -190,11 +190,11 @@ pub(crate) fn snapshot(input: &[u8]) -> String {
     format!("{read:?} {:?}", store.hash(0).map(|_| ()))
 }
 
-/// Receives a snapshot of one piece. Returns the reason if it is refused. An invalid row is damage,
-/// and must give an error.
+/// Installs a snapshot of one piece. Returns the reason if it is refused. An invalid row must cause
+/// an error, not a panic.
 fn arrive(rows: Bytes, summary: Summary) -> Result<SharedBase, String> {
     let (mut store_worker, _) =
-        StoreWorker::open(MemDirectory::new(), OPTIONS, None).expect("it is empty");
+        StoreWorker::open(MemDirectory::new(), OPTIONS, None).expect("open an empty store");
     run_job(&mut store_worker, Job::Begin { generation: 1, from: Source::Peer });
     store_worker.begin(Job::Fill(rows));
     loop {
@@ -208,6 +208,6 @@ fn arrive(rows: Bytes, summary: Summary) -> Result<SharedBase, String> {
     match run_job(&mut store_worker, Job::Finish { summary: Some(summary) }) {
         Done::Finished(base) => Ok(base),
         Done::Refused(reason) => Err(reason),
-        other => panic!("it is neither taken nor refused: {other:?}"),
+        other => panic!("the snapshot is neither installed nor refused: {other:?}"),
     }
 }

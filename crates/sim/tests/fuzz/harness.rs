@@ -1,4 +1,4 @@
-//! The parts that all targets share: corpus, mutations and limits.
+//! The fuzzer that all targets share: it mutates inputs of a corpus, and limits time and memory.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -14,7 +14,7 @@ const SECONDS: u64 = 6;
 /// The most inputs in the corpus in memory, and the size of each.
 const CORPUS_INPUTS: usize = 4096;
 const INPUT_BYTES: usize = 64 * 1024;
-/// The most inputs that are saved in the repository.
+/// The most inputs per target that are saved in the repository, and the size of each.
 const KEPT_INPUTS: usize = 48;
 const KEPT_BYTES: usize = 2048;
 /// The memory limit for all targets together. Valid input needs a tenth of it.
@@ -27,10 +27,12 @@ pub(crate) fn fuzz(name: &str, seeds: Vec<Vec<u8>>, mut run: impl FnMut(&[u8]) -
     let seconds = number("KVORUM_FUZZ_SECONDS").unwrap_or(SECONDS);
     let keep = std::env::var_os("KVORUM_FUZZ_KEEP").is_some();
     let kept = kept(name);
-    // A usual run repeats the previous one, if code and corpus are unchanged, so that failures can
-    // be reproduced. The long form uses another seed each time.
+    // By default the seed depends only on the corpus, so that failures can be reproduced. Long
+    // tests use a new seed each time.
     let seed = number("KVORUM_FUZZ_SEED").unwrap_or_else(|| match keep {
-        true => SystemTime::UNIX_EPOCH.elapsed().expect("it is late").as_nanos() as u64,
+        true => {
+            SystemTime::UNIX_EPOCH.elapsed().expect("the clock is after 1970").as_nanos() as u64
+        }
         false => hash(&kept.concat()),
     });
     let mut this =
@@ -78,14 +80,14 @@ fn kept(name: &str) -> Vec<Vec<u8>> {
     paths.sort_by_key(|path| {
         (!path.to_string_lossy().contains("failed-"), path.as_os_str().to_owned())
     });
-    paths.iter().map(|path| fs::read(path).expect("it can be read")).collect()
+    paths.iter().map(|path| fs::read(path).expect("read a corpus file")).collect()
 }
 
 impl Fuzzer<'_> {
     fn write(&self, kind: &str, input: &[u8]) -> PathBuf {
         let path = dir(self.name).join(format!("{kind}{:016x}", hash(input)));
-        fs::create_dir_all(dir(self.name)).expect("the repository can be written");
-        fs::write(&path, input).expect("the repository can be written");
+        fs::create_dir_all(dir(self.name)).expect("create the corpus directory");
+        fs::write(&path, input).expect("write a corpus file");
         path
     }
 
@@ -99,14 +101,14 @@ impl Fuzzer<'_> {
         let outcome = catch_unwind(AssertUnwindSafe(|| run(&input)));
         let (took, memory) = (since.elapsed(), memory_kib());
         let wrong = match &outcome {
-            Err(_) => Some("it panicked: see above".to_owned()),
-            Ok(_) if took > INPUT_MAX => Some(format!("it took {took:?}")),
-            Ok(_) if memory > MEMORY_KIB => Some(format!("all took {memory} KiB")),
+            Err(_) => Some("an input panicked: see above".to_owned()),
+            Ok(_) if took > INPUT_MAX => Some(format!("an input took {took:?}")),
+            Ok(_) if memory > MEMORY_KIB => Some(format!("the process used {memory} KiB")),
             Ok(_) => None,
         };
         if let Some(wrong) = wrong {
             let path = self.write("failed-", &input);
-            panic!("{}: {wrong}. The input is kept in {}", self.name, path.display());
+            panic!("{}: {wrong}. The input is saved in {}", self.name, path.display());
         }
         let text = outcome.unwrap_or_default();
         let words: String = text.chars().filter(|c| !c.is_ascii_digit()).take(4000).collect();
@@ -198,7 +200,7 @@ impl<'a> Reader<'a> {
         *first
     }
 
-    /// Reads bytes after their length.
+    /// Reads bytes with a length prefix.
     pub(crate) fn bytes(&mut self) -> &'a [u8] {
         let length = usize::from(self.byte()) | usize::from(self.byte()) << 8;
         let (bytes, rest) = self.0.split_at(length.min(self.0.len()));
@@ -211,7 +213,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Encodes bytes after their length, for [`Reader::bytes`].
+/// Adds a length prefix, for [`Reader::bytes`].
 pub(crate) fn with_length(bytes: &[u8]) -> Vec<u8> {
     let length = u16::try_from(bytes.len()).expect("a seed is short");
     [length.to_le_bytes().as_slice(), bytes].concat()

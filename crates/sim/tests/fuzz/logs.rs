@@ -12,7 +12,8 @@ const LOG_ID: u64 = 5;
 const OPTIONS: LogOptions =
     LogOptions { log_id: LOG_ID, preallocate: 64, reserve: 64, segment_bytes: 600 };
 
-/// Logs with one and three segments. The first byte of an input decides what happens to checksums.
+/// Valid logs with one or several segments. If the first byte of an input is odd, [`run`]
+/// recomputes the checksums, so that mutations get past them.
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let records = |index: u64| {
         let payload = Bytes::from(vec![index as u8; index as usize % 30]);
@@ -23,7 +24,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     for (count, segment_bytes) in [(0, 1), (1, 600), (4, 600), (6, 200), (9, 300)] {
         let directory = MemDirectory::new();
         let options = LogOptions { segment_bytes, ..OPTIONS };
-        let (mut log, _) = Log::open(directory.clone(), options).expect("it is empty");
+        let (mut log, _) = Log::open(directory.clone(), options).expect("open an empty log");
         for number in 1..=count {
             let mut records = records(number);
             if number == 5 {
@@ -32,8 +33,8 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
             if number == 8 {
                 records.push(Record::Reset { index: 9 });
             }
-            log.append(&Batch { number: log.next(), records }).expect("memory takes it");
-            log.sync().expect("memory syncs");
+            log.append(&Batch { number: log.next(), records }).expect("append a batch");
+            log.sync().expect("sync the log");
         }
         for seal in [0, 1] {
             let files = directory.image().into_values().map(|mut file| {
@@ -70,19 +71,19 @@ pub(crate) fn run(input: &[u8]) -> String {
         Err(error) => {
             let stays = directory.image();
             let changed = image.iter().any(|(name, file)| stays.get(name) != Some(file));
-            assert!(!changed, "what is refused is left as it is: {error}");
+            assert!(!changed, "a refused log was modified: {error}");
             return error.to_string();
         }
     };
     let index = recovered.entries.last().map_or(1, |(last, _)| last + 1);
     let record = Record::Append { index, payload: Bytes::from_static(b"goes on") };
     let appended = log.append(&Batch { number: log.next(), records: vec![record.clone()] });
-    log.sync().expect("memory syncs");
+    log.sync().expect("sync the log");
     drop(log);
-    let again = Log::open(directory, OPTIONS).expect("what was opened is opened again").1;
+    let again = Log::open(directory, OPTIONS).expect("reopen the log").1;
     assert!(again.torn.is_none(), "{:?}", again.torn);
     if appended.is_ok() {
-        let last = again.entries.last().expect("it was appended");
+        let last = again.entries.last().expect("the appended entry is recovered");
         assert_eq!((last.0, &last.1[..]), (index, &b"goes on"[..]));
         let (old, new) = (&recovered.entries, &again.entries[..again.entries.len() - 1]);
         assert_eq!(old.as_slice(), new);
@@ -101,8 +102,8 @@ pub(crate) fn run(input: &[u8]) -> String {
 const HEADER_BYTES: usize = 48;
 const BATCH_BYTES: usize = 40;
 
-/// Corrects all checksums of a file, from its beginning up to the last batch that follows another:
-/// see docs/format.md.
+/// Recomputes the checksums of a segment's header and of its batches, up to the first malformed
+/// batch. docs/format.md describes the layout.
 fn seal_all(file: &mut [u8]) {
     if file.len() < HEADER_BYTES {
         return;

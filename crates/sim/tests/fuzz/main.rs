@@ -6,11 +6,11 @@
 //!    └──── new outcome: save the input ◄─────────────────┘
 //! ```
 //!
-//! The compiler adds no instrumentation. Instead, an input is kept if the text of its outcome,
-//! without numbers, is new. The corpus begins with valid inputs. `KVORUM_FUZZ_SECONDS` sets the
-//! time for each target, and `KVORUM_FUZZ_SEED` repeats a run. With `KVORUM_FUZZ_KEEP`, each run
-//! uses a new seed, and saves inputs with new outcomes to `tests/corpus`. Inputs that failed are
-//! always saved, and tried first in later runs.
+//! The fuzzer has no coverage instrumentation. Instead, an input joins the corpus if the text of
+//! its outcome, without digits, is new. The corpus begins with valid inputs. `KVORUM_FUZZ_SECONDS`
+//! sets the time for each target, and `KVORUM_FUZZ_SEED` repeats a run. With `KVORUM_FUZZ_KEEP`,
+//! each run uses a new seed, and saves inputs with new outcomes to `tests/corpus`. Inputs that
+//! failed are always saved, and tried first in later runs.
 
 mod decoders;
 mod harness;

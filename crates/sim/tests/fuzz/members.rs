@@ -1,9 +1,9 @@
 //! Fuzzing of `Node::handle` with forged messages of peers, in every role.
 //!
-//! The member under test runs in the simulator. Frames of its real peers do not reach it: it gets
-//! frames that the input forges on their routes. It may believe their contents. But it must never
-//! panic, its log and store must stay consistent, committed entries must stay, and it must be able
-//! to restart.
+//! The member under test runs in the simulator, partitioned from its peers. It receives forged
+//! frames in their name, which are built from the fuzzer's input. It may trust their contents. But
+//! it must never panic, its log and store must stay consistent, committed entries must not change,
+//! and it must be able to restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,7 @@ pub(crate) enum Role {
     Learner,
 }
 
-/// The longest time until the member has the role.
+/// The time limit for the member to reach its role.
 const PATIENCE_MS: u64 = 20_000;
 /// The most steps of one input.
 const STEPS_MAX: usize = 60;
@@ -54,7 +54,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
 pub(crate) fn run(role: Role, input: &[u8]) -> String {
     let mut forger = Forger::new(role, input);
     forger.cluster.trace.show([Kind::Role, Kind::Raft, Kind::Persist]);
-    let mut state = NodeState::of(&forger.cluster, &forger.machine).expect("it runs");
+    let mut state = NodeState::of(&forger.cluster, &forger.machine).expect("the node runs");
     let mut steps = 0;
     while !forger.input.is_empty() && steps < STEPS_MAX {
         forger.step();
@@ -77,7 +77,7 @@ pub(crate) fn run(role: Role, input: &[u8]) -> String {
     again.holds();
     for (index, entry) in &last.committed {
         let kept = again.entries.get(index);
-        assert!(kept.is_none_or(|kept| kept == entry), "entry {index} is another after a start");
+        assert!(kept.is_none_or(|kept| kept == entry), "entry {index} changed on restart");
     }
     account
 }
@@ -99,7 +99,7 @@ impl NodeState {
         if let Some(Shown::Halted(reason)) = role_of(cluster, machine) {
             // A leader may commit an entry that cannot be decoded. The member then halts with a
             // reason.
-            assert!(reason.contains("cannot be read"), "it halted: {reason}");
+            assert!(reason.contains("cannot be read"), "the node halted: {reason}");
             return None;
         }
         let node = cluster.node(machine)?;
@@ -131,7 +131,7 @@ impl NodeState {
         assert!(new.applied >= old.applied && new.revision >= old.revision, "{old:?}, {new:?}");
         for (index, entry) in &before.committed {
             let kept = self.entries.get(index);
-            assert!(kept.is_none_or(|kept| kept == entry), "committed entry {index} is another");
+            assert!(kept.is_none_or(|kept| kept == entry), "committed entry {index} changed");
         }
     }
 }
@@ -164,16 +164,16 @@ impl<'a> Forger<'a> {
             cluster.add(name, name, "default", "token", &names);
         }
         for name in &names {
-            cluster.start(name).expect("it starts");
+            cluster.start(name).expect("start the node");
         }
-        assert!(cluster.run_to(PATIENCE_MS, Cluster::is_led), "nobody leads");
+        assert!(cluster.run_to(PATIENCE_MS, Cluster::is_led), "no leader");
         let leads = |name: &&String| role_of(&cluster, name) == Some(Shown::Leader);
         let machine = match role {
             Role::Leader => names.iter().find(leads),
             Role::Learner => names.last(),
             Role::Follower | Role::Candidate => names.iter().find(|name| !leads(name)),
         };
-        let machine = machine.expect("there is one").clone();
+        let machine = machine.expect("a member has the role").clone();
         for id in 0..4 {
             let put = PutRequest { key: format!("k{id}").into(), ..PutRequest::default() };
             cluster
@@ -189,16 +189,16 @@ impl<'a> Forger<'a> {
         if role == Role::Candidate {
             let until = this.cluster.now() + PATIENCE_MS;
             let stands = |cluster: &Cluster| role_of(cluster, &machine) == Some(Shown::Candidate);
-            assert!(this.cluster.run_to(until, stands), "it does not campaign");
+            assert!(this.cluster.run_to(until, stands), "the member does not campaign");
         }
         this
     }
 
-    /// Learns the route of a peer from its frames. A learner or a follower gets frames only from
-    /// the leader, but knows all members.
+    /// Intercepts a frame of a peer, and records its route. This may fail, because a learner or a
+    /// follower gets frames only from the leader.
     fn meet(&mut self, name: &str) {
         let until = self.cluster.now() + 400;
-        let id = self.cluster.trace.id_of(name).expect("it is known");
+        let id = self.cluster.trace.id_of(name).expect("the trace has the peer's id");
         let Some(bytes) = self.cluster.catch(name, &self.machine.clone(), until) else { return };
         if let Ok(Frame::Peer { route: route @ Route::Members { .. }, .. }) = Frame::decode(&bytes)
         {
@@ -206,15 +206,15 @@ impl<'a> Forger<'a> {
         }
     }
 
-    /// Restarts a peer, whose real frames arrive until the handshake is complete. If the member
-    /// ignored the peer, it accepts its frames again.
+    /// Restarts a peer, and lets its real frames through until the handshake is complete. If the
+    /// member was ignoring the peer, it accepts its frames again.
     fn greet(&mut self) {
         let at = usize::from(self.input.byte()) % self.names.len();
         let name = self.names[at].clone();
         self.cluster.net.clear();
         self.cluster.crash(&name, Crash::Keep);
         // The peer starts with the state that forged frames may have caused.
-        self.cluster.start(&name).expect("a peer starts on what it left");
+        self.cluster.start(&name).expect("restart the peer");
         self.cluster.run_until(self.cluster.now() + 200);
         self.peers.retain(|peer| peer.name != name);
         self.meet(&name);
@@ -300,7 +300,7 @@ impl<'a> Forger<'a> {
     }
 
     fn view(&self) -> RaftView {
-        self.cluster.node(&self.machine).and_then(node::Node::raft_view).expect("it runs")
+        self.cluster.node(&self.machine).and_then(node::Node::raft_view).expect("the node runs")
     }
 
     /// Returns a number that is usually close to `number`, and sometimes close to the maximum.
@@ -356,10 +356,10 @@ impl<'a> Forger<'a> {
         message.0
     }
 
-    /// Usually the term of an entry in the member's own log.
+    /// A term for `index`: usually that of the entry in the member's own log.
     fn term_at(&mut self, index: u64) -> u64 {
         let view = self.view();
-        let node = self.cluster.node(&self.machine).expect("it runs");
+        let node = self.cluster.node(&self.machine).expect("the node runs");
         let own = match node.entry(index) {
             Some((term, _)) => term,
             None if index == view.anchor.0 => view.anchor.1,
@@ -415,7 +415,7 @@ impl<'a> Forger<'a> {
         snapshot.bytes(2, &metadata.0).0.clone()
     }
 
-    /// The kinds of the member's outputs, each once.
+    /// Summarizes the member's outputs: the distinct lines of the trace, with only their letters.
     fn account(&mut self) -> String {
         let words = |line: String| line.chars().filter(|c| c.is_alphabetic()).collect::<String>();
         let lines: BTreeSet<String> = self.cluster.trace.take().into_iter().map(words).collect();
@@ -427,7 +427,7 @@ impl<'a> Forger<'a> {
         let machine = self.machine.clone();
         self.cluster.hold_syncs(&machine, false);
         self.cluster.crash(&machine, Crash::Keep);
-        self.cluster.start(&machine).expect("it starts on what it left");
+        self.cluster.start(&machine).expect("restart the node");
         self.cluster.run_until(self.cluster.now() + 500);
     }
 }

@@ -1,4 +1,4 @@
-//! A minimal encoder for protobuf, which can also create invalid messages of raft.
+//! A minimal protobuf encoder, which can also encode invalid raft messages.
 
 /// A message that is being written.
 #[derive(Debug, Default)]
