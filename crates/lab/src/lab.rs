@@ -4,10 +4,10 @@ use crate::recording::{Event, View};
 use crate::script::{Input, Script};
 use crate::world::World;
 
-/// The longest run of a cluster, in virtual ms. A replay must not take long.
+/// The maximum length of a simulation, in virtual ms. It keeps replays short.
 pub const LONGEST_MS: u64 = 600_000;
 
-/// The time in which the next event is searched for, in virtual ms.
+/// How far [`Lab::next`] simulates ahead to find an event, in virtual ms.
 const QUIET_MS: u64 = 5000;
 
 /// A simulated cluster that is determined by its script.
@@ -25,7 +25,7 @@ impl Lab {
         Self { world: World::new(&script), script, done: 0 }
     }
 
-    /// The moment that the script wants to show.
+    /// The moment that the script shows.
     #[must_use]
     pub fn at(&self) -> u64 {
         self.script.at
@@ -63,11 +63,11 @@ impl Lab {
         false
     }
 
-    /// Applies an action to the cluster at a moment. If the simulation is past that moment, it
-    /// starts again from the beginning, and has to [`advance`](Self::advance) to the moment again.
+    /// Parses an action, and adds it to the script at the time `at`. If the simulation is past that
+    /// time, it restarts, and the caller must [`advance`](Self::advance) it again.
     ///
     /// # Errors
-    /// If the action is impossible. The error says why.
+    /// Fails with a message for the user if the action is invalid.
     pub fn act(&mut self, at: u64, text: &str) -> Result<(), String> {
         let at = at.min(LONGEST_MS);
         let act = self.script.act(text)?;
@@ -81,7 +81,7 @@ impl Lab {
         Ok(())
     }
 
-    /// The title of the moment that the script wants to show.
+    /// The title of the script.
     #[must_use]
     pub fn title(&self) -> &str {
         &self.script.title
@@ -110,8 +110,7 @@ impl Lab {
         &self.world.story.recording.events
     }
 
-    /// The first moment after another one at which something happens. The cluster is simulated up
-    /// to there.
+    /// The first moment after `at` with an event. The cluster is simulated up to that moment.
     pub fn next(&mut self, at: f64) -> u64 {
         let until = at as u64 + QUIET_MS;
         loop {
@@ -124,7 +123,7 @@ impl Lab {
         }
     }
 
-    /// The last moment before another one at which something happened.
+    /// The last moment before `at` with an event.
     #[must_use]
     pub fn previous(&self, at: f64) -> u64 {
         self.world.story.recording.previous(at).unwrap_or(0)

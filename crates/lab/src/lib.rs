@@ -1,15 +1,16 @@
 //! The Lab: a simulation of a real cluster, in which users can see why it behaves as it does.
 //!
 //! ```text
-//!  page ── script, acts, a moment ──► Lab ─┬─ World: a cluster of the crate `sim`
+//!  page ── actions, a moment ───────► Lab ─┬─ World: a cluster of the crate `sim`
 //!       ◄── the state at a moment ──       ├─ Story: the events as sentences
 //!                                          └─ Recording: the states by time
 //! ```
 //!
 //! The [`Script`] determines the whole simulation: it has a seed, and the actions of the user with
-//! their times. So a link with a script shows the same to everybody. If the user acts at an earlier
-//! moment, the Lab replays the script up to there, and then continues differently. Showing an
-//! earlier moment needs no replay, because everything is in the recording.
+//! their times. So a link with a script shows the same simulation to everybody. A *moment* is a
+//! point in virtual time. If the user acts at an earlier moment, the Lab replays the script up to
+//! that moment, and discards the later actions. Showing an earlier moment needs no replay, because
+//! all states are recorded.
 
 mod lab;
 mod page;

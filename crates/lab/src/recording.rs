@@ -17,18 +17,18 @@ pub struct View {
 /// The state of a member at a moment.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MemberSample {
-    /// The part for the diagram.
+    /// The state that the diagram shows.
     pub member: Member,
-    /// The part beside the diagram.
+    /// The state that is shown beside the diagram.
     pub detail: Detail,
 }
 
-/// More details of a member.
+/// The state of a member that the diagram does not show.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Detail {
     /// The member for which this one voted in its term.
     pub vote: Option<String>,
-    /// The leader that the member knows.
+    /// The member's current leader.
     pub leader: Option<String>,
     /// The speed of the member's clock, in percent.
     pub clock: u64,
@@ -82,9 +82,9 @@ pub struct Event {
     pub kind: Kind,
     /// The description.
     pub text: String,
-    /// The event that caused it, by its index in the list.
+    /// The index of the event that caused this event.
     pub because: Option<usize>,
-    /// The name under which lessons count it.
+    /// The name of the lessons' counter that this event increments.
     pub counts: Option<&'static str>,
 }
 
@@ -176,13 +176,13 @@ impl Recording {
         }
     }
 
-    /// The first moment after a time at which something happened.
+    /// The first moment after `at` with an event.
     pub(crate) fn next(&self, at: f64) -> Option<u64> {
         let behind = self.moments.partition_point(|moment| *moment as f64 <= at);
         self.moments.get(behind).copied()
     }
 
-    /// The last moment before a time at which something happened.
+    /// The last moment before `at` with an event.
     pub(crate) fn previous(&self, at: f64) -> Option<u64> {
         let before = self.moments.partition_point(|moment| (*moment as f64) < at);
         self.moments.get(before.checked_sub(1)?).copied()

@@ -16,7 +16,7 @@
 //!  break RULE        break nothing               see [`Rule`]
 //! ```
 //!
-//! In a link `+` stands for a space, and other characters are escaped as in any address.
+//! In a link, `+` stands for a space, and other characters are percent-encoded.
 
 use std::fmt;
 use std::fmt::Write as _;
@@ -44,7 +44,7 @@ pub struct Script {
     pub inputs: Vec<Input>,
     /// The moment to show.
     pub at: u64,
-    /// The title of that moment, by the person who shares the link.
+    /// The title of that moment, chosen by the person who shares the link.
     pub title: String,
 }
 
@@ -143,7 +143,7 @@ impl Script {
     /// Parses a script.
     ///
     /// # Errors
-    /// If the text is not a script. The error is meant for its author.
+    /// Fails with a message for the user if the text is not a valid script.
     pub fn parse(text: &str) -> Result<Self> {
         let mut script = Self::default();
         let lines = text.split([';', '\n']).map(str::trim).filter(|line| !line.is_empty());
@@ -165,7 +165,7 @@ impl Script {
                 }
             }
             if let Some(word) = words.next() {
-                return Err(format!("“{line}” ends before “{word}”."));
+                return Err(format!("Unexpected “{word}” in “{line}”."));
             }
         }
         let inputs = script.inputs.clone();
@@ -173,10 +173,10 @@ impl Script {
         Ok(script)
     }
 
-    /// Parses an action, which follows its time in a script.
+    /// Parses an action without its time.
     ///
     /// # Errors
-    /// If there is no such action or no such member.
+    /// Fails if there is no such action or no such member.
     pub fn act(&self, text: &str) -> Result<Act> {
         let act = Act::read(words(text))?;
         self.check(&act)?;
@@ -186,11 +186,12 @@ impl Script {
     /// Adds an input, and removes all later ones.
     ///
     /// # Errors
-    /// If there are too many inputs already.
+    /// # Errors
+    /// Fails if the script has too many inputs.
     pub fn add(&mut self, input: Input) -> Result<()> {
         self.inputs.retain(|known| known.at <= input.at);
         if self.inputs.len() >= INPUTS_MAX {
-            return Err(format!("Nothing more can be done here: {INPUTS_MAX} things were done."));
+            return Err(format!("A simulation can have at most {INPUTS_MAX} actions."));
         }
         self.inputs.push(input);
         Ok(())
@@ -200,7 +201,9 @@ impl Script {
         let numbers = match act {
             Act::Freeze(m) | Act::Thaw(m) | Act::Clock(m, _) | Act::Disk(m, _) => vec![*m],
             Act::Ask(m, _) => vec![*m],
-            Act::Link(a, b, _) if a == b => return Err("A link has two ends.".into()),
+            Act::Link(a, b, _) if a == b => {
+                return Err("A link needs two different members.".into());
+            }
             Act::Link(a, b, _) => vec![*a, *b],
             Act::Crash(all) | Act::Start(all) | Act::Part(all) => all.clone(),
             Act::Heal | Act::Break(_) => Vec::new(),
@@ -235,7 +238,7 @@ impl fmt::Display for Script {
 
 impl Act {
     fn read<'a>(mut words: impl Iterator<Item = &'a str>) -> Result<Self> {
-        let verb = words.next().ok_or("What is to be done at that time?")?;
+        let verb = words.next().ok_or("An action must follow the time.")?;
         let act = match verb {
             "crash" => Self::Crash(members_in(&mut words)?),
             "start" => Self::Start(members_in(&mut words)?),
@@ -275,7 +278,7 @@ impl Act {
             },
             verb => {
                 let way = LINK_CONDITIONS.iter().find(|(_, name)| *name == verb);
-                let (way, _) = way.ok_or_else(|| format!("Nobody here knows how to “{verb}”."))?;
+                let (way, _) = way.ok_or_else(|| format!("There is no action “{verb}”."))?;
                 Self::Link(member(words.next())?, member(words.next())?, *way)
             }
         };
@@ -343,7 +346,7 @@ fn member(word: Option<&str>) -> Result<Number> {
 
 fn key(text: Option<&str>) -> Result<String> {
     match word(text.unwrap_or_default())? {
-        key if key.is_empty() => Err("Which key?".into()),
+        key if key.is_empty() => Err("The key is missing.".into()),
         key => Ok(key),
     }
 }
@@ -380,10 +383,10 @@ fn unescaped(word: &str) -> Result<String> {
             None => bytes.push(*first),
         }
     }
-    String::from_utf8(bytes).map_err(|_| format!("“{word}” is damaged."))
+    String::from_utf8(bytes).map_err(|_| format!("“{word}” is not valid UTF-8."))
 }
 
-/// Escapes all characters that have a meaning in a script or in an address.
+/// Percent-encodes all characters that have a meaning in a script or in a URL.
 fn escaped(word: &str) -> String {
     let mut text = String::new();
     for byte in word.bytes() {
@@ -430,9 +433,9 @@ mod tests {
             ("10 melt 1", "melt"),
             ("crash 1", "not a time"),
             ("10 put 1 a", "put 1 a=1"),
-            ("10 cut 1 1", "two ends"),
+            ("10 cut 1 1", "two different"),
             ("10 freeze 1 2", "too many"),
-            ("10 get 1", "Which key"),
+            ("10 get 1", "key is missing"),
             ("10 break all", "no rule"),
         ];
         for (text, words) in wrong {

@@ -1,4 +1,4 @@
-//! The sentences that describe events. `[word]` marks a term that the page explains.
+//! The sentences that describe events. `[word]` marks a term that the page's glossary explains.
 
 use api::Error;
 use api::session::Response;
@@ -11,12 +11,12 @@ pub(crate) fn act(act: &Act, logs: &[&Log]) -> String {
     match act {
         Act::Crash(all) => crash(all, logs),
         Act::Start(all) => start(all, logs),
-        Act::Freeze(m) => format!("You freeze member {m}: it does nothing, and will not know it."),
-        Act::Thaw(m) => format!("Member {m} goes on."),
+        Act::Freeze(m) => format!("You freeze member {m}: it is suspended while time passes."),
+        Act::Thaw(m) => format!("Member {m} resumes."),
         Act::Link(a, b, way) => link(*a, *b, *way),
         Act::Part(side) => format!("You cut {} off from all others.", members(side)),
         Act::Heal => "You mend all links.".into(),
-        Act::Clock(m, 100) => format!("The clock of member {m} is right again."),
+        Act::Clock(m, 100) => format!("The clock of member {m} is correct again."),
         Act::Clock(m, percent) => {
             format!("The clock of member {m} runs at {percent} % from now on.")
         }
@@ -32,7 +32,7 @@ fn crash(all: &[Number], logs: &[&Log]) -> String {
     let lost = match lost {
         0 => format!("All of the [log] was [synced] to {their}."),
         1 => format!("An [entry] that was not [synced] to {their} yet is lost."),
-        lost => format!("What was not [synced] to {their} yet is lost: {lost} entries."),
+        lost => format!("{lost} entries that were not [synced] to {their} yet are lost."),
     };
     format!("The power of {of} fails. {lost}")
 }
@@ -40,12 +40,8 @@ fn crash(all: &[Number], logs: &[&Log]) -> String {
 fn start(all: &[Number], logs: &[&Log]) -> String {
     let last: Vec<String> = logs.iter().map(|log| log.last.to_string()).collect();
     match (all, last.as_slice()) {
-        ([m], [last]) => format!("Member {m} starts with what its disk holds, {last} entries."),
-        _ => format!(
-            "The {} start with what their disks hold, {} entries.",
-            members(all),
-            last.join(", ")
-        ),
+        ([m], [last]) => format!("Member {m} starts with the {last} entries on its disk."),
+        _ => format!("The {} start with {} entries on their disks.", members(all), last.join(", ")),
     }
 }
 
@@ -54,9 +50,9 @@ fn question(member: Number, ask: &Ask) -> String {
         Ask::Put(key, value) => format!("A client asks member {member} to put {key} = {value}."),
         Ask::Delete(key) => format!("A client asks member {member} to delete {key}."),
         Ask::Get(key, false) => format!("A client asks member {member} for {key}."),
-        Ask::Get(key, true) => format!(
-            "A client asks member {member} for {key}, [serializable]: as far as it knows by itself."
-        ),
+        Ask::Get(key, true) => {
+            format!("A client asks member {member} for {key}, [serializable]: from its own store.")
+        }
     }
 }
 
@@ -85,7 +81,7 @@ pub(crate) fn answer(member: &str, result: &Result<Response, Error>) -> String {
 
 fn link(a: Number, b: Number, way: LinkCondition) -> String {
     match way {
-        LinkCondition::Good => format!("The link between {a} and {b} is well again."),
+        LinkCondition::Good => format!("The link between {a} and {b} works again."),
         LinkCondition::Slow => format!("The link between {a} and {b} becomes slow."),
         LinkCondition::Lossy => format!("The link between {a} and {b} loses every third message."),
         LinkCondition::Cut => format!("You cut the link between {a} and {b}."),
@@ -99,10 +95,10 @@ fn broken_rule(rule: Option<Rule>) -> &'static str {
             "A rule is broken from now on: members count an entry as [synced] before it is."
         }
         Some(Rule::Vote) => {
-            "A rule is broken from now on: who starts again forgets whom it gave its [vote]."
+            "A rule is broken from now on: a member that restarts forgets its [vote]."
         }
         Some(Rule::Entry) => {
-            "A rule is broken from now on: who starts again forgets the last [entry] of its log."
+            "A rule is broken from now on: a member that restarts forgets its last log [entry]."
         }
         Some(Rule::Disk) => {
             "A rule is broken from now on: disks say that they have [synced], and have not."
@@ -129,14 +125,16 @@ pub(crate) fn committed(index: u64, holders: &[Number], count: usize) -> String 
 /// Describes a violated invariant.
 pub(crate) fn broken(property: &str, details: &str) -> String {
     let promise = match property {
-        "election_safety" => "A term has one leader at most",
-        "log_matching" => "Two logs that agree on an entry agree on all before it",
-        "leader_completeness" => "Whoever leads holds all that was ever committed",
-        "state_machine_safety" => "What is committed stays as it is, on all members",
+        "election_safety" => "A term has at most one leader",
+        "log_matching" => "Two logs that agree on an entry agree on all earlier entries",
+        "leader_completeness" => "A leader has every committed entry",
+        "state_machine_safety" => "A committed entry never changes, on any member",
         "revisions_only_grow" => "A store never goes back to an older revision",
-        "equal_hash_at_equal_revision" => "At the same revision all stores hold the same",
-        "strict_serializability" => "Every answer is true at the moment when it is given",
-        _ => "A member on its own disk may serve",
+        "equal_hash_at_equal_revision" => "At the same revision all stores are equal",
+        "strict_serializability" => {
+            "Every answer reflects all writes that completed before its request"
+        }
+        _ => "A member with an intact disk keeps serving",
     };
     format!("**A promise is broken.** {promise}: but {details}.")
 }
@@ -152,7 +150,7 @@ pub(crate) fn members(numbers: &[Number]) -> String {
     }
 }
 
-/// A key or a value without the suffix that the Lab adds after a byte 0.
+/// A key or a value as text, without the NUL byte and the request id that make each write unique.
 pub(crate) fn plain(bytes: &[u8]) -> String {
     let seen = bytes.split(|byte| *byte == 0).next().unwrap_or_default();
     String::from_utf8_lossy(seen).into_owned()

@@ -1,8 +1,8 @@
-//! Finds the cause of each event.
+//! Turns changes of the cluster into events for the user, and links each event to its cause.
 //!
-//! The cause is found by the subject of the event: a member stands for election because the leader
-//! is silent, an entry is committed because it was written, and a client gets its answer because
-//! the entry is committed.
+//! A cause is the latest event with a certain [`Subject`]: a member stands for election because it
+//! lost its leader, an entry is committed because it was written, and a client gets its answer
+//! because the entry is committed.
 
 use std::collections::BTreeMap;
 
@@ -36,8 +36,9 @@ enum Subject {
 #[derive(Debug, Default)]
 pub(crate) struct Story {
     pub(crate) recording: Recording,
+    /// The index of the latest event for each subject.
     last: BTreeMap<Subject, usize>,
-    /// The requests without an answer, by number, each with its event and its write as text.
+    /// The pending requests by id, each with the index of its event and its write as text.
     asked: BTreeMap<u64, (usize, String)>,
     /// The index up to which entries are known to be committed.
     committed: u64,
@@ -48,7 +49,7 @@ impl Story {
         self.recording.event(Event { at, kind, text, because, counts: None })
     }
 
-    /// Marks an event so that lessons count it.
+    /// Sets the lessons' counter that an event increments.
     fn count(&mut self, what: &'static str, event: usize) {
         self.recording.events[event].counts = Some(what);
     }
@@ -69,7 +70,7 @@ impl Story {
         self.last.insert(Subject::Act, event);
     }
 
-    /// Records that a client sends a request to a member. `id` is the number of the request.
+    /// Records that a client sends request `id` to a member.
     pub(crate) fn ask(&mut self, at: u64, member: Number, ask: &Ask, id: u64) {
         let text = sentences::act(&Act::Ask(member, ask.clone()), &[]);
         let event = self.push(at, Kind::Client, None, text);
@@ -83,7 +84,7 @@ impl Story {
         self.asked.insert(id, (event, words));
     }
 
-    /// Records that the member of a request does not run.
+    /// Records that a request was sent to a member that is down.
     pub(crate) fn unheard(&mut self, at: u64, member: Number, id: u64) {
         let asked = self.asked.remove(&id).map(|(event, _)| event);
         self.push(at, Kind::Client, asked, format!("Nobody answers: member {member} is down."));
@@ -104,7 +105,7 @@ impl Story {
         self.count(if result.is_ok() { "answers" } else { "errors" }, event);
     }
 
-    /// Records that a member sends a message of raft.
+    /// Records a raft message, if it answers a request for a vote.
     pub(crate) fn message(&mut self, at: u64, (from, to): (&str, &str), message: &RaftMessage) {
         if message.kind != "vote-answer" {
             return;
@@ -112,11 +113,11 @@ impl Story {
         let (term, stands) = (message.term, Subject::Stands(to.into()));
         let text = match message.reject {
             false => format!(
-                "Member {from} gives member {to} its [vote]: it is the first in [term] {term}, and \
-                 the log of {to} is no older than its own."
+                "Member {from} gives member {to} its [vote]: {to} asked first in [term] {term}, and \
+                 its log is at least as up to date."
             ),
             true => format!(
-                "Member {from} refuses member {to} its [vote]: it has given it in [term] {term}, \
+                "Member {from} refuses member {to} its [vote]: it has voted in [term] {term}, \
                 or has a newer log."
             ),
         };
@@ -132,8 +133,8 @@ impl Story {
         self.push(at, Kind::Broken, because, format!("Member {member} does not start: {why}."));
     }
 
-    /// Records the current state of a member. `durable` is the last entry that each member has on
-    /// disk.
+    /// Records the current state of a member, and an event for each change. `durable` has the last
+    /// durable index of each member.
     pub(crate) fn looks(&mut self, at: u64, now: MemberSample, durable: &[u64]) {
         let before = self.recording.latest(&now.member.name).cloned();
         let runs = |seen: &MemberSample| seen.member.lifecycle != ProcessState::Down;
@@ -154,6 +155,7 @@ impl Story {
         self.recording.member(at, now);
     }
 
+    /// Records a change of a member's role or leader. `count` is the size of the cluster.
     fn role(&mut self, at: u64, before: &MemberSample, now: &MemberSample, count: usize) {
         let (
             MemberSample { member: before, detail: knew },
@@ -174,11 +176,11 @@ impl Story {
             }
             (Role::Leader, _) => {
                 let why = match term > before.term {
-                    true => format!("it has heard of [term] {term}"),
-                    false => "it does not hear a [quorum]".into(),
+                    true => format!("it has seen [term] {term}"),
+                    false => "it cannot reach a [quorum]".into(),
                 };
                 let because = self.last(&Subject::Leads(term)).or(self.last(&Subject::Act));
-                (because, format!("Member {name} leads no more: {why}."), alone)
+                (because, format!("Member {name} steps down: {why}."), alone)
             }
             (_, Role::Candidate) if term > before.term => {
                 let text = format!(
@@ -215,7 +217,7 @@ impl Story {
         self.last.insert(about, event);
     }
 
-    /// Records that entries without a quorum were replaced by those of the leader.
+    /// Records that uncommitted entries were replaced by those of the leader.
     fn dropped(&mut self, at: u64, before: &MemberSample, now: &MemberSample) {
         let kept = &now.detail.entries;
         let first = kept.first().map_or(u64::MAX, |entry| entry.index);
@@ -225,8 +227,8 @@ impl Story {
         let gone: Vec<&str> = gone.map(|entry| entry.text.as_str()).collect();
         if !gone.is_empty() {
             let text = format!(
-                "Member {} drops {}, which was never [committed]: the log of the [leader] goes on \
-                 otherwise.",
+                "Member {} drops {}, which was never [committed]: the log of the [leader] has other \
+                 entries.",
                 now.member.name,
                 gone.join(", ")
             );
@@ -253,7 +255,7 @@ impl Story {
         }
     }
 
-    /// Records that the leader knows of new committed entries.
+    /// Records that the leader has committed new entries.
     fn committed(&mut self, at: u64, now: &MemberSample, durable: &[u64]) {
         let known = self.committed;
         self.committed = known.max(now.member.log.committed);

@@ -40,15 +40,16 @@ const ENTRIES: u64 = 12;
 pub(crate) struct World {
     cluster: Cluster,
     names: Vec<String>,
-    /// The links with faults.
+    /// The condition of each link that has a fault.
     ways: BTreeMap<(Number, Number), LinkCondition>,
+    /// The speed of each changed clock, in percent.
     clocks: BTreeMap<String, u64>,
     invariants: Invariants,
     history: History,
-    /// The run of each member to which its clients are connected.
+    /// By member: the id of the process to which its clients are connected.
     process_ids: BTreeMap<String, u64>,
     pub(crate) story: Story,
-    /// Whether an invariant was violated. Later events have no meaning.
+    /// Whether an invariant was violated, which ends the simulation.
     pub(crate) over: bool,
 }
 
@@ -167,6 +168,7 @@ impl World {
         }
     }
 
+    /// Applies the conditions of the links to the network, and records them.
     fn relink(&mut self) {
         self.ways.retain(|_, way| *way != LinkCondition::Good);
         self.cluster.net.clear();
@@ -200,8 +202,8 @@ impl World {
         self.story.recording.faults(self.cluster.now(), faults.collect());
     }
 
-    /// Sends a request of a client. Each write is unique, so that its log entry can be found: a
-    /// hidden part of the value, or of the end of the range, contains the request's number.
+    /// Sends a request of a client. Each write is unique, so that its log entry can be found: the
+    /// value, or the end of the range, has a hidden suffix with the request id.
     fn ask(&mut self, member: Number, ask: &Ask) {
         let (name, id) = (&member.to_string(), self.history.next());
         let request = match ask {
@@ -286,7 +288,7 @@ impl World {
     fn member(&self, name: &str) -> MemberSample {
         let clock = self.clocks.get(name).copied().unwrap_or(100);
         let Some(node) = self.cluster.node(name) else {
-            // The last known state, as far as it is on disk.
+            // The member is down: show its last known state, without the unsynced entries.
             let known = self.story.recording.latest(name).cloned().unwrap_or_default();
             let (last, mut detail) = (self.cluster.durable(name), known.detail);
             detail.entries.retain(|entry| entry.index <= last);

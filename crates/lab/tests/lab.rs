@@ -1,10 +1,11 @@
-//! Tests that a link always shows the same simulation.
+//! Tests of whole simulations: a link replays the same run, and a broken rule violates an
+//! invariant.
 
 use kvorum_lab::{Lab, Script};
 use kvorum_web::rules::scene::Role;
 
 fn open(script: &str) -> Lab {
-    let mut lab = Lab::new(Script::parse(script).expect("the script is good"));
+    let mut lab = Lab::new(Script::parse(script).expect("parse the script"));
     run(&mut lab, Script::parse(script).map_or(0, |script| script.at));
     lab
 }
@@ -26,12 +27,12 @@ fn story(lab: &Lab) -> String {
 #[test]
 fn a_link_replays_the_same_run() {
     let mut lab = open("seed 7; at 1500");
-    let first = leader(&lab, 1500.0).expect("somebody leads");
+    let first = leader(&lab, 1500.0).expect("a leader is elected");
     lab.act(1500, &format!("put {first} a=1")).unwrap();
     run(&mut lab, 2000);
     lab.act(2000, &format!("crash {first}")).unwrap();
     run(&mut lab, 6000);
-    let second = leader(&lab, 6000.0).expect("somebody leads again");
+    let second = leader(&lab, 6000.0).expect("a new leader is elected");
     assert_ne!(first, second);
     let again = open(&lab.script(6000).to_string());
     assert_eq!(story(&again), story(&lab));
@@ -45,7 +46,7 @@ fn a_link_replays_the_same_run() {
 fn disks_that_lose_synced_data_break_a_guarantee() {
     // The lesson on disks uses this simulation.
     let mut lab = open("at 3000");
-    let leader = leader(&lab, 3000.0).expect("somebody leads");
+    let leader = leader(&lab, 3000.0).expect("a leader is elected");
     lab.act(3000, "break disk").unwrap();
     lab.act(3000, &format!("put {leader} a=1")).unwrap();
     run(&mut lab, 4000);

@@ -1,4 +1,4 @@
-//! The actions on the selected member or link, or on the whole cluster.
+//! The buttons that inject faults into the selected member or link, or into the whole cluster.
 
 use leptos::prelude::*;
 
@@ -10,7 +10,7 @@ use kvorum_web::rules::scene::{FaultKind, ProcessState};
 
 /// Speeds of a clock, in percent of the others'.
 const CLOCKS: [(u64, &str); 4] =
-    [(50, "half as fast"), (100, "right"), (150, "fast"), (300, "mad")];
+    [(50, "half as fast"), (100, "correct"), (150, "fast"), (300, "very fast")];
 
 #[component]
 pub(super) fn Acts(picked: RwSignal<Option<Part>>) -> impl IntoView {
@@ -90,8 +90,8 @@ fn OfMember(name: String) -> impl IntoView {
 fn summary(detail: &Detail) -> String {
     let mut text = match (&detail.reason, &detail.leader) {
         (Some(reason), _) => return reason.clone(),
-        (None, Some(leader)) => format!("It takes member {leader} for the leader"),
-        (None, None) => "It knows no leader".into(),
+        (None, Some(leader)) => format!("Its leader is member {leader}"),
+        (None, None) => "It has no leader".into(),
     };
     if let Some(vote) = &detail.vote {
         text += &format!(", and has voted for member {vote} in its term");

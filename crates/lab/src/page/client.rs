@@ -1,4 +1,4 @@
-//! A client of the simulated cluster, which sends requests to one of its members.
+//! The form that sends puts and gets to a member of the simulated cluster.
 
 use leptos::ev::SubmitEvent;
 use leptos::prelude::*;
@@ -87,7 +87,7 @@ pub(super) fn Client(picked: RwSignal<Option<Part>>) -> impl IntoView {
             <button type="button" on:click=move |_| ask("get", String::new())>"Get"</button>
             <button
                 type="button"
-                title="The member answers by itself, and may be behind"
+                title="The member answers from its own store, which may be stale"
                 on:click=move |_| ask("read", String::new())
             >
                 "Get, serializable"

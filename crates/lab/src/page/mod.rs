@@ -28,7 +28,7 @@ use share::{Share, SharedMoment};
 use story::Story;
 use transport::Transport;
 
-/// The facts that lessons count. Each begins at 0.
+/// The names of the counters on which the steps of a lesson can wait. Each begins at 0.
 const COUNTED: [&str; 6] = ["puts", "deletes", "gets", "serializable gets", "answers", "errors"];
 
 /// Shows the Lab.
@@ -38,8 +38,8 @@ pub fn start() {
     mount_to_body(LabPage);
 }
 
-/// Shows why the Lab has stopped. This uses plain elements, because the program cannot be used
-/// after a panic.
+/// Shows why the Lab has stopped. This uses the DOM directly, because Leptos cannot be used after a
+/// panic.
 fn stop(why: &str) {
     let Some(main) = document().query_selector("main").ok().flatten() else { return };
     main.set_class_name("stopped");
@@ -57,7 +57,7 @@ fn player() -> Player {
     expect_context::<Player>()
 }
 
-/// The page of the Lab. The fragment of its address is a script.
+/// The page of the Lab. The fragment of its URL is a script.
 #[component]
 fn LabPage() -> impl IntoView {
     let hash = move || {
@@ -104,7 +104,7 @@ fn WrongScript(why: String) -> impl IntoView {
     view! {
         <main>
             <section class="panel" role="alert">
-                <h2>"This link leads nowhere"</h2>
+                <h2>"This link is invalid"</h2>
                 <p>{why}</p>
                 <p><a href="?lab">"Begin with a new cluster"</a></p>
             </section>
@@ -112,9 +112,9 @@ fn WrongScript(why: String) -> impl IntoView {
     }
 }
 
-/// The facts for lessons at the current moment.
+/// The values that the conditions of lessons read, as of the moment that is shown.
 fn facts(player: Player) -> Signal<Facts> {
-    // This changes only with an event, while the time changes sixty times a second.
+    // A memo, because the time changes sixty times a second, and this count only with an event.
     let happened = Memo::new(move |_| {
         let at = player.at.get();
         player.events.with(|events| events.partition_point(|event| event.at as f64 <= at))
@@ -163,7 +163,7 @@ fn Bench(lessons: Lessons) -> impl IntoView {
 /// Removes the focus from a button after a click, so that the space key plays and pauses again.
 fn leave_buttons(event: MouseEvent) {
     let on = document().active_element().and_then(|on| on.dyn_into::<HtmlElement>().ok());
-    // Clicks by the keyboard have the detail 0.
+    // A click by keyboard has `detail() == 0`.
     if let Some(on) = on.filter(|on| event.detail() > 0 && on.matches("button").unwrap_or(false)) {
         let _ = on.blur();
     }

@@ -15,10 +15,11 @@ use crate::lab::Lab;
 use crate::recording::{Event, View};
 use crate::script::Script;
 
-/// The most steps of the simulation between two frames, which take some milliseconds.
+/// The most steps of the simulation per animation frame. They take a few milliseconds.
 const STEPS: u64 = 500;
 
-/// The most time that passes between two frames, so that a hidden page does not jump ahead.
+/// The most real time that one animation frame accounts for, so that a hidden page does not jump
+/// ahead.
 const FRAME_MS: f64 = 100.0;
 
 /// Plays a simulation. Copies share the same state.
@@ -40,13 +41,13 @@ pub(super) struct Player {
     pub(super) is_over: RwSignal<bool>,
     /// The reason why the last action was refused.
     pub(super) refused: RwSignal<Option<String>>,
-    /// The title of the moment and its time, if the page was opened by a link to one.
+    /// The title and the time of the shared moment, if the page was opened by a link.
     pub(super) shared: RwSignal<Option<(String, u64)>>,
     /// The moment at which to pause.
     pause_at: StoredValue<Option<f64>>,
     /// The script before each action, for undo.
     pub(super) earlier: RwSignal<Vec<String>>,
-    /// The time at which the next frame was requested; `None` if none was.
+    /// The time at which the pending animation frame was requested, if there is one.
     frame: StoredValue<Option<f64>>,
 }
 
@@ -90,7 +91,7 @@ impl Player {
         self.plays.set(true);
     }
 
-    /// Shows another script.
+    /// Loads another script.
     pub(super) fn begin(self, script: &str) {
         match Script::parse(script) {
             Ok(script) => {
@@ -153,14 +154,14 @@ impl Player {
         }
     }
 
-    /// The address that shows this moment to anybody. The page's own address changes to it as well.
+    /// Returns the URL of this moment, and puts it in the address bar.
     pub(super) fn address(self) -> Option<String> {
         let script = self.script()?;
         let location = window().location();
         let (origin, path) = (location.origin().ok()?, location.pathname().ok()?);
         let address = format!("{origin}{path}?lab#{script}");
         let history = window().history().ok()?;
-        // Browsers refuse this if it happens a hundred times in a row.
+        // Browsers refuse this after about a hundred calls in quick succession.
         let _ = history.replace_state_with_url(&JsValue::NULL, "", Some(&address));
         Some(address)
     }
@@ -180,13 +181,13 @@ impl Player {
         self.ask(|lab| lab.script(at).to_string())
     }
 
-    /// Calls the simulation, if there is one.
+    /// Calls `f` with the simulation, if there is one.
     fn ask<T>(self, ask: impl FnOnce(&mut Lab) -> T) -> Option<T> {
         self.lab.try_update_value(|lab| lab.as_mut().map(ask)).flatten()
     }
 
-    /// Requests a frame, unless one is requested already. `draw` requests more while the simulation
-    /// plays or catches up.
+    /// Requests an animation frame, unless one is pending. `draw` requests more while the
+    /// simulation plays or catches up.
     fn wake(self) {
         if self.frame.get_value().is_none() {
             self.frame.set_value(Some(now_ms()));

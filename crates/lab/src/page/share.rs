@@ -1,4 +1,4 @@
-//! Links to a moment of the Lab.
+//! Shares a link to a moment of the simulation, and shows the title of a link that was opened.
 
 use kvorum_web::parts::{copy, sleep};
 use leptos::prelude::*;
@@ -10,8 +10,8 @@ use crate::script::TITLE_CHARS;
 /// The time for which a button shows that it has copied the link.
 const COPIED_MS: u32 = 1500;
 
-/// The button that copies a link to this moment, and also changes the page's address to it. The
-/// link can then get a title.
+/// The button that copies a link to this moment, and puts it in the address bar. An input for the
+/// link's title then appears.
 #[component]
 pub(super) fn Share() -> impl IntoView {
     let player = player();
@@ -36,7 +36,7 @@ pub(super) fn Share() -> impl IntoView {
                 type="text"
                 class="link-title"
                 aria-label="Title of the link"
-                placeholder="Title, if you like"
+                placeholder="Title (optional)"
                 maxlength=TITLE_CHARS
                 prop:value=player.title()
                 on:change=set_title
@@ -45,21 +45,21 @@ pub(super) fn Share() -> impl IntoView {
         <button
             type="button"
             id="share"
-            title="A link that shows exactly this"
+            title="Copy a link to this moment"
             on:click=move |_| share()
         >
             <span aria-live="polite">
                 {move || match copied.get() {
                     None => "Share",
                     Some(true) => "Link copied",
-                    Some(false) => "It is in the address now",
+                    Some(false) => "Link is in the address bar",
                 }}
             </span>
         </button>
     }
 }
 
-/// Explains the moment of a link to a visitor.
+/// Shows the title of a shared moment, and a button that replays the simulation up to it.
 #[component]
 pub(super) fn SharedMoment() -> impl IntoView {
     let player = player();

@@ -1,4 +1,4 @@
-//! Answers "Why did this happen?": the events up to this moment, the newest first, each with its
+//! The panel "Why did this happen?": the events up to this moment, the newest first, each with its
 //! causes.
 
 use leptos::prelude::*;
@@ -15,7 +15,7 @@ const SHOWN: usize = 60;
 pub(super) fn Story() -> impl IntoView {
     let player = player();
     let opened = RwSignal::new(None::<usize>);
-    // This changes only with an event, while the time changes sixty times a second.
+    // A memo, because the time changes sixty times a second, and this count only with an event.
     let count = Memo::new(move |_| {
         let at = player.at.get();
         player.events.with(|events| events.partition_point(|event| event.at as f64 <= at))
@@ -77,7 +77,7 @@ fn Item(at: usize, event: Event, opened: RwSignal<Option<usize>>) -> impl IntoVi
     };
     view! {
         <li data-kind=event.kind.name()>
-            <button type="button" class="plain when" title="Look at this moment" on:click=go(when)>
+            <button type="button" class="plain when" title="Go to this moment" on:click=go(when)>
                 {clock(when)}
             </button>
             <span>{prose(&event.text)}</span>

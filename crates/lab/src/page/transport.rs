@@ -1,4 +1,4 @@
-//! The controls of time: play, step, speed and the timeline.
+//! The playback controls: play, step, speed and the timeline.
 
 use leptos::prelude::*;
 
@@ -6,7 +6,7 @@ use super::player;
 use super::words::{SPEEDS, clock, speed};
 use crate::recording::{Event, Kind};
 
-/// The least length of the timeline.
+/// The minimum length of the timeline.
 const SHORTEST_MS: f64 = 2000.0;
 
 #[component]
@@ -24,7 +24,7 @@ pub(super) fn Transport() -> impl IntoView {
             <Timeline/>
             <div class="buttons">
                 <button
-                    type="button" title="To what happened before (←)"
+                    type="button" title="Previous event (←)"
                     on:click=move |_| player.step(false)
                 >
                     <Icon path="M14 5L7 12L14 19"/>
@@ -45,7 +45,7 @@ pub(super) fn Transport() -> impl IntoView {
                     {move || if plays() { "Pause" } else { "Play" }}
                 </button>
                 <button
-                    type="button" title="To what happens next (→)"
+                    type="button" title="Next event (→)"
                     on:click=move |_| player.step(true)
                 >
                     <Icon path="M10 5L17 12L10 19"/>

@@ -1,14 +1,15 @@
-//! Texts for times, speeds and rules, and the causes of events.
+//! Helpers for the page: formats times and speeds, lists the rules, and finds the causes of an
+//! event.
 
 use crate::recording::Event;
 
 /// The speeds in virtual ms per real ms, slowest first.
 pub(super) const SPEEDS: [f64; 7] = [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0];
 
-/// The initial speed, as an index. With it, a message is in flight for 0.4 s.
+/// The initial index into [`SPEEDS`]. At this speed, a message is in flight for 0.4 s.
 pub(super) const SPEED: usize = 2;
 
-/// The rules that can be broken, by their names in a script, with their meaning.
+/// The options of the menu "Rules": the name of each rule in a script, and its label.
 pub(super) const RULES: [(&str, &str); 5] = [
     ("nothing", "are kept"),
     ("sync", "broken: an entry counts before it is synced"),
@@ -17,7 +18,7 @@ pub(super) const RULES: [(&str, &str); 5] = [
     ("entry", "broken: a restart forgets the last entry"),
 ];
 
-/// The chain of events that led to another one, the nearest first.
+/// The indexes of the events that led to an event, the direct cause first.
 pub(super) fn causes(events: &[Event], of: usize) -> Vec<usize> {
     let before = |at: &usize| events.get(*at).and_then(|event| event.because);
     // Causes are older than their effects, so this always ends.
@@ -27,7 +28,7 @@ pub(super) fn causes(events: &[Event], of: usize) -> Vec<usize> {
     .collect()
 }
 
-/// A time of the simulation.
+/// Formats a virtual time.
 pub(super) fn clock(ms: f64) -> String {
     let ms = ms.max(0.0) as u64;
     match ms / 60_000 {
@@ -36,10 +37,9 @@ pub(super) fn clock(ms: f64) -> String {
     }
 }
 
-/// A speed as text.
 pub(super) fn speed(of: f64) -> String {
     match of {
-        1.0 => "as it is".into(),
+        1.0 => "real time".into(),
         _ => format!("{} times slower", (1.0 / of).round()),
     }
 }
@@ -62,6 +62,6 @@ mod tests {
     #[test]
     fn times_are_formatted() {
         assert_eq!((clock(1234.9), clock(61_005.0)), ("1.234 s".into(), "1:01.005".into()));
-        assert_eq!((speed(0.05), speed(1.0)), ("20 times slower".into(), "as it is".into()));
+        assert_eq!((speed(0.05), speed(1.0)), ("20 times slower".into(), "real time".into()));
     }
 }
