@@ -1,4 +1,4 @@
-//! The product: the native program, and the site that browsers load.
+//! `cargo xtask build`: builds the native program, and the site that browsers load.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,18 +10,18 @@ use crate::bundle::site;
 use crate::compile::Kind;
 use crate::{root, run};
 
-/// How to build.
+/// Options of `cargo xtask build`.
 #[derive(Args, Clone, Copy, Default)]
 pub(crate) struct Options {
     /// Leave names and debug information in the wasm, and do not optimise it.
     #[arg(long)]
     pub(crate) debug_wasm: bool,
-    /// Build what a browser loads, and leave the native program as it is.
+    /// Build only the site, not the native program.
     #[arg(long)]
     pub(crate) page_only: bool,
 }
 
-/// Builds the site as it is shipped, and the program with the site in it. Returns the site.
+/// Builds the site, and the program with the site embedded. Returns the site's directory.
 pub(crate) fn build(options: Options) -> Result<PathBuf> {
     let site = site(if options.debug_wasm { Kind::Debug } else { Kind::Release })?;
     if !options.page_only {

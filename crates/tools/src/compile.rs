@@ -20,8 +20,8 @@ pub(crate) struct Module {
     pub(crate) package: &'static str,
     /// The name of the module's files.
     pub(crate) name: &'static str,
-    /// The directory in the site, with a slash at the end. Modules without one are loaded at once,
-    /// and others when the user opens the part that needs them.
+    /// The directory in the site, with a slash at the end. If it is empty, the module is loaded
+    /// with the page; otherwise on demand.
     pub(crate) dir: &'static str,
 }
 
@@ -99,10 +99,10 @@ pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Modules>
 
 /// Groups of modules that one cargo command compiles together.
 ///
-/// Releases have two groups. The Lab enables features of `node` for the simulator, which the node's
-/// own module must not have. The npm package and Durable Objects contain that module, its sidecar
-/// and the relay. So these and the converter, which also needs `node`, form a group, and are
-/// compiled only once.
+/// Release builds have two groups, because cargo unifies features within a command. The Lab enables
+/// features of `node` for the simulator, which the node's own module must not have. So the node,
+/// its sidecar, the relay and the converter (which also needs `node`) form a separate group. The
+/// npm package and Durable Objects reuse that build.
 fn groups(modules: &'static [Module], kind: Kind) -> Vec<Vec<&'static Module>> {
     let is_object = |module: &Module| {
         let mut objects = OBJECT_MODULES.iter().chain([&CONVERT]);

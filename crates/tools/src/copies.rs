@@ -18,8 +18,8 @@ pub(crate) struct Copy {
 }
 
 impl Copy {
-    /// Copies the sources to `target/NAME`. The version of the copy begins with `version`, because
-    /// cargo considers packages of the same name and version as the same.
+    /// Copies the sources to `target/NAME`. `version` is prepended to the workspace version,
+    /// because cargo treats packages with the same name and version as identical.
     pub(crate) fn new(name: &str, version: &str) -> Result<Self> {
         let copy = Self { dir: root::target().join(name) };
         let list = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", "--"];
@@ -36,7 +36,7 @@ impl Copy {
         Ok(copy)
     }
 
-    /// A file's text.
+    /// Reads a file of the copy.
     pub(crate) fn read(&self, file: &str) -> Result<String> {
         fs::read_to_string(self.dir.join(file)).with_context(|| file.to_owned())
     }

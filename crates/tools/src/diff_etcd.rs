@@ -1,4 +1,5 @@
-//! `cargo xtask diff-etcd`: random programs of requests, answered by the real etcd and by Kvorum.
+//! `cargo xtask diff-etcd`: sends random sequences of requests (*programs*) to the real etcd and to
+//! Kvorum, and compares the answers.
 
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -9,16 +10,16 @@ use clap::Args;
 use crate::run;
 use crate::test::tools;
 
-/// Which programs.
+/// Options of `cargo xtask diff-etcd`.
 #[derive(Args)]
 pub(crate) struct Options {
     /// Number of requests to compare.
     #[arg(long, default_value_t = 20_000)]
     ops: u64,
-    /// The seed of the first program; drawn where it is not given.
+    /// The seed of the first program; random by default.
     #[arg(long)]
     seed: Option<u64>,
-    /// Only this program, as a difference was printed.
+    /// Run only the program in this file, in the form that is printed for a difference.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["ops", "seed"])]
     script: Option<PathBuf>,
 }

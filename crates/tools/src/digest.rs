@@ -1,4 +1,4 @@
-//! Hashes that show whether something has changed.
+//! A hash of the inputs of a build step, to detect whether they have changed.
 
 use sha2::{Digest as _, Sha256};
 
@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 pub(crate) struct Digest(Sha256);
 
 impl Digest {
-    /// Adds a part. Its length is hashed too, so that parts are distinguished.
+    /// Adds a part. Its length is hashed too, so that the boundaries of parts affect the hash.
     pub(crate) fn add(&mut self, name: &str, bytes: &[u8]) -> &mut Self {
         for part in [name.as_bytes(), bytes] {
             self.0.update((part.len() as u64).to_le_bytes());

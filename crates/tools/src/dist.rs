@@ -23,7 +23,7 @@ pub(crate) fn dist() -> Result<()> {
         cargo.args(["--target", target]);
     }
     run::run(&mut cargo)?;
-    run::step("Step 4/4", "archives and sums");
+    run::step("Step 4/4", "archives and checksums");
     let program = root::target().join(target.unwrap_or_default()).join("release/kvorum");
     dist::dist(&program, &site, &package)
 }

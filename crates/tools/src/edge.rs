@@ -20,13 +20,13 @@ const PROJECT: &str = "worker/cloudflare";
 /// The server is killed, because it would otherwise wait for all watches to end. No data is lost.
 const SIGN: Readiness = Readiness { path: "/version", text: "etcdserver", end: Signal::KILL };
 
-/// Where to serve.
+/// Options of `cargo xtask edge`.
 #[derive(Args)]
 pub(crate) struct Options {
     /// The port on 127.0.0.1.
     #[arg(long, default_value_t = 8787, value_parser = clap::value_parser!(u16).range(1..))]
     port: u16,
-    /// Only build what `wrangler deploy` takes.
+    /// Only build the project for `wrangler deploy`.
     #[arg(long)]
     build: bool,
     /// Leave names and debug information in the wasm, and do not optimise it.
@@ -34,7 +34,7 @@ pub(crate) struct Options {
     debug_wasm: bool,
 }
 
-/// Builds, and serves until it ends.
+/// Builds the project, and serves it until the server exits.
 pub(crate) fn edge(options: &Options) -> Result<()> {
     let kind = if options.debug_wasm { Kind::Debug } else { Kind::Release };
     if options.build {
@@ -52,7 +52,7 @@ pub(crate) fn edge(options: &Options) -> Result<()> {
     let site = root::target().join("site");
     fs::create_dir_all(&site)?;
     if !site.join("index.html").exists() {
-        run::step("Without", "the page, which `cargo xtask build --page-only` makes");
+        run::step("Skipping", "the page: build it with `cargo xtask build --page-only`");
     }
     command.arg(format!("--directory-path=files={}", site.display()));
     command.arg(format!("--directory-path=objects={}", objects.display())).process_group(0);
@@ -61,7 +61,7 @@ pub(crate) fn edge(options: &Options) -> Result<()> {
     serve::serve(server, address, &SIGN)
 }
 
-/// Cloudflare's runtime, from npm.
+/// Installs workerd, Cloudflare's runtime, from npm. Returns its path.
 pub(crate) fn workerd() -> Result<PathBuf> {
     let packages = root::path(PROJECT);
     tools::packages(&packages, "workerd")?;

@@ -1,5 +1,5 @@
-//! The tools behind `cargo xtask …`: they build, run, test and tidy, with nothing but Rust
-//! installed.
+//! The commands of `cargo xtask`, which build, run, test and check Kvorum. They need only Rust to
+//! be installed.
 
 mod build;
 mod bundle;
@@ -25,7 +25,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::{Parser, Subcommand};
 
-/// Build, run, test and tidy Kvorum.
+/// Build, run, test and check Kvorum.
 #[derive(Parser)]
 #[command(name = "cargo xtask", bin_name = "cargo xtask")]
 struct Args {
@@ -45,32 +45,32 @@ enum Command {
     },
     /// Build the npm package `kvorum` into target/npm.
     Package,
-    /// Build what a release consists of into target/dist.
+    /// Build the files of a release into target/dist.
     Dist,
     /// Build, then serve the page, gRPC and the relay until Ctrl-C.
     Up(up::Options),
     /// Build, then serve a cluster of Durable Objects until Ctrl-C, as Cloudflare would.
     Edge(edge::Options),
-    /// Run every test there is.
+    /// Run all tests.
     Test(test::Options),
     /// Run whole clusters in the simulator, from a seed: exits with 127 after a crash, 128 if a
-    /// cluster did not heal, 129 if an invariant was violated.
+    /// cluster did not recover, 129 if an invariant was violated.
     Vopr(vopr::Options),
-    /// Ask the real etcd and Kvorum the same random requests, and compare what they answer.
+    /// Send the same random requests to the real etcd and to Kvorum, and compare the answers.
     DiffEtcd(diff_etcd::Options),
-    /// Measure how many puts members in JavaScript take, beside their files alone.
+    /// Measure the put throughput of members in JavaScript, and that of their files alone.
     Figures,
-    /// Check format, lints, docs, dependency rules and licences; it only reads.
+    /// Check format, lints, docs, dependency rules and licences, without changing the sources.
     Verify,
-    /// Format, and take clippy's suggestions.
+    /// Format the code, and apply clippy's suggestions.
     Fix,
-    /// Does nothing: plain cargo and an editor need no preparation any more.
+    /// Does nothing: cargo and editors need no setup.
     #[command(hide = true)]
     Setup,
 }
 
 fn main() -> ExitCode {
-    // anyhow would print errors by itself, but it adds a backtrace to what a person should read.
+    // Returning the error from `main` would print it with a backtrace.
     run_command(&Args::parse().command).unwrap_or_else(|error| {
         eprintln!("error: {error:#}");
         ExitCode::FAILURE

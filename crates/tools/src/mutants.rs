@@ -1,7 +1,8 @@
-//! Deliberately broken builds of the simulator, as described in `crates/sim/mutants.txt`.
+//! Builds the simulator with the deliberate bugs (*mutants*) in `crates/sim/mutants.txt`, and
+//! checks that it detects each.
 //!
-//! The sources are copied to `target/mutants` and get all changes, in a single build. Each change
-//! is active only in the run whose environment names it.
+//! The sources are copied to `target/mutants` and patched with all mutants, so one build is enough.
+//! An environment variable selects the active mutant at run time.
 
 use std::fs;
 use std::process::Command;
@@ -16,7 +17,7 @@ const CHANGES: &str = "crates/sim/mutants.txt";
 /// The variable that names the mutant of a run.
 const VARIABLE: &str = "KVORUM_MUTANT";
 
-/// A broken build.
+/// A deliberate bug.
 #[derive(Debug, PartialEq)]
 struct Mutant {
     name: String,
@@ -25,7 +26,7 @@ struct Mutant {
     edits: Vec<Edit>,
 }
 
-/// A change of one place in a file.
+/// A replacement of consecutive lines in a file.
 #[derive(Debug, Default, PartialEq)]
 struct Edit {
     file: String,
@@ -40,8 +41,7 @@ pub(crate) fn check() -> Result<()> {
     run::run(copy(&read()?)?.cargo().args(["check", "--quiet", "--package", "sim"]))
 }
 
-/// Runs the simulator with each broken host and each broken build whose name contains this word,
-/// until it detects the fault.
+/// Checks that the simulator detects each faulty host and each mutant whose name contains `filter`.
 pub(crate) fn run(word: &str) -> Result<()> {
     run::run(vopr(&mut run::cargo()).args(["mutants", word]))?;
     let mutants = read()?;
@@ -60,11 +60,11 @@ pub(crate) fn run(word: &str) -> Result<()> {
             failed.push(name.as_str());
         }
     }
-    ensure!(failed.is_empty(), "not noticed: {}", failed.join("; "));
+    ensure!(failed.is_empty(), "not detected: {}", failed.join("; "));
     Ok(())
 }
 
-/// Runs the simulator, built with debug assertions as tests are.
+/// Adds the arguments that run the simulator with debug assertions, as in tests.
 fn vopr(cargo: &mut Command) -> &mut Command {
     cargo.args(["run", "--quiet", "--package", "sim", "--bin", "vopr", "--"])
 }
@@ -77,7 +77,8 @@ fn parse(text: &str) -> Result<Vec<Mutant>> {
     let mut mutants: Vec<Mutant> = Vec::new();
     for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         if let Some(title) = line.strip_prefix("== ") {
-            let (name, within) = title.split_once(", within ").context("a title has no seeds")?;
+            let (name, within) =
+                title.split_once(", within ").context("a title lacks `within N`")?;
             let within = within.parse().with_context(|| format!("the seeds of {name}"))?;
             mutants.push(Mutant { name: name.into(), within, edits: Vec::new() });
             continue;
@@ -99,7 +100,7 @@ fn parse(text: &str) -> Result<Vec<Mutant>> {
     Ok(mutants)
 }
 
-/// Copies the sources, and makes the changes.
+/// Copies the sources, and applies the edits of all mutants.
 fn copy(mutants: &[Mutant]) -> Result<Copy> {
     let copy = Copy::new("mutants", "0.0.0-mutants.")?;
     for mutant in mutants {
@@ -145,7 +146,7 @@ mod tests {
     use super::{apply, parse};
 
     const TEXT: &str = "\
-        # Not for the program.\n\
+        # A comment.\n\
         == a wrong sum, within 20\n\
         src/sum.rs\n a += 1;\n-a += 2;\n+a += if MUTANT { 3 } else { 2 };\n";
 

@@ -1,6 +1,6 @@
-//! Tests two builds together: the current sources, and the same with
-//! `tests/next-build/sources.patch`, which adds a field, an operation and a level as a later
-//! version would.
+//! Tests mixed-version clusters with two builds: the current sources, and the *next build*, which
+//! is the same sources with `tests/next-build/sources.patch`. The patch adds a field, an operation
+//! and a feature level, as a later version would.
 //!
 //! ```text
 //!  these sources ──copy, patch──► target/next-build ──► program
@@ -26,7 +26,7 @@ const TESTS: [(&str, &str); 3] = [
     ("tests/next-build/simulated/member.rs", "crates/sim/tests/next_build/member.rs"),
 ];
 
-/// The command that tests both builds, from the next one's sources.
+/// Prepares the next build's sources, and returns the command that runs the tests.
 pub(crate) fn tests() -> Result<Command> {
     let copy = Copy::new("next-build", "0.0.0-next.")?;
     for (test, file) in TESTS {
@@ -37,10 +37,10 @@ pub(crate) fn tests() -> Result<Command> {
     for file in text.lines().filter_map(|line| line.strip_prefix("+++ b/")) {
         copy.write(file, copy.read(file)?.as_bytes(), modified(file)?.max(modified(PATCH)?))?;
     }
-    // The next build will replace this program, so a copy is kept.
+    // Copy the current program, because the next build overwrites it.
     run::run(run::cargo().args(["build", "--package", "kvorum"]))?;
     let program = root::target().join("next-build/kvorum");
-    fs::copy(root::target().join("debug/kvorum"), &program).context("this build's program")?;
+    fs::copy(root::target().join("debug/kvorum"), &program).context("cannot copy the program")?;
     let mut cargo = copy.cargo();
     cargo.args(["test", "--package", "kvorum", "--package", "sim", "--test", "next_build"]);
     cargo.arg("--no-fail-fast").env("KVORUM_THIS_BUILD", program);

@@ -1,4 +1,4 @@
-//! The paths of the repository and of what is built in it.
+//! The paths of the repository and of its target directory.
 
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;

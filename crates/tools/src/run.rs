@@ -21,9 +21,9 @@ pub(crate) fn cargo() -> Command {
     command
 }
 
-/// A program of this workspace that `cargo xtask` has compiled together with this one.
+/// The path of a program of this workspace that `cargo xtask` has built along with the tools.
 pub(crate) fn ours(name: &str) -> Result<PathBuf> {
-    Ok(std::env::current_exe().context("this program is gone")?.with_file_name(name))
+    Ok(std::env::current_exe().context("cannot find the current executable")?.with_file_name(name))
 }
 
 /// A command in the directory of the repository, without standard input.
@@ -33,7 +33,7 @@ pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
     command
 }
 
-/// Runs a command to its end. Its output is not captured.
+/// Runs a command to completion, without capturing its output.
 pub(crate) fn run(command: &mut Command) -> Result<()> {
     let status = command.status().with_context(|| format!("cannot start `{}`", line(command)))?;
     if !status.success() {
@@ -42,7 +42,7 @@ pub(crate) fn run(command: &mut Command) -> Result<()> {
     Ok(())
 }
 
-/// Runs a command to its end, and returns its output. Its errors are not captured.
+/// Runs a command to completion, and returns its stdout. Its stderr is not captured.
 pub(crate) fn output(command: &mut Command) -> Result<String> {
     let output = command
         .stderr(Stdio::inherit())

@@ -15,7 +15,7 @@ use signal_hook::iterator::Signals;
 
 /// The time limit for the first answer of a server.
 const READY_MAX: Duration = Duration::from_secs(30);
-/// The interval between requests in that time.
+/// The interval at which a starting server is polled.
 const READY_POLL: Duration = Duration::from_millis(50);
 /// The time limit for a request.
 const ASK_MAX: Duration = Duration::from_secs(2);
@@ -24,13 +24,14 @@ const ASK_MAX: Duration = Duration::from_secs(2);
 pub(crate) struct Readiness {
     /// The path to request.
     pub(crate) path: &'static str,
-    /// A text in the answer.
+    /// A text that the response must contain.
     pub(crate) text: &'static str,
     /// The signal that stops the server.
     pub(crate) end: Signal,
 }
 
-/// Prints the address of a server once it answers, and waits until it ends.
+/// Prints the address of a server once it is ready, and waits until it exits. SIGINT, SIGTERM and
+/// SIGHUP stop the server.
 pub(crate) fn serve(mut server: Child, address: SocketAddr, sign: &Readiness) -> Result<()> {
     let (pid, signal) = (Pid::from_child(&server), sign.end);
     let mut signals = Signals::new([SIGINT, SIGTERM, SIGHUP]).context("cannot catch signals")?;
@@ -49,12 +50,12 @@ pub(crate) fn serve(mut server: Child, address: SocketAddr, sign: &Readiness) ->
     }
     let status = server.wait()?;
     if !status.success() && !ended.load(Ordering::SeqCst) {
-        bail!("the server ended ({status}); its last lines above say why");
+        bail!("the server ended ({status}); see its output above");
     }
     Ok(())
 }
 
-/// Waits until the server answers. Returns false if it has ended before.
+/// Waits until the server is ready. Returns false if it exits first.
 fn wait_ready(server: &mut Child, address: SocketAddr, sign: &Readiness) -> Result<bool> {
     let start = Instant::now();
     while start.elapsed() < READY_MAX {
@@ -71,12 +72,12 @@ fn wait_ready(server: &mut Child, address: SocketAddr, sign: &Readiness) -> Resu
     bail!("the server does not answer at http://{address}/ within {} s", READY_MAX.as_secs());
 }
 
-/// Whether a server at this address answers this path with this text.
+/// Whether a server at this address responds to `GET path` with a body that contains `text`.
 pub(crate) fn is_there(address: SocketAddr, path: &str, text: &str) -> bool {
     ask(address, path).is_some_and(|answer| answer.contains(text))
 }
 
-/// The answer to a `GET`, with its headers.
+/// The response to a `GET`, with its headers; `None` unless the status is 200.
 fn ask(address: SocketAddr, path: &str) -> Option<String> {
     let mut stream = TcpStream::connect_timeout(&address, ASK_MAX).ok()?;
     stream.set_read_timeout(Some(ASK_MAX)).ok()?;

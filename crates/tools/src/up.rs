@@ -10,7 +10,7 @@ use crate::compile::Kind;
 use crate::serve::is_there;
 use crate::{build, root, run};
 
-/// Where to serve.
+/// Options of `cargo xtask up`.
 #[derive(Args)]
 pub(crate) struct Options {
     /// The port on 127.0.0.1 for the page, gRPC and the relay.
@@ -21,7 +21,7 @@ pub(crate) struct Options {
     no_open: bool,
 }
 
-/// Builds and serves until the hub ends.
+/// Builds the site, and replaces this process by a hub that serves it.
 pub(crate) fn up(options: &Options) -> Result<()> {
     let port = options.port;
     // This is checked before the build, which takes minutes.

@@ -11,18 +11,17 @@ use crate::{mutants, run};
 /// The seeds to simulate.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Run this seed and print its trace, or begin with it if there is a time.
+    /// Run this seed and print its trace. With --minutes, begin with this seed.
     seed: Option<u64>,
     /// Run one seed after the other for this long.
     #[arg(long, value_name = "MINUTES")]
     minutes: Option<u64>,
-    /// Break the simulator's members on purpose, in every way or in those with this word in their
-    /// name, and run until that is noticed.
+    /// Check that the simulator detects each deliberate bug, or those with this word in their name.
     #[arg(long, value_name = "WORD", num_args = 0..=1, default_missing_value = "")]
     mutants: Option<String>,
 }
 
-/// The default time of the simulator, in minutes.
+/// The default duration, in minutes.
 const MINUTES: u64 = 1;
 
 /// Runs the simulator, and returns its exit code.

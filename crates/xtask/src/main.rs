@@ -1,9 +1,9 @@
 //! `cargo xtask …`: compiles the tools and runs them.
 //!
-//! Cargo compiles a library again for each set of packages in a command, because the features of
-//! the library depend on the set. So there are only two sets: the program and the tools, for
-//! building and running, and the whole workspace with its tests, for checking. This program chooses
-//! one of them. It has no dependencies, so it compiles fast.
+//! Cargo recompiles a library for each different set of packages in a command, because the
+//! library's features depend on the set. So only two sets are used: the program and the tools, for
+//! building and running, and the whole workspace with its tests, for checking. This launcher
+//! chooses the set. It has no dependencies, so it compiles fast.
 
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};

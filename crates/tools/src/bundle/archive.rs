@@ -18,7 +18,7 @@ pub(crate) struct Entry<'a> {
     pub(crate) is_program: bool,
 }
 
-/// A tar of these files.
+/// Creates a tar archive of these files.
 pub(crate) fn tar<'a>(files: impl IntoIterator<Item = Entry<'a>>) -> Result<Vec<u8>> {
     let mut archive = tar::Builder::new(Vec::new());
     for Entry { path, bytes, is_program } in files {

@@ -1,4 +1,4 @@
-//! Runs wasm-bindgen, which turns a module of rustc into `NAME.js` and `NAME_bg.wasm`.
+//! Runs wasm-bindgen, which turns rustc's wasm output into `NAME.js` and `NAME_bg.wasm`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,8 @@ pub(crate) fn generate(name: &str, wasm: &Path, kind: Kind) -> Result<PathBuf> {
         return Ok(out);
     }
     run::step("Binding", name);
-    // After an interruption, no stamp may exist for an incomplete output.
+    // The stamp records the hash of the input. Remove it first, so that an interrupted run does not
+    // count as complete.
     remove_file(&stamp)?;
     remove_dir(&out)?;
     let debug = kind == Kind::Debug;

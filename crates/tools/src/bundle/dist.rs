@@ -1,4 +1,4 @@
-//! A release: everything that people download, in `target/dist`.
+//! Packs the files of a release into `target/dist`.
 //!
 //! ```text
 //! kvorum-VERSION-linux-x86_64.tar.gz   program, completions, man pages, unit for systemd
@@ -97,7 +97,7 @@ const PROGRAM: &str = "usr/bin/kvorum";
 /// The path of the unit for systemd in packages.
 const UNIT: &str = "usr/lib/systemd/system/kvorum.service";
 
-/// The files of the archive, which users unpack anywhere.
+/// Renames the installed files for the tarball, which users can unpack anywhere.
 fn unpacked(installed: &Files) -> Files {
     let renamed = |path: &str| match path {
         PROGRAM => "kvorum".to_owned(),

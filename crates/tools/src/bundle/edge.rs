@@ -1,4 +1,4 @@
-//! The project for Cloudflare, ready to be deployed.
+//! Builds the project for Cloudflare Durable Objects in `target/edge`, ready to be deployed.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -52,7 +52,7 @@ fn reasons(list: &str) -> Result<BTreeMap<String, String>> {
             bail!("{LIST}: {name} has no reason");
         }
         if reasons.insert(name.to_owned(), reason.trim().to_owned()).is_some() {
-            bail!("{LIST}: {name} is there twice");
+            bail!("{LIST}: {name} is listed twice");
         }
     }
     Ok(reasons)

@@ -1,4 +1,4 @@
-//! The manual on the site: each page of `docs` as `docs/NAME.html`, in the template
+//! Renders the manual for the site: each page of `docs` becomes `docs/NAME.html`, with the template
 //! `web/manual.html`.
 
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use pulldown_cmark::{CowStr, Event, HeadingLevel, Options, Parser, Tag, TagEnd, 
 
 use super::site::Files;
 
-/// The page that is shown first.
+/// The start page of the manual.
 const FIRST: &str = "tutorial.md";
 
 /// The only page that has its own directory, together with the files that it describes.
@@ -71,7 +71,7 @@ fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;")
 }
 
-/// The file of a page on the site.
+/// The file name of a page on the site.
 fn in_html(name: &str) -> String {
     name.replace("/README.md", ".html").replace(".md", ".html")
 }

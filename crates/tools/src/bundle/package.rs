@@ -24,7 +24,7 @@ use super::archive::{self, Entry};
 use super::bindgen;
 use super::site::{Files, collect, filled};
 
-/// The scripts of the Worker that the package contains, with their names there.
+/// The scripts in `worker` that the package contains, each with its name in the package.
 const HOSTS: [(&str, &str); 4] = [
     ("host.js", "host.js"),
     ("opfs.js", "opfs.js"),
@@ -32,7 +32,7 @@ const HOSTS: [(&str, &str); 4] = [
     ("node/program.mjs", "program.mjs"),
 ];
 
-/// Builds the module and packs it. Returns the package.
+/// Builds and packs the package. Returns its path.
 pub(crate) fn package() -> Result<PathBuf> {
     let files = files()?;
     let file = root::target().join("npm").join(format!("kvorum-{}.tgz", env!("CARGO_PKG_VERSION")));
@@ -48,7 +48,7 @@ pub(crate) fn package() -> Result<PathBuf> {
     Ok(file)
 }
 
-/// Compresses the package in the format of npm.
+/// Compresses the package with zopfli, whose gzip output is smaller.
 fn gzip(bytes: &[u8]) -> Result<Vec<u8>> {
     // More iterations take longer, and save hardly anything.
     let iteration_count = const { NonZeroU64::new(4).unwrap() };
@@ -93,7 +93,8 @@ pub(crate) fn instances(glue: &str) -> Result<String> {
             body += &format!("{line}\n");
             continue;
         };
-        // The last line exports the functions that start the module, under other names.
+        // Skip the last line, `export { … }`, which exports the functions that initialize the
+        // module.
         let Some((_, named)) = rest.split_once(' ').filter(|_| !rest.starts_with('{')) else {
             continue;
         };
@@ -102,7 +103,7 @@ pub(crate) fn instances(glue: &str) -> Result<String> {
         body += &format!("{rest}\n");
     }
     if names.is_empty() || !glue.contains("async function __wbg_init(") {
-        bail!("wasm-bindgen's glue has another form than package.rs knows");
+        bail!("package.rs does not support this form of wasm-bindgen's glue code");
     }
     Ok(format!(
         "export async function instantiate(module) {{\n{body}\

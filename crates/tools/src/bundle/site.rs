@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! index.html                 from the root of the repository, with placeholders replaced
-//! build.json                 {"build": "…", "files": {"host.js": "sha256-…"}}: it tells a tab that
-//!                            its build is outdated, and browsers keep files with the same hash
+//! build.json                 {"build": "…", "files": {"host.js": "sha256-…"}}: a tab detects a new
+//!                            build by it, and keeps the cached files whose hash is unchanged
 //! kvorum_web.js, …_bg.wasm   the page
 //! kvorum_worker.js, …        the node
 //! *.js                       from worker/*.js, the other scripts of the Worker
@@ -36,7 +36,7 @@ pub(crate) type Files = BTreeMap<String, Vec<u8>>;
 /// A file as it is served.
 pub(crate) struct File {
     pub(crate) bytes: Vec<u8>,
-    /// The file in brotli, if that is smaller.
+    /// The brotli-compressed bytes, if they are smaller.
     pub(crate) packed: Option<Vec<u8>>,
 }
 
@@ -47,7 +47,7 @@ impl File {
     }
 }
 
-/// The ending of a packed file's name.
+/// The suffix of a compressed file's name.
 const PACKED: &str = ".br";
 
 /// The quality of brotli for development, from 0 to 11. It is low, because only a browser on this
@@ -73,7 +73,7 @@ pub(crate) fn build(kind: Kind, dir: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Adds the files that are written by hand.
+/// Adds the files that are not compiled.
 fn collect_sources(files: &mut Files) -> Result<()> {
     let index = root::path("index.html");
     let text = fs::read(&index).with_context(|| format!("cannot read {}", index.display()))?;
@@ -152,8 +152,8 @@ fn fill(files: &mut Files) -> Result<String> {
             *bytes = filled.into_bytes();
         }
     }
-    // `index.html` is excluded, because some hosts redirect it to the address of the site. The
-    // converter is excluded, because few users have data of an early version.
+    // `index.html` is excluded, because some web hosts redirect it to `/`. The converter is
+    // excluded, because few users have data of an early version.
     let others = files
         .iter()
         .filter(|(name, _)| *name != "index.html" && !name.starts_with(compile::CONVERT.dir));
@@ -169,7 +169,8 @@ fn integrity(bytes: &[u8]) -> String {
     format!("sha256-{}", BASE64_STANDARD.encode(Sha256::digest(bytes)))
 }
 
-/// Fills the placeholders of a text file. A wasm file could contain the same bytes by chance.
+/// Fills the placeholders of a text file. Returns `None` for other files, because wasm could
+/// contain the same bytes by chance.
 pub(crate) fn filled(name: &str, bytes: &[u8], values: &[(&str, &str)]) -> Result<Option<String>> {
     const TEXTS: [&str; 6] = [".html", ".js", ".mjs", ".css", ".json", ".md"];
     if !TEXTS.iter().any(|end| name.ends_with(end)) {
@@ -182,7 +183,7 @@ pub(crate) fn filled(name: &str, bytes: &[u8], values: &[(&str, &str)]) -> Resul
     Ok(Some(values.iter().fold(text.to_owned(), fill)))
 }
 
-/// Compresses the files in parallel, except for those that the previous site already has.
+/// Compresses the files in parallel. Unchanged files are taken from the site in `previous_dir`.
 fn pack(files: Files, last: &Path, kind: Kind) -> Result<BTreeMap<String, File>> {
     let have = read(last).unwrap_or_default();
     let mut params = BrotliEncoderParams::default();
@@ -254,8 +255,7 @@ fn read(dir: &Path) -> Result<BTreeMap<String, File>> {
     let mut files = unpacked(plain);
     for (name, bytes) in packed {
         let file = name.strip_suffix(PACKED).and_then(|plain| files.get_mut(plain));
-        file.with_context(|| format!("{name} is packed, and of what is not there"))?.packed =
-            Some(bytes);
+        file.with_context(|| format!("{name} has no uncompressed file"))?.packed = Some(bytes);
     }
     Ok(files)
 }

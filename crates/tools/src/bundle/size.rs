@@ -1,4 +1,5 @@
-//! Measures the compressed size of a first visit.
+//! Measures the compressed bytes that a first visit of the site downloads, and checks their
+//! budgets.
 
 use std::path::Path;
 
@@ -8,9 +9,9 @@ use anyhow::{Result, bail};
 
 use super::site::File;
 
-/// The largest size of the node's module, in bytes.
+/// The budget for the node's wasm module, in bytes.
 const NODE_MAX: usize = 480_000;
-/// The largest size of all files of a first visit, in bytes.
+/// The budget for all files of a first visit, in bytes.
 const LOAD_MAX: usize = 1_000_000;
 
 /// The node's module in the site.

@@ -12,7 +12,7 @@ pub(crate) struct Counts {
 }
 
 impl Counts {
-    /// A check that is not a test suite.
+    /// The count for a single successful check that is not a test suite.
     pub(crate) const ONE: Self = Self { passed: 1, failed: 0 };
 
     /// Counts the results in lines such as `test result: ok. 3 passed; 0 failed; …` of cargo.

@@ -22,7 +22,7 @@ use super::tools;
 use crate::{build, root, run};
 
 const PACKAGES: [&str; 2] = ["common", "e2e"];
-/// The tests of a usual test run, which cover the most common functions in a minute.
+/// The tests of a default test run, which cover the most common functions in a minute.
 const SHORT: &[&str] = &[
     "TestAlarm",
     "TestCompact",
@@ -34,13 +34,13 @@ const SHORT: &[&str] = &[
     "TestTxnSucc",
     "TestWatch",
 ];
-/// The time limit of a test, which is longer than any of them takes.
+/// The timeout of a single test.
 const TIMEOUT: &str = "-test.timeout=180s";
 
 /// Runs the short list of tests. Skips them if Go cannot download the modules of etcd's tests.
 pub(super) fn short(prepared: &Prepared) -> (Counts, Result<()>) {
     if let Err(error) = download() {
-        eprintln!("     Leaving out etcd-suite: {error:#}");
+        eprintln!("    Skipping etcd-suite: {error:#}");
         return (Counts::default(), Ok(()));
     }
     run_some(prepared, run::ours("kvorum"), |test| SHORT.contains(&test))
@@ -91,7 +91,8 @@ fn run_some(
             match logged(&format!("etcd-suite/{test}"), &mut command, passed) {
                 (passed, Ok(())) => counts.passed += u64::from(passed),
                 (_, Err(error)) => {
-                    // A test that timed out leaves servers running, on the ports of the next test.
+                    // A test that timed out leaves servers running on the ports that the next test
+                    // needs.
                     let _ = run::command("pkill").arg("--full").arg(dir.join("bin/etcd")).status();
                     counts.failed += 1;
                     failures.push(format!("{test}: {error:#}"));

@@ -1,4 +1,4 @@
-//! `cargo xtask figures`: measures members in JavaScript, and prints tables for
+//! `cargo xtask figures`: benchmarks members in JavaScript, and prints tables for
 //! docs/performance.md.
 
 use std::process::ExitCode;
@@ -9,7 +9,7 @@ use super::prepare;
 use super::steps::{IN_BROWSERS, Need, logged, node_tests, test_files};
 use crate::root;
 
-/// Measures and prints.
+/// Runs the benchmarks, and prints their tables.
 pub(crate) fn figures() -> Result<ExitCode> {
     let prepared = prepare(IN_BROWSERS.iter().chain(&[Need::Edge, Need::Package]));
     prepared.complete()?;

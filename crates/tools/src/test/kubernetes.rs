@@ -1,4 +1,5 @@
-//! Runs the real Kubernetes API server on Kvorum, and the tests of its storage.
+//! Runs the real Kubernetes API server on Kvorum, and Kubernetes' own tests of its etcd storage
+//! layer.
 //!
 //! ```text
 //! target/kubernetes/kube-apiserver   built by Go from tests/kubernetes
@@ -66,7 +67,7 @@ fn build() -> Result<(PathBuf, PathBuf)> {
         run::run(run::command("cp").args(["-rT", module.trim()]).arg(&copy))?;
         run::run(run::command("chmod").args(["-R", "u+w"]).arg(&copy))?;
         fs::copy(&ours, copy.join("pkg/storage/etcd3/testserver/test_server.go"))?;
-        // Replace this module by the copy, and keep the others.
+        // Point go.mod at the copy of this module.
         let names = fs::read_to_string(source.join("go.mod"))?;
         let line = names.lines().find(|line| line.contains(&format!("{MODULE} => ")));
         let line = line.context("tests/kubernetes/go.mod does not replace the API server")?;

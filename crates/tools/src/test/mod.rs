@@ -1,7 +1,7 @@
 //! `cargo xtask test`: runs all tests, step by step.
 //!
 //! ```text
-//! needs      found or installed before the first step; if that fails, with the command to run
+//! needs      tools and builds, prepared before the first step; errors say how to install them
 //! steps      run one after the other, even if one fails; logs in target/test-logs
 //! failures   printed again at the end
 //! summary    N passed, N failed
@@ -33,19 +33,19 @@ use crate::bundle::{self, package};
 use crate::compile::Kind;
 use crate::{build, edge, run};
 
-/// What to test.
+/// Options of `cargo xtask test`.
 #[derive(Args)]
 pub(crate) struct Options {
     /// Run one step only.
     #[arg(long, value_name = "NAME", conflicts_with = "long")]
     only: Option<String>,
-    /// Run the long form of one proof and add what ran to tests/long-runs.tsv.
+    /// Run one long test, and record the result in tests/long-runs.tsv.
     #[arg(long, value_name = "NAME")]
     long: Option<String>,
-    /// How long the long form runs.
+    /// How long the long test runs.
     #[arg(long, value_name = "MINUTES", default_value_t = 10, requires = "long")]
     minutes: u64,
-    /// Say which steps and long forms there are.
+    /// List the steps and the long tests.
     #[arg(long)]
     list: bool,
 }
@@ -190,8 +190,8 @@ fn run_step(step: &Step, prepared: &Prepared) -> Result<Counts, (Counts, anyhow:
     result.map(|()| counts).map_err(|error| (counts, error))
 }
 
-/// Corrects the count of a step. If it failed without a failed test, ran no test at all, or
-/// succeeded although tests failed, it counts as a failure.
+/// Makes a step's counts and its result consistent. The step fails if it returned an error, ran no
+/// test, or had a failed test.
 fn judge(mut counts: Counts, result: Result<()>) -> (Counts, Result<()>) {
     let result = match result {
         Ok(()) if counts.failed > 0 => Err(anyhow!("{} tests failed", counts.failed)),

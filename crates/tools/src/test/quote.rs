@@ -8,7 +8,7 @@
 //!          failures:                            ...
 //! ```
 
-/// The most lines that are quoted for a test: its first and last ones.
+/// The most lines that are quoted for a test, half from the beginning and half from the end.
 const TEST_LINES: usize = 40;
 
 /// The number of last lines that are quoted from a log without a failed test.

@@ -1,6 +1,6 @@
-//! Runs etcd's robustness tests with Kvorum in place of etcd. Clients send requests during a
-//! failure. Then the tests check that their history is linearizable, and that watches kept their
-//! guarantees.
+//! Runs etcd's robustness tests with Kvorum in place of etcd. Clients send requests while a failure
+//! is injected. Then the tests check that the recorded history is linearizable, and that watches
+//! kept their guarantees.
 //!
 //! ```text
 //! target/robustness/source   etcd's tests from their Go module, and the files of tests/robustness
@@ -25,6 +25,7 @@ const MODULE: &str = "go.etcd.io/etcd/tests/v3";
 
 /// The files of this repository that extend or replace those of etcd's packages.
 const OURS: [&str; 2] = ["failpoint/kvorum.go", "report/kvorum.go"];
+/// Replacements in etcd's files, as (file, old text, new text).
 const CHANGES: [(&str, &str, &str); 2] = [
     // The tests do not need an etcd with failpoints, and must not use the ports of another run.
     (
@@ -35,8 +36,8 @@ const CHANGES: [(&str, &str, &str); 2] = [
     ("report/wal.go", "func ReadWAL(", "func readEtcdWAL("),
 ];
 
-/// The failures in a usual test run. After the first, all acknowledged writes must still exist.
-/// During the second, a leader that was replaced must not return old data.
+/// The failures of a default test run. After `KillAll`, all acknowledged writes must still exist.
+/// During `CutOffLeader`, a deposed leader must not return stale data.
 const SHORT: [&str; 2] = ["KillAll", "CutOffLeader"];
 /// The tests whose clients only put and read. Their histories are checked in a second; with
 /// deletions this may take minutes.
@@ -44,7 +45,7 @@ const PUTS: &str = "^TestRobustnessExploratory$/^EtcdHighTraffic$/^ClusterOfSize
 /// Tests with each kind of client, with one member and with three.
 const ALL: &str = "^TestRobustnessExploratory$";
 
-/// Runs two histories, each with another failure.
+/// Runs one history for each failure in [`SHORT`].
 pub(super) fn short(prepared: &Prepared) -> (Counts, Result<()>) {
     let mut counts = Counts::default();
     let mut errors = Vec::new();
@@ -66,8 +67,8 @@ pub(super) fn round(prepared: &Prepared) -> (Counts, Result<()>) {
     })
 }
 
-/// Runs the chosen histories. The program that runs the members holds their terminals, so they end
-/// with it.
+/// Runs the histories that `choose` selects. The test program owns the terminals of the members, so
+/// they exit when it does.
 fn histories(
     prepared: &Prepared,
     log: &str,
@@ -86,7 +87,7 @@ fn histories(
         empty(&data)?;
         // etcd's tests also succeed if they are skipped.
         let none = counts == Counts::default() && result.is_ok();
-        Ok((counts, if none { Err(anyhow!("no history came about")) } else { result }))
+        Ok((counts, if none { Err(anyhow!("no history was recorded")) } else { result }))
     };
     run().unwrap_or_else(|error| (Counts::default(), Err(error)))
 }
@@ -121,7 +122,7 @@ fn build(prepared: &Prepared) -> Result<PathBuf> {
         run::step("Building", "etcd's robustness tests with Go, which takes a minute or two");
         let source = dir.join("source");
         copy(&ours, &source)?;
-        // The modules are those of tests/robustness, without etcd's tests themselves.
+        // Use the go.mod of tests/robustness, with etcd's tests replaced by the copy.
         let names = fs::read_to_string(ours.join("go.mod"))?;
         let names = format!("{names}\nreplace {MODULE} => {}\n", source.display());
         fs::write(dir.join("go.mod"), names)?;
@@ -149,7 +150,7 @@ fn copy(ours: &Path, source: &Path) -> Result<()> {
         let file = package.join(name);
         let text = fs::read_to_string(&file).with_context(|| format!("etcd has no {name}"))?;
         if !text.contains(old) {
-            bail!("etcd's {name} has no `{old}` any more, which was to become `{new}`");
+            bail!("cannot replace `{old}` by `{new}`: etcd's {name} does not contain it");
         }
         fs::write(&file, text.replacen(old, new, 1))?;
     }

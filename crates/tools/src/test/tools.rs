@@ -25,7 +25,7 @@ const NODE_MIN: u32 = 20;
 /// Environment variables with the paths of programs, for tests.
 pub(crate) type Env = Vec<(&'static str, PathBuf)>;
 
-/// A browser and its driver.
+/// Chromium and its driver.
 pub(crate) fn chromium() -> Result<Env> {
     let names = ["chromium", "chromium-browser", "google-chrome"];
     let packages = ["chromium", "chromium-driver"];
@@ -41,7 +41,7 @@ pub(crate) fn firefox() -> Result<Env> {
     Ok(vec![("FIREFOX", browser)])
 }
 
-/// The driver of WebKitGTK, which brings a small browser along, and a screen for that.
+/// The driver of WebKitGTK, which includes a small browser, and a virtual X server for it.
 pub(crate) fn webkit() -> Result<Env> {
     let packages = ["webkit2gtk-driver", "xvfb"];
     let driver = find_or_install("WEBKIT_DRIVER", &["WebKitWebDriver"], "WebKitGTK", &packages)?;
@@ -66,8 +66,8 @@ pub(crate) fn node() -> Result<Env> {
     Ok(vec![("NODE", node), ("NPM", npm), ("DENO", deno)])
 }
 
-/// Installs the npm packages of a directory's lock file, which include `one`. Returns the path of
-/// npm.
+/// Installs the npm packages in a directory's lock file. `name` is one of them, whose absence
+/// triggers a reinstall. Returns the path of npm.
 pub(crate) fn packages(dir: &Path, one: &str) -> Result<PathBuf> {
     let npm = find_or_install("NPM", &["npm"], "npm", &["npm"])?;
     let lock = dir.join("package-lock.json");
@@ -191,9 +191,7 @@ fn find_or_install(
     let packages = packages.join(" ");
     let hint = format!("{what} is needed: sudo apt-get install -y {packages}");
     if !can_install() {
-        bail!(
-            "{hint}\n(elsewhere than on Debian: install it and put it on the PATH or in {variable})"
-        );
+        bail!("{hint}\n(on other systems: install it and put it on the PATH or in {variable})");
     }
     run::step("Installing", &packages);
     let apt = |args: &[&str]| {

@@ -60,8 +60,8 @@ const TEST_EDGES: &[(&str, &[&str])] = &[
     ("worker", &["mvcc", "sim", "wal"]),
 ];
 
-/// The core crates have no clock, OS randomness, threads, async runtime or browser APIs. So each of
-/// them has a list of the external crates that it may use.
+/// The external crates that each core crate may use. The core must have no clock, OS randomness,
+/// threads, async runtime or browser APIs.
 const CORE: &[(&str, &[&str])] = &[
     ("api", &["bytes", "postcard", "prost", "serde", "sha2", "thiserror"]),
     ("mvcc", &["bytes", "crc32c", "goldenscript", "litemap", "prost", "thiserror"]),
@@ -88,7 +88,7 @@ const CORE: &[(&str, &[&str])] = &[
             "thiserror",
         ],
     ),
-    // As in the node, nonces are values.
+    // As in the node, the host provides the nonces.
     ("archive", &["chacha20poly1305", "crc32c", "prost", "sha2", "thiserror"]),
     ("migrate", &["postcard", "serde", "thiserror"]),
     ("etcd-log", &["crc32c", "thiserror"]),
@@ -97,7 +97,7 @@ const CORE: &[(&str, &[&str])] = &[
     ("gateway", &["base64"]),
 ];
 
-/// External crates that only some crates may use.
+/// External crates, each with the only crates that may use it.
 const ONLY: &[(&str, &[&str])] = &[
     ("raft", &["node"]),
     ("raft-proto", &["node"]),
@@ -157,7 +157,7 @@ fn findings(crates: &[Crate]) -> Vec<String> {
     for this in crates {
         let name = this.name.as_str();
         let Some(allowed) = row(EDGES, name) else {
-            findings.push(format!("{name} is not a crate that verify/edges.rs knows"));
+            findings.push(format!("{name} is not listed in verify/edges.rs"));
             continue;
         };
         let in_tests = row(TEST_EDGES, name).unwrap_or_default();
@@ -181,7 +181,7 @@ fn findings(crates: &[Crate]) -> Vec<String> {
     }
     for (from, to) in NEVER {
         if reach(crates, from).contains(*to) {
-            findings.push(format!("{from} reaches {to}, over others"));
+            findings.push(format!("{from} reaches {to} indirectly"));
         }
     }
     findings
@@ -227,7 +227,7 @@ mod tests {
             (named("mvcc", &["node"], &[]), "mvcc may not use node"),
             (named("client", &[], &["tokio"]), "client is core"),
             (named("worker", &[], &["raft"]), "worker may not use raft"),
-            (named("utils", &[], &[]), "not a crate"),
+            (named("utils", &[], &[]), "not listed"),
         ] {
             let found = findings(&[bad]);
             assert!(found.len() == 1 && found[0].contains(message), "{found:?}");

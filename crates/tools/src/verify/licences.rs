@@ -21,15 +21,11 @@ const ALLOWED: &[&str] = &[
     "Zlib",
 ];
 
-/// Packages without a licence in their metadata, and the licence from their files.
-const LICENCE_OVERRIDES: &[(&str, &str)] = &[];
-
 /// Checks every package in the lock file, for all platforms.
 pub(super) fn check(metadata: &Metadata) -> Result<()> {
     let mut findings = Vec::new();
     for package in &metadata.packages {
-        let by_hand = LICENCE_OVERRIDES.iter().find(|(name, _)| *name == package.name.as_str());
-        let licence = package.license.as_deref().or(by_hand.map(|(_, licence)| *licence));
+        let licence = package.license.as_deref();
         match licence.map(allowed) {
             Some(Ok(true)) => {}
             Some(Err(error)) => findings.push(format!("{}: {error}", package.name)),
@@ -52,7 +48,7 @@ fn allowed(expression: &str) -> Result<bool> {
     Ok(result)
 }
 
-/// `both OR both …`
+/// Evaluates `TERM OR TERM …`.
 fn either(words: &[&str], at: &mut usize) -> Result<bool> {
     let mut result = both(words, at)?;
     while words.get(*at) == Some(&"OR") {
@@ -62,7 +58,7 @@ fn either(words: &[&str], at: &mut usize) -> Result<bool> {
     Ok(result)
 }
 
-/// `one AND one …`, which binds more tightly.
+/// Evaluates `ATOM AND ATOM …`, which binds more tightly than `OR`.
 fn both(words: &[&str], at: &mut usize) -> Result<bool> {
     let mut result = one(words, at)?;
     while words.get(*at) == Some(&"AND") {
@@ -72,7 +68,7 @@ fn both(words: &[&str], at: &mut usize) -> Result<bool> {
     Ok(result)
 }
 
-/// `( either )`, `NAME` or `NAME WITH EXCEPTION`.
+/// Evaluates `( EXPRESSION )`, `NAME` or `NAME WITH EXCEPTION`.
 fn one(words: &[&str], at: &mut usize) -> Result<bool> {
     let Some(word) = words.get(*at) else { bail!("a licence expression ends too early") };
     *at += 1;

@@ -1,5 +1,5 @@
-//! Checks the names at the top of the repository, the length and width of files, and forgotten
-//! remarks.
+//! Checks the names in the top directory, the length and width of files, leftover debugging code,
+//! and the first words of comments.
 
 use std::fs;
 
@@ -39,7 +39,7 @@ const LINES_MAX: usize = 1000;
 const COLUMNS_MAX: usize = 100;
 /// The suffixes of hand-written files.
 const WRITTEN: &[&str] = &[".rs", ".js", ".mjs", ".css", ".html", ".md", ".toml"];
-/// Texts that must not remain in Rust. They are split here, so that this file does not contain
+/// Markers that must not remain in Rust code. They are split, so that this file does not contain
 /// them.
 const LEFT: &[&str] =
     &[concat!("FIX", "ME"), concat!("XX", "X:"), concat!("todo", "!("), concat!("dbg", "!(")];
@@ -73,7 +73,7 @@ pub(super) fn check() -> Result<()> {
     for path in files()? {
         let top = path.split('/').next().unwrap_or_default();
         if !TOP.contains(&top) {
-            findings.push(format!("{top}: not on the list of names at the top (verify/lines.rs)"));
+            findings.push(format!("{top}: not an allowed top-level name (verify/lines.rs)"));
         }
         if WRITTEN.iter().any(|end| path.ends_with(end)) {
             // A file that was just removed may still be in git's list.
@@ -90,7 +90,7 @@ pub(super) fn check() -> Result<()> {
 pub(super) fn files() -> Result<Vec<String>> {
     let mut git = run::command("git");
     git.args(["ls-files", "--cached", "--others", "--exclude-standard"]);
-    let list = run::output(&mut git).context("the list of files comes from git")?;
+    let list = run::output(&mut git).context("cannot list the files with git")?;
     Ok(list.lines().map(str::to_owned).collect())
 }
 
@@ -108,7 +108,7 @@ fn findings_in(path: &str, text: &str) -> Vec<String> {
         let comment = comment(line);
         if let Some(opening) = comment.filter(|_| before.is_none()).and_then(unclear_opening) {
             let opening = opening.trim_end();
-            findings.push(format!("{path}:{number}: a comment names its subject: {opening:?} …"));
+            findings.push(format!("{path}:{number}: the comment lacks a subject: {opening:?} …"));
         }
         before = comment;
         let columns = line.chars().count();

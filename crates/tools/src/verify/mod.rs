@@ -1,4 +1,4 @@
-//! `cargo xtask verify`: all checks of the sources that do not run them.
+//! `cargo xtask verify`: all static checks of the sources.
 //!
 //! It changes only files in `target`. `cargo xtask fix` changes the code.
 
@@ -98,7 +98,7 @@ fn clippy_wasm() -> Result<()> {
 fn rustdoc() -> Result<()> {
     let mut cargo = run::cargo();
     cargo.args(["doc", "--workspace", "--no-deps", "--document-private-items"]);
-    // These are the features of clippy. With others, cargo would check a hundred libraries again.
+    // Use the same features as for clippy. Otherwise cargo would check a hundred libraries again.
     cargo.args(["--features", "tools/wasm-tests"]);
     // Private items are documented as well, so that links to them work.
     run::run(cargo.env("RUSTDOCFLAGS", "-D warnings -A rustdoc::private-intra-doc-links"))
@@ -110,7 +110,7 @@ fn metadata() -> Result<Metadata> {
     command.exec().context("cargo metadata")
 }
 
-/// Returns an error with all findings, one per line.
+/// Fails with all findings, one per line, unless there are none.
 fn none(findings: Vec<String>) -> Result<()> {
     if findings.is_empty() {
         return Ok(());

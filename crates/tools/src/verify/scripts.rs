@@ -8,10 +8,11 @@ use super::lines;
 use crate::test::tools;
 use crate::{root, run};
 
-/// The list of excluded scripts, one per line. Lines that start with `#` are comments.
+/// The list of scripts that are exempt from the checks, one per line. Lines that start with `#` are
+/// comments.
 const OLDER: &str = "tests/older-scripts.txt";
 
-/// The endings of scripts' names.
+/// The file extensions of scripts.
 const SCRIPTS: [&str; 3] = [".js", ".mjs", ".cjs"];
 
 /// Checks all new scripts.

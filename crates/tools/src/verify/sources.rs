@@ -29,7 +29,7 @@ const BANNED: &[&str] = &[
     "web_sys",
 ];
 
-/// The only file that may use the operating system's files, with a feature of its own.
+/// The only file of the core that may use the file system. It is behind a cargo feature.
 const FILES: &str = "crates/storage/src/std_fs.rs";
 
 /// Checks the sources of the core, without their tests.

@@ -1,7 +1,7 @@
 //! Creates CommonJS copies, `NAME.cjs`, of all modules that Node loads, for `require` and Jest.
 //!
-//! This understands only the forms of imports and exports that the package uses, with one statement
-//! at the beginning of a line, and refuses all others.
+//! Only the forms of imports and exports that the package uses are supported, each at the beginning
+//! of a line. All other forms are errors.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +13,8 @@ type Files = BTreeMap<String, Vec<u8>>;
 /// The expression for the URL of a script, which modules get from `import.meta`.
 const URL: &str = "require('node:url').pathToFileURL(__filename).href";
 
-/// Globals that the copies take from Node itself. The page that Jest simulates with jsdom lacks
-/// some of them, and Jest's fake timers would stop the members.
+/// Globals that the copies import from Node's modules. Jest's jsdom environment lacks some of them,
+/// and Jest's fake timers would stall the members.
 const BUILT_IN: [(&str, &str); 8] = [
     ("MessageChannel", "require('node:worker_threads')"),
     ("TextDecoder", "require('node:util')"),
@@ -26,7 +26,7 @@ const BUILT_IN: [(&str, &str); 8] = [
     ("setTimeout", "require('node:timers')"),
 ];
 
-/// The modules that can be loaded by `require`, and their types.
+/// The entry points for `require`, each with the name of its type declarations.
 const ENTRIES: [(&str, &str); 4] =
     [("node/index", "index"), ("react", "react"), ("svelte", "svelte"), ("vue", "vue")];
 
@@ -63,7 +63,7 @@ fn renamed(path: &str) -> String {
     format!("{}.cjs", path.trim_end_matches(".js").trim_end_matches(".mjs"))
 }
 
-/// The path of an import `./NAME` or `../NAME` in the module at `path`.
+/// Resolves an import `./NAME` or `../NAME` in the module at `path`.
 fn beside(path: &str, import: &str) -> String {
     let mut parts: Vec<&str> = path.split('/').collect();
     parts.pop();
@@ -100,7 +100,7 @@ fn convert(module: &str) -> Result<(String, Vec<String>)> {
             let is_import = line.starts_with("import ");
             let (names, from) = parts(&statement)?;
             if !is_import && names.contains(" as ") {
-                bail!("{statement} exports under another name, which commonjs.rs does not know");
+                bail!("commonjs.rs does not support renamed exports: {statement}");
             }
             let source = from.map(|from| {
                 if !from.starts_with('.') {
@@ -118,7 +118,7 @@ fn convert(module: &str) -> Result<(String, Vec<String>)> {
                     format!("{{ const {names} = {source}; Object.assign(exports, {names}); }}\n")
                 }
                 (false, names, None) => format!("Object.assign(exports, {names});\n"),
-                (true, _, None) => bail!("{statement} has another form than commonjs.rs knows"),
+                (true, _, None) => bail!("commonjs.rs does not support: {statement}"),
             };
         } else {
             text += &format!("{line}\n");
@@ -139,7 +139,7 @@ fn declared(line: &str) -> Option<&str> {
     rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next()
 }
 
-/// The names in an import or export statement, and its file.
+/// Splits an import or export statement into its names and the module after `from`.
 fn parts(statement: &str) -> Result<(&str, Option<&str>)> {
     let rest = statement.split_once(' ').map_or("", |(_, rest)| rest).trim_end_matches(';');
     let (names, from) = match rest.split_once(" from ") {
@@ -147,7 +147,7 @@ fn parts(statement: &str) -> Result<(&str, Option<&str>)> {
         None => (rest, None),
     };
     if names != "*" && !(names.starts_with('{') && names.ends_with('}')) {
-        bail!("{statement} has another form than commonjs.rs knows");
+        bail!("commonjs.rs does not support: {statement}");
     }
     Ok((names, from))
 }
