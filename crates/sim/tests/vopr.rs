@@ -3,16 +3,16 @@
 use std::{env, fs};
 
 use sim::trace::Kind;
-use sim::vopr::{Plan, TRACES, Tally, simulate, simulate_with, trace_hash, traces};
+use sim::vopr::{Plan, Stats, TRACES, simulate, simulate_with, trace_hash, traces};
 
 /// The number of seeds. They are divided among `SHARDS` tests, which run in parallel.
 const SEEDS: u64 = 300;
 const PARTS: u64 = 4;
 
-fn part(part: u64) -> Tally {
+fn part(part: u64) -> Stats {
     let number = |name: &str| env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let count = number("SEEDS").unwrap_or(SEEDS);
-    let mut tally = Tally::default();
+    let mut stats = Stats::default();
     for seed in (part..count).step_by(PARTS as usize) {
         if number("SEED").is_some_and(|only| only != seed) {
             continue;
@@ -22,21 +22,21 @@ fn part(part: u64) -> Tally {
             let account = simulate_with(seed, None, &[Kind::Reply, Kind::Role]).account;
             panic!("{}\nseed {seed}, {:?}: {failure}", account.join("\n"), Plan::of(seed));
         }
-        tally.add(&outcome.tally);
+        stats.add(&outcome.stats);
     }
     if number("SEED").is_none() && number("SEEDS").is_none() {
         // A cluster without requests or answers would prove nothing.
-        assert!(tally.answered > 100 * tally.runs, "{tally:?}");
-        assert!(tally.committed > 60 * tally.runs, "{tally:?}");
-        assert!(tally.events > 100 * tally.runs, "{tally:?}");
-        assert!(tally.injected() > 40 * tally.runs, "{tally:?}");
-        assert!(tally.faults.len() >= 27, "{tally:?}");
-        assert!(tally.faults.values().all(|times| *times > 2), "{tally:?}");
+        assert!(stats.answered > 100 * stats.runs, "{stats:?}");
+        assert!(stats.committed > 60 * stats.runs, "{stats:?}");
+        assert!(stats.events > 100 * stats.runs, "{stats:?}");
+        assert!(stats.injected() > 40 * stats.runs, "{stats:?}");
+        assert!(stats.faults.len() >= 27, "{stats:?}");
+        assert!(stats.faults.values().all(|times| *times > 2), "{stats:?}");
         for job in ["layers flushed", "parts purged", "snapshots installed", "files rewritten"] {
-            assert!(tally.jobs.get(job).is_some_and(|times| *times > 20), "{job}: {tally:?}");
+            assert!(stats.jobs.get(job).is_some_and(|times| *times > 20), "{job}: {stats:?}");
         }
     }
-    tally
+    stats
 }
 
 #[test]

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use sim::host_fault::HostFault;
 use sim::trace::Kind;
 use sim::vopr::mutants::MUTANTS;
-use sim::vopr::{Failure, Outcome, Plan, Tally, simulate, simulate_with};
+use sim::vopr::{Failure, Outcome, Plan, Stats, simulate, simulate_with};
 
 const PROGRESS: Duration = Duration::from_secs(10);
 
@@ -77,14 +77,14 @@ fn one(seed: u64, fault: Option<HostFault>) -> ExitCode {
         println!("the last {LINES} lines of {}:", outcome.account.len());
         outcome.account.iter().skip(skip).for_each(|line| println!("{line}"));
     }
-    show(&outcome.tally);
+    show(&outcome.stats);
     println!("trace hash {:016x}", outcome.hash);
     judge(seed, &outcome)
 }
 
 /// Simulates consecutive seeds from `first` on, while `more` returns true for the number of runs.
 fn many(first: u64, more: impl Fn(u64) -> bool) -> ExitCode {
-    let mut tally = Tally::default();
+    let mut stats = Stats::default();
     let mut shown = Instant::now();
     for seed in (first..).take_while(|seed| more(seed - first)) {
         let outcome = simulate(seed);
@@ -92,13 +92,13 @@ fn many(first: u64, more: impl Fn(u64) -> bool) -> ExitCode {
             // Run it again with a trace.
             return one(seed, None);
         }
-        tally.add(&outcome.tally);
+        stats.add(&outcome.stats);
         if shown.elapsed() >= PROGRESS {
             shown = Instant::now();
-            println!("seed {seed}: {} runs, {} virtual hours", tally.runs, hours(&tally));
+            println!("seed {seed}: {} runs, {} virtual hours", stats.runs, hours(&stats));
         }
     }
-    show(&tally);
+    show(&stats);
     ExitCode::SUCCESS
 }
 
@@ -142,27 +142,27 @@ fn is_noticed(name: &str, fault: Option<HostFault>, within: u64) -> bool {
     noticed.is_some()
 }
 
-fn hours(tally: &Tally) -> String {
-    format!("{:.1}", tally.virtual_ms as f64 / 3_600_000.0)
+fn hours(stats: &Stats) -> String {
+    format!("{:.1}", stats.virtual_ms as f64 / 3_600_000.0)
 }
 
-fn show(tally: &Tally) {
-    for (fault, times) in &tally.faults {
+fn show(stats: &Stats) {
+    for (fault, times) in &stats.faults {
         println!("{times:>9} {fault}");
     }
     println!();
-    for (job, times) in &tally.jobs {
+    for (job, times) in &stats.jobs {
         println!("{times:>9} {job}");
     }
-    println!("{:>9} steps", tally.steps);
-    println!("{:>9} requests answered, {} failed", tally.answered, tally.failed);
-    println!("{:>9} entries committed, {} events sent", tally.committed, tally.events);
+    println!("{:>9} steps", stats.steps);
+    println!("{:>9} requests answered, {} failed", stats.answered, stats.failed);
+    println!("{:>9} entries committed, {} events sent", stats.committed, stats.events);
     // `cargo xtask test --long vopr` parses the last line.
     println!(
         "{} runs, {} virtual hours, {} faults injected",
-        tally.runs,
-        hours(tally),
-        tally.injected()
+        stats.runs,
+        hours(stats),
+        stats.injected()
     );
 }
 

@@ -452,6 +452,6 @@ impl Simulation {
         let now = self.cluster.now();
         self.cluster.trace.remark(now, &format!("{fault}: {machine}"));
         let forming = self.led == 0;
-        self.tally.count(if forming { "fault before the first leader" } else { fault }, 1);
+        self.stats.count(if forming { "fault before the first leader" } else { fault }, 1);
     }
 }

@@ -35,7 +35,7 @@ impl Simulation {
             AfterRecovery::RolledBack => self.cluster.set_disk(&machine, old),
             _ => self.cluster.wipe(&machine),
         }
-        self.tally.count(if what == "wiped" { "wiped directory" } else { "rolled back" }, 1);
+        self.stats.count(if what == "wiped" { "wiped directory" } else { "rolled back" }, 1);
         self.start(&machine)?;
         self.run(self.patient(SEEN_MS))?;
         identity::check_impostor(&machine, what, self.cluster.report(&machine))?;

@@ -28,7 +28,7 @@ impl Simulation {
         if self.plan.limits.quota_bytes < u64::MAX {
             return Ok(());
         }
-        self.tally.count("guests vanished", GUESTS.len() as u64);
+        self.stats.count("guests vanished", GUESTS.len() as u64);
         let first = self.members[0].clone();
         let invitation = Invitation {
             key: KEY.to_be_bytes().to_vec().into(),

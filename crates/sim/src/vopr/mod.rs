@@ -69,7 +69,7 @@ impl std::fmt::Display for Failure {
 
 /// Statistics of one or several runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Tally {
+pub struct Stats {
     /// The number of runs.
     pub runs: u64,
     /// The virtual time, in milliseconds.
@@ -90,7 +90,7 @@ pub struct Tally {
     pub faults: BTreeMap<&'static str, u64>,
 }
 
-impl Tally {
+impl Stats {
     /// The number of all faults.
     #[must_use]
     pub fn injected(&self) -> u64 {
@@ -123,7 +123,7 @@ impl Tally {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
     /// The statistics.
-    pub tally: Tally,
+    pub stats: Stats,
     /// A hash of all outputs of the nodes and their times.
     pub hash: u64,
     /// The success or failure.

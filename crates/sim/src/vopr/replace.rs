@@ -32,7 +32,7 @@ impl Simulation {
         }
         let voters = self.plan.members - self.plan.learners;
         let old = self.members.remove(self.random.between(0, voters) as usize);
-        self.tally.count("member replaced", 1);
+        self.stats.count("member replaced", 1);
         let id = self.cluster.raft_id(&old).expect("the cluster has formed");
         if self.random.in_1000(500) {
             self.cluster.crash(&old, Crash::Lose);

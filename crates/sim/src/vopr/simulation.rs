@@ -6,7 +6,7 @@ use api::session::{Answer, Request, ServerMessage};
 
 use super::leases::Leases;
 use super::plan::Plan;
-use super::{Failure, Outcome, Tally};
+use super::{Failure, Outcome, Stats};
 use crate::cluster::{Cluster, Links, Settings};
 use crate::disk::Image;
 use crate::host_fault::HostFault;
@@ -95,7 +95,7 @@ pub(super) struct Simulation {
     pub(super) unheard: Vec<String>,
     /// The newest term that had a leader.
     pub(super) led: u64,
-    pub(super) tally: Tally,
+    pub(super) stats: Stats,
 }
 
 impl Simulation {
@@ -141,14 +141,14 @@ impl Simulation {
             crash_trigger: None,
             unheard: Vec::new(),
             led: 0,
-            tally: Tally { runs: 1, ..Tally::default() },
+            stats: Stats { runs: 1, ..Stats::default() },
         }
     }
 
     /// Runs all phases.
     pub(super) fn simulate(&mut self) -> Result<(), Failure> {
         if self.plan.patience > 1 {
-            self.tally.count("permanently slow links or disks", 1);
+            self.stats.count("permanently slow links or disks", 1);
         }
         if self.plan.early {
             self.crash_trigger = Some(CrashTrigger::Forming);
@@ -164,15 +164,15 @@ impl Simulation {
     }
 
     pub(super) fn outcome(mut self, result: Result<(), Failure>) -> Outcome {
-        self.tally.virtual_ms = self.cluster.now();
-        self.tally.answered = self.history.answered;
-        self.tally.failed = self.history.failed;
-        self.tally.committed = self.invariants.truth.last();
-        self.tally.events = self.watches.events;
-        self.tally.jobs = self.cluster.trace.jobs.clone();
-        self.tally.count("frames lost, doubled or late", self.cluster.net.injected);
+        self.stats.virtual_ms = self.cluster.now();
+        self.stats.answered = self.history.answered;
+        self.stats.failed = self.history.failed;
+        self.stats.committed = self.invariants.truth.last();
+        self.stats.events = self.watches.events;
+        self.stats.jobs = self.cluster.trace.jobs.clone();
+        self.stats.count("frames lost, doubled or late", self.cluster.net.injected);
         Outcome {
-            tally: self.tally,
+            stats: self.stats,
             hash: self.cluster.trace.hash(),
             result,
             account: self.cluster.trace.take(),
@@ -375,7 +375,7 @@ impl Simulation {
 
     /// Checks everything that the last step has changed.
     pub(super) fn look(&mut self) -> Check {
-        self.tally.steps += 1;
+        self.stats.steps += 1;
         let impostor = self.impostor.as_ref().map(|impostor| &impostor.machine);
         let impostor = impostor.or(self.removed.as_ref()).map(String::as_str);
         self.invariants.look(&mut self.cluster, &self.history, impostor)?;
@@ -467,7 +467,7 @@ impl Simulation {
     fn inject_invalid_frame(&mut self) {
         if self.cluster.hub_runs() && self.plan.links != Links::Direct {
             self.cluster.stranger(NAME);
-            self.tally.count("strange console", 1);
+            self.stats.count("strange console", 1);
         }
     }
 
