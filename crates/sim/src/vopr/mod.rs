@@ -19,7 +19,7 @@
 //! of seeds. [`mutants::MUTANTS`] lists the bugs of hosts. `mutants.txt` of this crate lists
 //! patches of the node's code, which are applied to a copy of the sources.
 
-mod acts;
+mod actions;
 mod after_recovery;
 mod guests;
 mod leases;

@@ -8,7 +8,7 @@ use crate::net::{Filter, FrameFault};
 
 /// A fault, or an action that repairs one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Act {
+enum Action {
     Crash,
     Start,
     Part,
@@ -48,42 +48,42 @@ enum Act {
 
 /// Each action with its weight, and whether it is a fault. Repairs are enabled in every run, faults
 /// only in some. The position in this list is the action's bit in `Plan::fault_mask`.
-const ACTS: &[(Act, u64, bool)] = &[
-    (Act::Crash, 14, true),
-    (Act::Start, 26, false),
-    (Act::Part, 6, true),
-    (Act::OneWay, 6, true),
-    (Act::Isolate, 6, true),
-    (Act::Flap, 3, true),
-    (Act::ClearNet, 12, false),
-    (Act::SlowAppends, 3, true),
-    (Act::Throttle, 3, true),
-    (Act::Unthrottle, 3, false),
-    (Act::Unlink, 3, true),
-    (Act::Link, 6, false),
-    (Act::KillHub, 3, true),
-    (Act::StartHub, 6, false),
-    (Act::Freeze, 5, true),
-    (Act::Thaw, 8, false),
-    (Act::ClockRate, 4, true),
-    (Act::Jump, 4, true),
-    (Act::SlowDisk, 5, true),
-    (Act::HoldSyncs, 6, true),
-    (Act::FreeSyncs, 9, false),
-    (Act::FailDisk, 5, true),
-    (Act::FillDisk, 3, true),
-    (Act::Flip, 3, true),
-    (Act::Leave, 3, true),
-    (Act::Wipe, 2, true),
-    (Act::Restore, 4, false),
-    (Act::SlowJobs, 3, true),
-    (Act::MakeRoom, 6, false),
-    (Act::CrashNextLeader, 6, true),
-    (Act::CrashAtNextGeneration, 4, true),
-    (Act::FillLink, 3, true),
-    (Act::EmptyLink, 6, false),
-    (Act::SlowTurns, 4, true),
-    (Act::CrashAtNextSnapshot, 6, true),
+const ACTIONS: &[(Action, u64, bool)] = &[
+    (Action::Crash, 14, true),
+    (Action::Start, 26, false),
+    (Action::Part, 6, true),
+    (Action::OneWay, 6, true),
+    (Action::Isolate, 6, true),
+    (Action::Flap, 3, true),
+    (Action::ClearNet, 12, false),
+    (Action::SlowAppends, 3, true),
+    (Action::Throttle, 3, true),
+    (Action::Unthrottle, 3, false),
+    (Action::Unlink, 3, true),
+    (Action::Link, 6, false),
+    (Action::KillHub, 3, true),
+    (Action::StartHub, 6, false),
+    (Action::Freeze, 5, true),
+    (Action::Thaw, 8, false),
+    (Action::ClockRate, 4, true),
+    (Action::Jump, 4, true),
+    (Action::SlowDisk, 5, true),
+    (Action::HoldSyncs, 6, true),
+    (Action::FreeSyncs, 9, false),
+    (Action::FailDisk, 5, true),
+    (Action::FillDisk, 3, true),
+    (Action::Flip, 3, true),
+    (Action::Leave, 3, true),
+    (Action::Wipe, 2, true),
+    (Action::Restore, 4, false),
+    (Action::SlowJobs, 3, true),
+    (Action::MakeRoom, 6, false),
+    (Action::CrashNextLeader, 6, true),
+    (Action::CrashAtNextGeneration, 4, true),
+    (Action::FillLink, 3, true),
+    (Action::EmptyLink, 6, false),
+    (Action::SlowTurns, 4, true),
+    (Action::CrashAtNextSnapshot, 6, true),
 ];
 
 /// The minimum size of a log in which a bit is flipped.
@@ -92,76 +92,86 @@ const FLIP_BYTES: u64 = 2000;
 impl Simulation {
     /// Runs a random action on a random machine.
     pub(super) fn something_happens(&mut self) -> Result<(), Violation> {
-        let act = self.draw_act();
+        let action = self.choose_action();
         let machine = self.some_machine();
-        match act {
-            Act::Crash => self.crash(&machine),
-            Act::Start => return self.start(&machine),
-            Act::Part | Act::OneWay | Act::Isolate | Act::Flap | Act::ClearNet => {
-                self.net_act(act, &machine);
+        match action {
+            Action::Crash => self.crash(&machine),
+            Action::Start => return self.start(&machine),
+            Action::Part | Action::OneWay | Action::Isolate | Action::Flap | Action::ClearNet => {
+                self.network_action(action, &machine);
             }
-            Act::SlowAppends | Act::Throttle | Act::Unthrottle => self.slow_act(act, &machine),
-            Act::Unlink | Act::Link | Act::FillLink | Act::EmptyLink => {
-                self.link_act(act, &machine);
+            Action::SlowAppends | Action::Throttle | Action::Unthrottle => {
+                self.slow_link_action(action, &machine)
             }
-            Act::KillHub | Act::StartHub => self.hub_act(act),
-            Act::Freeze | Act::Thaw | Act::ClockRate | Act::Jump => self.time_act(act, &machine),
-            Act::SlowDisk | Act::HoldSyncs | Act::FreeSyncs | Act::FailDisk | Act::FillDisk => {
-                self.disk_act(act, &machine);
+            Action::Unlink | Action::Link | Action::FillLink | Action::EmptyLink => {
+                self.link_action(action, &machine);
             }
-            Act::Flip => return self.flip(&machine),
-            Act::Leave if self.listens(&machine) => {
+            Action::KillHub | Action::StartHub => self.hub_action(action),
+            Action::Freeze | Action::Thaw | Action::ClockRate | Action::Jump => {
+                self.time_action(action, &machine)
+            }
+            Action::SlowDisk
+            | Action::HoldSyncs
+            | Action::FreeSyncs
+            | Action::FailDisk
+            | Action::FillDisk => {
+                self.disk_action(action, &machine);
+            }
+            Action::Flip => return self.flip(&machine),
+            Action::Leave if self.listens(&machine) => {
                 self.happened("leave", &machine);
                 self.cluster.leave(&machine);
             }
-            Act::Leave => {}
-            Act::Wipe => return self.wipe(&machine),
-            Act::Restore => return self.restore(),
-            Act::SlowJobs => {
+            Action::Leave => {}
+            Action::Wipe => return self.wipe(&machine),
+            Action::Restore => return self.restore(),
+            Action::SlowJobs => {
                 self.happened("slow jobs", &machine);
                 let step_ms = self.random.between(20, 400);
                 self.cluster.slow_jobs(&machine, step_ms);
             }
-            Act::SlowTurns => {
+            Action::SlowTurns => {
                 self.happened("slow turns", &machine);
                 let turn_ms = self.random.between(20, 2000);
                 self.cluster.slow_turns(&machine, turn_ms);
             }
-            Act::MakeRoom if !self.invariants.truth.model().alarms().is_empty() => {
+            Action::MakeRoom if !self.invariants.truth.model().alarms().is_empty() => {
                 for request in self.requests_to_free_space() {
                     self.request(&machine, request);
                     // The request may stop the member, so check its answer first.
                     self.look()?;
                 }
             }
-            Act::MakeRoom => {}
-            Act::CrashNextLeader => self.crash_trigger = Some(CrashTrigger::Leader),
-            Act::CrashAtNextGeneration => self.crash_trigger = Some(CrashTrigger::Generation),
-            Act::CrashAtNextSnapshot => self.crash_trigger = Some(CrashTrigger::Snapshot),
+            Action::MakeRoom => {}
+            Action::CrashNextLeader => self.crash_trigger = Some(CrashTrigger::Leader),
+            Action::CrashAtNextGeneration => self.crash_trigger = Some(CrashTrigger::Generation),
+            Action::CrashAtNextSnapshot => self.crash_trigger = Some(CrashTrigger::Snapshot),
         }
         Ok(())
     }
 
-    fn draw_act(&mut self) -> Act {
+    fn choose_action(&mut self) -> Action {
         let kinds = self.plan.kinds;
         let clocks_are_right = self.plan.leases;
-        let there = |at: usize, act: Act, harms: bool| {
-            let is_right = clocks_are_right && matches!(act, Act::ClockRate | Act::Jump);
+        let there = |at: usize, action: Action, harms: bool| {
+            let is_right = clocks_are_right && matches!(action, Action::ClockRate | Action::Jump);
             !harms || (kinds >> at & 1 == 1 && !is_right)
         };
-        let acts = || {
-            let acts = ACTS.iter().enumerate();
-            acts.filter(move |(at, (act, _, harms))| there(*at, *act, *harms)).map(|(_, act)| act)
+        let actions = || {
+            let actions = ACTIONS.iter().enumerate();
+            actions
+                .filter(move |(at, (action, _, harms))| there(*at, *action, *harms))
+                .map(|(_, action)| action)
         };
-        let sum = acts().map(|(_, weight, _)| weight).sum();
+        let sum = actions().map(|(_, weight, _)| weight).sum();
         let mut draw = self.random.between(0, sum);
-        for (act, weight, _) in acts() {
+        for (action, weight, _) in actions() {
             if draw < *weight {
-                return *act;
+                return *action;
             }
             draw -= weight;
         }
-        Act::Start
+        Action::Start
     }
 
     /// Chooses a random machine, the leader's more often than others.
@@ -249,25 +259,25 @@ impl Simulation {
         Ok(())
     }
 
-    fn net_act(&mut self, act: Act, machine: &str) {
+    fn network_action(&mut self, action: Action, machine: &str) {
         let other = self.some_machine();
         let rule = |from: Option<&str>, to: Option<&str>| {
             let (from, to) = (from.map(Into::into), to.map(Into::into));
             (Filter { from, to, kinds: Vec::new() }, FrameFault::Drop)
         };
-        let (name, rules) = match act {
-            Act::Part => (
+        let (name, rules) = match action {
+            Action::Part => (
                 "partition",
                 vec![rule(Some(machine), Some(&other)), rule(Some(&other), Some(machine))],
             ),
-            Act::OneWay if self.random.in_1000(500) => {
+            Action::OneWay if self.random.in_1000(500) => {
                 ("partition, one way", vec![rule(Some(machine), Some(&other))])
             }
-            Act::OneWay => ("partition, one way", vec![rule(None, Some(machine))]),
-            Act::Isolate => {
+            Action::OneWay => ("partition, one way", vec![rule(None, Some(machine))]),
+            Action::Isolate => {
                 ("isolation", vec![rule(Some(machine), None), rule(None, Some(machine))])
             }
-            Act::Flap => {
+            Action::Flap => {
                 self.flapping = Some(machine.into());
                 ("flapping link", Vec::new())
             }
@@ -291,16 +301,16 @@ impl Simulation {
         }
     }
 
-    fn slow_act(&mut self, act: Act, machine: &str) {
-        match act {
-            Act::SlowAppends => {
+    fn slow_link_action(&mut self, action: Action, machine: &str) {
+        match action {
+            Action::SlowAppends => {
                 self.happened("slow appends", machine);
                 let delay = self.random.between(20, 700);
                 let to = Some(machine.into());
                 let kinds = vec!["append".into()];
                 self.cluster.net.rule(Filter { from: None, to, kinds }, FrameFault::Delay(delay));
             }
-            Act::Throttle => {
+            Action::Throttle => {
                 self.happened("throttled link", machine);
                 let rate = self.random.between(1, 20);
                 self.cluster.net.throttle(machine, Some(rate));
@@ -309,14 +319,14 @@ impl Simulation {
         }
     }
 
-    fn link_act(&mut self, act: Act, machine: &str) {
-        match act {
-            Act::Unlink => {
+    fn link_action(&mut self, action: Action, machine: &str) {
+        match action {
+            Action::Unlink => {
                 self.happened("lost link", machine);
                 self.cluster.unlink(machine);
             }
-            Act::Link => self.cluster.link(machine),
-            Act::FillLink => {
+            Action::Link => self.cluster.link(machine),
+            Action::FillLink => {
                 self.happened("full link", machine);
                 self.cluster.link_full(machine, true);
             }
@@ -324,26 +334,26 @@ impl Simulation {
         }
     }
 
-    fn hub_act(&mut self, act: Act) {
-        match act {
-            Act::KillHub if self.cluster.hub_runs() => {
+    fn hub_action(&mut self, action: Action) {
+        match action {
+            Action::KillHub if self.cluster.hub_runs() => {
                 self.happened("relay killed", "hub");
                 self.cluster.kill_hub();
                 self.drop_console();
             }
-            Act::StartHub if !self.cluster.hub_runs() => self.cluster.start_hub(),
+            Action::StartHub if !self.cluster.hub_runs() => self.cluster.start_hub(),
             _ => {}
         }
     }
 
-    fn time_act(&mut self, act: Act, machine: &str) {
-        match act {
-            Act::Freeze => {
+    fn time_action(&mut self, action: Action, machine: &str) {
+        match action {
+            Action::Freeze => {
                 self.happened("freeze", machine);
                 self.cluster.freeze(machine);
             }
-            Act::Thaw => self.cluster.thaw(machine),
-            Act::ClockRate => {
+            Action::Thaw => self.cluster.thaw(machine),
+            Action::ClockRate => {
                 self.happened("clock skew", machine);
                 let rate = self.random.between(500, 2000);
                 self.cluster.clock_rate(machine, rate);
@@ -355,28 +365,28 @@ impl Simulation {
                 // Sometimes the disk is slow as well, so that a leader that steps down and is
                 // elected again takes long to sync.
                 if self.random.in_1000(333) {
-                    self.disk_act(Act::SlowDisk, machine);
+                    self.disk_action(Action::SlowDisk, machine);
                 }
             }
         }
     }
 
-    fn disk_act(&mut self, act: Act, machine: &str) {
-        match act {
-            Act::SlowDisk => {
+    fn disk_action(&mut self, action: Action, machine: &str) {
+        match action {
+            Action::SlowDisk => {
                 self.happened("slow disk", machine);
                 let sync_ms = self.random.between(20, 400);
                 self.cluster.slow_disk(machine, Some(sync_ms));
             }
-            Act::HoldSyncs => {
+            Action::HoldSyncs => {
                 self.happened("stuck disk", machine);
                 self.cluster.hold_syncs(machine, true);
             }
-            Act::FreeSyncs => {
+            Action::FreeSyncs => {
                 self.cluster.hold_syncs(machine, false);
                 self.cluster.slow_disk(machine, None);
             }
-            Act::FailDisk => {
+            Action::FailDisk => {
                 let (after, bytes) = (self.random.between(0, 12), self.random.between(0, 2000));
                 let (name, fault) = match self.random.between(0, 3) {
                     0 => ("disk fails", Fault::Fail),
