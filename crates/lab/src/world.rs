@@ -143,7 +143,7 @@ impl World {
                 self.relink();
             }
             Act::Clock(member, percent) => {
-                self.cluster.clock_rate(&member.to_string(), percent * 10);
+                self.cluster.set_clock_rate(&member.to_string(), percent * 10);
                 self.clocks.insert(member.to_string(), *percent);
             }
             Act::Disk(member, ms) => self.cluster.slow_disk(&member.to_string(), Some(*ms)),
@@ -246,7 +246,7 @@ impl World {
         }
         for name in touched {
             let member = self.member(&name);
-            let durable = self.names.iter().map(|name| self.cluster.durable(name));
+            let durable = self.names.iter().map(|name| self.cluster.durable_index(name));
             self.story.looks(now, member, &durable.collect::<Vec<_>>());
             match self.cluster.process_id(&name) {
                 Some(process_id)
@@ -290,7 +290,7 @@ impl World {
         let Some(node) = self.cluster.node(name) else {
             // The member is down: show its last known state, without the unsynced entries.
             let known = self.story.recording.latest(name).cloned().unwrap_or_default();
-            let (last, mut detail) = (self.cluster.durable(name), known.detail);
+            let (last, mut detail) = (self.cluster.durable_index(name), known.detail);
             detail.entries.retain(|entry| entry.index <= last);
             detail.leader = None;
             let member = Member {
@@ -333,7 +333,7 @@ impl World {
             revision: report.revision,
             log: Log {
                 last: view.last,
-                synced: self.cluster.durable(name).min(view.last),
+                synced: self.cluster.durable_index(name).min(view.last),
                 committed: view.committed,
                 applied: view.applied,
                 terms: terms(&entries),

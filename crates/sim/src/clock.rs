@@ -37,7 +37,7 @@ impl HostClock {
     }
 
     /// Moves the clock back, but not before its start.
-    pub(crate) fn step_back(&mut self, now: u64, by: u64) {
+    pub(crate) fn rewind_clock(&mut self, now: u64, by: u64) {
         *self = Self { real: now, local: self.local(now).saturating_sub(by), ..*self };
     }
 }
@@ -87,7 +87,7 @@ impl Event {
             | Self::LinkDown { machine, .. }
             | Self::WireUp { machine, .. }
             | Self::WireDown { machine, .. }
-            | Self::ByWire { machine, .. }
+            | Self::WireFrame { machine, .. }
             | Self::Synced { machine, .. }
             | Self::CheckFreeSpace { machine, .. }
             | Self::Job { machine, .. } => Some(machine),

@@ -134,7 +134,7 @@ impl Cluster {
     pub fn set_host_fault(&mut self, fault: Option<HostFault>) {
         self.settings.host_fault = fault;
         for machine in self.machines.values_mut() {
-            machine.disk.lie(fault == Some(HostFault::NoSync));
+            machine.disk.set_lying(fault == Some(HostFault::NoSync));
         }
     }
 
@@ -221,7 +221,7 @@ impl Cluster {
 
     /// Whether all running members, except for frozen and refused ones, follow the same leader.
     #[must_use]
-    pub fn is_led(&self) -> bool {
+    pub fn has_leader(&self) -> bool {
         let reports = || self.active_machines().filter_map(|machine| machine.report.as_ref());
         let refused = |report: &MemberReport| matches!(report.role, Role::Refused(_));
         let Some(leader) =
@@ -319,8 +319,10 @@ impl Cluster {
             Event::Dial { machine, to } => self.dial(&machine, &to),
             Event::WireUp { machine, wire } => self.wire_up(&machine, wire),
             Event::WireDown { machine, wire } => self.wire_down(&machine, wire),
-            Event::ByWire { machine, wire, bytes } => self.by_wire(&machine, wire, &bytes),
-            Event::ToConsole { console, bytes } => self.at_console(&console, &bytes),
+            Event::WireFrame { machine, wire, bytes } => {
+                self.receive_on_wire(&machine, wire, &bytes)
+            }
+            Event::ToConsole { console, bytes } => self.receive_at_console(&console, &bytes),
             Event::Synced { machine, process_id } => self.synced(&machine, process_id),
             Event::CheckFreeSpace { machine, process_id } => {
                 self.check_free_space(&machine, process_id);

@@ -87,7 +87,7 @@ impl Cluster {
     /// The process on a machine, if it runs and may connect.
     fn reachable(&self, machine: &str) -> Option<End> {
         let at =
-            self.machines.get(machine).filter(|machine| machine.wants_link && !machine.ending)?;
+            self.machines.get(machine).filter(|machine| machine.may_connect && !machine.ending)?;
         let process_id = at.running.as_ref()?.process_id;
         Some(End { machine: machine.to_owned(), process_id })
     }
@@ -123,11 +123,11 @@ impl Cluster {
     }
 
     /// Handles a frame that a member sends on a direct link.
-    pub(crate) fn wire_sends(&mut self, from: &str, wire: u64, bytes: Vec<u8>) {
+    pub(crate) fn send_on_wire(&mut self, from: &str, wire: u64, bytes: Vec<u8>) {
         let Some(machine) = self.wires.other(wire, from) else { return };
         let latency = self.settings.latency_ms;
         let Some(label) = self.trace.label(&machine, &bytes) else {
-            return self.agenda.after(latency, Event::ByWire { machine, wire, bytes });
+            return self.agenda.after(latency, Event::WireFrame { machine, wire, bytes });
         };
         let (now, arrivals) = (self.agenda.now, self.net.pass(self.agenda.now, &label, &bytes));
         if let Some(flights) = &mut self.flights {
@@ -137,12 +137,12 @@ impl Cluster {
         }
         for arrival in arrivals {
             // A closed link delivers nothing, and its frames do not arrive on another one.
-            let event = Event::ByWire { machine: machine.clone(), wire, bytes: bytes.clone() };
+            let event = Event::WireFrame { machine: machine.clone(), wire, bytes: bytes.clone() };
             self.agenda.after(latency + arrival.delay, event);
         }
     }
 
-    pub(crate) fn by_wire(&mut self, machine: &str, wire: u64, bytes: &[u8]) {
+    pub(crate) fn receive_on_wire(&mut self, machine: &str, wire: u64, bytes: &[u8]) {
         if self.is_end(machine, wire) {
             self.trace.arrival(self.agenda.now, machine, bytes);
             self.input(machine, Input::Frame { link: wire as u32, bytes });

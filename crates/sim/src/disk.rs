@@ -76,18 +76,18 @@ impl Disk {
     }
 
     /// Sets whether the disk reports syncs that it has not done.
-    pub(crate) fn lie(&mut self, lies: bool) {
+    pub(crate) fn set_lying(&mut self, lies: bool) {
         self.permanent_faults.lies = lies;
         self.directory.set(Faults { lies, ..self.directory.faults() });
     }
 
     /// Clears the injected faults.
-    pub fn mend(&self) {
+    pub fn clear_faults(&self) {
         self.directory.set(self.permanent_faults.clone());
     }
 
     /// Flips one bit of a file.
-    pub fn flip(&self, file: &str, at: u64, bit: u8) {
+    pub fn flip_bit(&self, file: &str, at: u64, bit: u8) {
         if let Some(file) = self.directory.inner().file(file) {
             file.flip(at, bit);
         }

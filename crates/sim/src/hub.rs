@@ -38,7 +38,7 @@ pub(crate) struct Hub {
     /// The pieces of large answers that consoles have received, by console and session.
     pieces: BTreeMap<(String, u64), Vec<u8>>,
     last: u64,
-    /// The number of calls of [`Cluster::stranger`] so far. Their connection ids count down from
+    /// The number of calls of [`Cluster::send_forbidden_frame`] so far. Their connection ids count down from
     /// the maximum, so that they do not change the ids of other connections.
     strangers: u64,
 }
@@ -75,20 +75,20 @@ impl Cluster {
     /// Closes the machine's connections, which are not restored automatically.
     pub fn unlink(&mut self, name: &str) {
         let Some(machine) = self.machines.get_mut(name) else { return };
-        machine.wants_link = false;
+        machine.may_connect = false;
         self.disconnect(name);
     }
 
     /// Lets the machine's host connect again.
     pub fn link(&mut self, name: &str) {
         let Some(machine) = self.machines.get_mut(name) else { return };
-        machine.wants_link = true;
+        machine.may_connect = true;
         let process_id = machine.running.as_ref().map_or(0, |running| running.process_id);
         self.agenda.after(0, Event::Connect { machine: name.into(), process_id });
     }
 
     /// Sets whether the send queues of the machine's links are full.
-    pub fn link_full(&mut self, name: &str, full: bool) {
+    pub fn set_link_full(&mut self, name: &str, full: bool) {
         for link in self.links(name) {
             let input = if full { Input::LinkFull { link } } else { Input::LinkWritable { link } };
             self.input(name, input);
@@ -113,7 +113,7 @@ impl Cluster {
     }
 
     /// Connects a console, which registers for this cluster.
-    pub fn console(&mut self, name: &str, cluster: &str) {
+    pub fn open_console(&mut self, name: &str, cluster: &str) {
         let conn = self.hub.connect(End::Console(name.into()));
         self.hub_input(relay::Input::Opened { conn, policy: AccessPolicy::All });
         let who = ClientKind::Console;
@@ -124,7 +124,7 @@ impl Cluster {
 
     /// Connects an unknown console that sends one frame that only members may send, and
     /// disconnects. This must not affect members.
-    pub fn stranger(&mut self, cluster: &str) {
+    pub fn send_forbidden_frame(&mut self, cluster: &str) {
         let nth = self.hub.strangers;
         let reports = self.machines.values().filter_map(|machine| machine.report.as_ref());
         let reports: Vec<_> = reports.cloned().collect();
@@ -170,7 +170,7 @@ impl Cluster {
 
     /// Whether the hub's process runs.
     #[must_use]
-    pub fn hub_runs(&self) -> bool {
+    pub fn is_hub_running(&self) -> bool {
         self.hub.relay.is_some()
     }
 
@@ -181,8 +181,8 @@ impl Cluster {
             Links::Both => self.dial_all(name),
         }
         let Some(machine) = self.machines.get_mut(name) else { return };
-        let wants = machine.wants_link;
-        let Some(running) = machine.in_process(process_id).filter(|r| wants && r.conn.is_none())
+        let wants = machine.may_connect;
+        let Some(running) = machine.process(process_id).filter(|r| wants && r.conn.is_none())
         else {
             return;
         };
@@ -227,7 +227,7 @@ impl Cluster {
 
     pub(crate) fn hub_output(&mut self, output: relay::Output) {
         match output {
-            relay::Output::Send { conn, frame } => self.hub_sends(conn, &frame),
+            relay::Output::Send { conn, frame } => self.send_from_hub(conn, &frame),
             relay::Output::Close { conn, code, .. } => {
                 if let Some(End::Member(machine)) = self.hub.ends.remove(&conn) {
                     use CloseCode as C;
@@ -247,7 +247,7 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn hub_sends(&mut self, conn: u64, frame: &Bytes) {
+    pub(crate) fn send_from_hub(&mut self, conn: u64, frame: &Bytes) {
         let latency = self.settings.latency_ms;
         let bytes = frame.to_vec();
         match self.hub.ends.get(&conn).cloned() {
@@ -272,7 +272,7 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn at_console(&mut self, console: &str, bytes: &[u8]) {
+    pub(crate) fn receive_at_console(&mut self, console: &str, bytes: &[u8]) {
         let body = match Frame::decode(bytes) {
             Ok(Frame::Server { session, body }) => {
                 // If the session was lost, the rest of its answer will not come.

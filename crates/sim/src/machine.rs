@@ -33,7 +33,7 @@ pub(crate) struct Machine {
     pub(crate) durable: Durable,
     pub(crate) running: Option<Running>,
     /// Whether the host tries to connect to the hub and to other members.
-    pub(crate) wants_link: bool,
+    pub(crate) may_connect: bool,
     /// Whether the machine is frozen: time passes, but its events are deferred.
     pub(crate) frozen: bool,
     pub(crate) waiting: Vec<Event>,
@@ -88,7 +88,7 @@ impl Machine {
             disk,
             durable: Durable::default(),
             running: None,
-            wants_link: true,
+            may_connect: true,
             frozen: false,
             waiting: Vec::new(),
             sync_held: false,
@@ -104,7 +104,7 @@ impl Machine {
     }
 
     /// The running process, if it has this id.
-    pub(crate) fn in_process(&mut self, process_id: u64) -> Option<&mut Running> {
+    pub(crate) fn process(&mut self, process_id: u64) -> Option<&mut Running> {
         self.running.as_mut().filter(|running| running.process_id == process_id)
     }
 }
@@ -189,7 +189,7 @@ impl Cluster {
 
     /// The index of the last entry that is really durable, whatever the host reported to the node.
     #[must_use]
-    pub fn durable(&self, name: &str) -> u64 {
+    pub fn durable_index(&self, name: &str) -> u64 {
         self.machines.get(name).map_or(0, |machine| machine.durable.last())
     }
 
@@ -208,7 +208,7 @@ impl Cluster {
     }
 
     /// Installs a build with this feature level, which is used from the next start on.
-    pub fn install(&mut self, name: &str, level: u32) {
+    pub fn set_level(&mut self, name: &str, level: u32) {
         if let Some(machine) = self.machines.get_mut(name) {
             machine.level = level;
         }
@@ -263,14 +263,14 @@ impl Cluster {
     /// Removes the faults of a machine's disk.
     pub fn clear_disk_faults(&mut self, name: &str) {
         if let Some(machine) = self.machines.get(name) {
-            machine.disk.mend();
+            machine.disk.clear_faults();
         }
     }
 
     /// Flips one bit of a file in the directory of a machine.
-    pub fn flip(&mut self, name: &str, file: &str, at: u64, bit: u8) {
+    pub fn flip_bit(&mut self, name: &str, file: &str, at: u64, bit: u8) {
         if let Some(machine) = self.machines.get(name) {
-            machine.disk.flip(file, at, bit);
+            machine.disk.flip_bit(file, at, bit);
         }
     }
 
@@ -281,7 +281,7 @@ impl Cluster {
     }
 
     /// Sets the speed of a machine's clock, in thousandths of virtual time.
-    pub fn clock_rate(&mut self, name: &str, rate: u64) {
+    pub fn set_clock_rate(&mut self, name: &str, rate: u64) {
         let now = self.agenda.now;
         if let Some(machine) = self.machines.get_mut(name) {
             machine.clock.set(now, 0, rate);
@@ -289,7 +289,7 @@ impl Cluster {
     }
 
     /// Moves the clock of a machine forwards.
-    pub fn jump(&mut self, name: &str, by_ms: u64) {
+    pub fn advance_clock(&mut self, name: &str, by_ms: u64) {
         let now = self.agenda.now;
         if let Some(machine) = self.machines.get_mut(name) {
             let rate = machine.clock.rate;
@@ -298,10 +298,10 @@ impl Cluster {
     }
 
     /// Moves the clock of a machine back. The host's timer still fires, so the node gets a tick.
-    pub fn step_back(&mut self, name: &str, by_ms: u64) {
+    pub fn rewind_clock(&mut self, name: &str, by_ms: u64) {
         let now = self.agenda.now;
         if let Some(machine) = self.machines.get_mut(name) {
-            machine.clock.step_back(now, by_ms);
+            machine.clock.rewind_clock(now, by_ms);
         }
         self.input(name, Input::Tick);
     }
@@ -343,7 +343,7 @@ impl Cluster {
             machine.sync_due = true;
             return;
         }
-        let Some(running) = machine.in_process(process_id) else { return };
+        let Some(running) = machine.process(process_id) else { return };
         let Ok(number) = running.journal.sync() else { return self.disk_failed(name) };
         if running.journal.waits() && !std::mem::replace(&mut running.looks, true) {
             self.agenda.after(
@@ -360,7 +360,7 @@ impl Cluster {
 
     pub(crate) fn check_free_space(&mut self, name: &str, process_id: u64) {
         let Some(machine) = self.machines.get_mut(name) else { return };
-        if let Some(running) = machine.in_process(process_id) {
+        if let Some(running) = machine.process(process_id) {
             running.looks = false;
             self.synced(name, process_id);
         }
@@ -383,7 +383,7 @@ impl Cluster {
             return self.agenda.after(FULL_DISK_RETRY_MS, again);
         }
         let wait = machine.step_ms;
-        let Some(running) = machine.in_process(process_id) else { return };
+        let Some(running) = machine.process(process_id) else { return };
         match running.store_worker.step() {
             Ok(Progress::Done(done)) => drop(self.input(name, Input::Done(done))),
             Ok(Progress::More | Progress::Waiting) => self.agenda.after(wait, again),
@@ -406,10 +406,7 @@ impl Cluster {
     }
 
     pub(crate) fn ended(&mut self, name: &str, process_id: u64) {
-        if self
-            .machines
-            .get_mut(name)
-            .is_some_and(|machine| machine.in_process(process_id).is_some())
+        if self.machines.get_mut(name).is_some_and(|machine| machine.process(process_id).is_some())
         {
             self.stop(name);
         }
@@ -445,7 +442,7 @@ impl Cluster {
         match output {
             Output::Send { link, frame } => {
                 if Wires::is_wire(link) {
-                    self.wire_sends(name, link.into(), frame);
+                    self.send_on_wire(name, link.into(), frame);
                 } else if let Some(conn) = running.conn.filter(|conn| *conn as u32 == link) {
                     let event = Event::ToHub { conn, bytes: frame };
                     self.agenda.after(self.settings.latency_ms, event);

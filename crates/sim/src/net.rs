@@ -241,7 +241,7 @@ impl Cluster {
 
     /// Runs the cluster until a member sends raft messages or writes to a machine, and takes that
     /// frame off the network.
-    pub fn catch(&mut self, from: &str, to: &str, until: u64) -> Option<Vec<u8>> {
+    pub fn intercept(&mut self, from: &str, to: &str, until: u64) -> Option<Vec<u8>> {
         let kinds = node::testing::kinds().chain(["forward"]).map(str::to_string).collect();
         let filter = Filter { from: Some(from.into()), to: Some(to.into()), kinds };
         let (net, caught) = (std::mem::take(&mut self.net.held), filter.clone());

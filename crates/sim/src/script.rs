@@ -252,7 +252,8 @@ impl Runner {
             "alter" => {
                 let (from, to) = ends(&mut args)?;
                 let until = self.cluster.now() + PATIENCE_MS;
-                let mut bytes = self.cluster.catch(&from, &to, until).ok_or("no frame was sent")?;
+                let mut bytes =
+                    self.cluster.intercept(&from, &to, until).ok_or("no frame was sent")?;
                 let last = bytes.len() - 1;
                 bytes[last] ^= 1;
                 self.cluster.deliver(&to, bytes);
@@ -265,18 +266,18 @@ impl Runner {
                 let at = args.take_key("at").ok_or("missing at=")?.to_string();
                 let (from, to) = ends(&mut args)?;
                 let until = self.cluster.now() + PATIENCE_MS;
-                let bytes = self.cluster.catch(&from, &to, until).ok_or("no frame was sent")?;
+                let bytes = self.cluster.intercept(&from, &to, until).ok_or("no frame was sent")?;
                 self.cluster.deliver(&at, bytes);
             }
             "kill-hub" => self.cluster.kill_hub(),
             "start-hub" => self.cluster.start_hub(),
             "console" => {
                 let cluster = args.take_key("cluster").unwrap_or(NAME).to_string();
-                self.cluster.console(&word(&mut args)?, &cluster);
+                self.cluster.open_console(&word(&mut args)?, &cluster);
             }
             "strangers" => {
                 for _ in 0..word(&mut args)?.parse()? {
-                    self.cluster.stranger(NAME);
+                    self.cluster.send_forbidden_frame(NAME);
                 }
             }
             "state" => return Ok(self.state()),
@@ -318,18 +319,18 @@ impl Runner {
                 };
                 self.cluster.set_changes(&at, changes);
             }
-            "install" => self.cluster.install(&at, word(&mut args)?.parse()?),
+            "install" => self.cluster.set_level(&at, word(&mut args)?.parse()?),
             "wipe" => self.cluster.wipe(&at),
             "fill" => self.cluster.fill_disk(&at, word(&mut args)?.parse()?),
             "slow" => self.cluster.slow_turns(&at, word(&mut args)?.parse()?),
-            "step-back" => self.cluster.step_back(&at, word(&mut args)?.parse()?),
+            "step-back" => self.cluster.rewind_clock(&at, word(&mut args)?.parse()?),
             "slow-jobs" => self.cluster.slow_jobs(&at, word(&mut args)?.parse()?),
             "mend" => self.cluster.clear_disk_faults(&at),
             "puts" => self.puts(&at, &mut args)?,
             "hold-sync" => self.cluster.hold_syncs(&at, true),
             "let-sync" => self.cluster.hold_syncs(&at, false),
-            "full" => self.cluster.link_full(&at, true),
-            "room" => self.cluster.link_full(&at, false),
+            "full" => self.cluster.set_link_full(&at, true),
+            "room" => self.cluster.set_link_full(&at, false),
             "unlink" => self.cluster.unlink(&at),
             "cut" => self.cluster.cut_wires(&at),
             "link" => self.cluster.link(&at),
@@ -454,7 +455,7 @@ impl Runner {
         let patience = number(args, "ms")?.unwrap_or(PATIENCE_MS);
         let until = self.cluster.now() + patience;
         let came = match what.as_str() {
-            "led" => self.cluster.run_to(until, Cluster::is_led),
+            "led" => self.cluster.run_to(until, Cluster::has_leader),
             "formed" => self.cluster.run_to(until, Cluster::is_formed),
             "answered" => {
                 self.count_answers();

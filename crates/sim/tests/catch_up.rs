@@ -60,7 +60,7 @@ fn a_follower_far_behind_catches_up() {
         cluster.add(name, name, "default", "token", &names);
         cluster.start(name).unwrap();
     }
-    assert!(cluster.run_to(10_000, Cluster::is_led));
+    assert!(cluster.run_to(10_000, Cluster::has_leader));
     cluster.crash("3", Crash::Keep);
     let mut puts = 0;
     // Four of these keys fill a snapshot piece.

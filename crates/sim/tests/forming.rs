@@ -49,7 +49,7 @@ fn two_majorities_never_form_two_clusters() {
             cluster.start(name).expect("start the node");
         }
         let until = cluster.now() + 20_000;
-        assert!(cluster.run_to(until, |it| it.is_formed() && it.is_led()), "seed {seed}");
+        assert!(cluster.run_to(until, |it| it.is_formed() && it.has_leader()), "seed {seed}");
         let clusters: BTreeSet<_> = members.iter().map(|name| of(&cluster, name)).collect();
         assert_eq!(clusters.len(), 1, "seed {seed}: {clusters:?}");
     }

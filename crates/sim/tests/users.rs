@@ -16,7 +16,7 @@ fn no_directory_holds_a_password() {
         cluster.add(name, name, "default", "token", &names);
         cluster.start(name).unwrap();
     }
-    assert!(cluster.run_to(10_000, Cluster::is_led));
+    assert!(cluster.run_to(10_000, Cluster::has_leader));
     let (name, password) = (ROOT.to_owned(), PASSWORD.to_owned());
     let requests: [Request; 4] = [
         AuthUserAddRequest { name: name.clone(), password: password.clone(), ..<_>::default() }

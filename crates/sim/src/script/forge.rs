@@ -53,7 +53,7 @@ impl Runner {
         counter: Option<u64>,
     ) -> Result<()> {
         let until = self.cluster.now() + PATIENCE_MS;
-        let bytes = self.cluster.catch(from, to, until).ok_or("no frame was sent")?;
+        let bytes = self.cluster.intercept(from, to, until).ok_or("no frame was sent")?;
         match Frame::decode(&bytes) {
             Ok(
                 Frame::Peer { route: mut route @ Route::Members { .. }, .. }

@@ -328,20 +328,20 @@ impl Simulation {
             Action::Link => self.cluster.link(machine),
             Action::FillLink => {
                 self.happened("full link", machine);
-                self.cluster.link_full(machine, true);
+                self.cluster.set_link_full(machine, true);
             }
-            _ => self.cluster.link_full(machine, false),
+            _ => self.cluster.set_link_full(machine, false),
         }
     }
 
     fn hub_action(&mut self, action: Action) {
         match action {
-            Action::KillHub if self.cluster.hub_runs() => {
+            Action::KillHub if self.cluster.is_hub_running() => {
                 self.happened("relay killed", "hub");
                 self.cluster.kill_hub();
                 self.drop_console();
             }
-            Action::StartHub if !self.cluster.hub_runs() => self.cluster.start_hub(),
+            Action::StartHub if !self.cluster.is_hub_running() => self.cluster.start_hub(),
             _ => {}
         }
     }
@@ -356,12 +356,12 @@ impl Simulation {
             Action::ClockRate => {
                 self.happened("clock skew", machine);
                 let rate = self.random.between(500, 2000);
-                self.cluster.clock_rate(machine, rate);
+                self.cluster.set_clock_rate(machine, rate);
             }
             _ => {
                 self.happened("clock jump", machine);
                 let by = self.random.between(10, 5000);
-                self.cluster.jump(machine, by);
+                self.cluster.advance_clock(machine, by);
                 // Sometimes the disk is slow as well, so that a leader that steps down and is
                 // elected again takes long to sync.
                 if self.random.in_1000(333) {
@@ -422,12 +422,12 @@ impl Simulation {
         self.happened("bit flip", machine);
         self.cluster.crash(machine, Crash::Lose);
         self.cluster.clear_disk_faults(machine);
-        self.cluster.flip(machine, &file, at, bit);
+        self.cluster.flip_bit(machine, &file, at, bit);
         if self.cluster.start(machine).is_ok() {
             let text = format!("{machine} starts with bit {bit} of byte {at} of {used} flipped");
             return Err(Violation { property: "recovery", text });
         }
-        self.cluster.flip(machine, &file, at, bit);
+        self.cluster.flip_bit(machine, &file, at, bit);
         self.start(machine)
     }
 

@@ -41,7 +41,7 @@ impl Simulation {
         identity::check_impostor(&machine, what, self.cluster.report(&machine))?;
         self.others_serve(&machine)?;
         self.restore()?;
-        self.wait_for(LED_MS, "common leader", Cluster::is_led)?;
+        self.wait_for(LED_MS, "common leader", Cluster::has_leader)?;
         self.serves(&machine)?;
         self.settle()
     }
@@ -51,7 +51,7 @@ impl Simulation {
     fn restart(&mut self, machine: &str) -> Result<(), Failure> {
         self.cluster.crash(machine, Crash::Keep);
         self.start(machine)?;
-        self.wait_for(LED_MS, "common leader", Cluster::is_led)?;
+        self.wait_for(LED_MS, "common leader", Cluster::has_leader)?;
         self.run(self.patient(SEEN_MS))?;
         self.serves(machine)
     }

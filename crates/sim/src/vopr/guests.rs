@@ -46,7 +46,7 @@ impl Simulation {
             self.cluster.set_changes(guest, Changes { is_permanent: false, ..changes });
             self.start(guest)?;
         }
-        self.wait_for(LED_MS, "leader with guests", Cluster::is_led)?;
+        self.wait_for(LED_MS, "leader with guests", Cluster::has_leader)?;
         self.run(self.patient(VOTES_MS))?;
         for guest in GUESTS {
             self.cluster.crash(guest, Crash::Lose);
@@ -56,12 +56,12 @@ impl Simulation {
         for machine in &gone {
             self.cluster.crash(machine, Crash::Lose);
         }
-        self.wait_for(LED_MS, "leader without guests", Cluster::is_led)?;
+        self.wait_for(LED_MS, "leader without guests", Cluster::has_leader)?;
         self.serves(&first)?;
         for machine in &gone {
             self.start(machine)?;
         }
-        self.wait_for(LED_MS, "common leader", Cluster::is_led)?;
+        self.wait_for(LED_MS, "common leader", Cluster::has_leader)?;
         for machine in self.members.clone() {
             self.serves(&machine)?;
         }

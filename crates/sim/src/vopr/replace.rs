@@ -70,7 +70,7 @@ impl Simulation {
         self.start(NEW)?;
         self.maybe_restart_member()?;
         // An invited member waits until the others have been connected for a while.
-        self.wait_for(LED_MS + HEALTHY_MS, "leader with the new member", Cluster::is_led)?;
+        self.wait_for(LED_MS + HEALTHY_MS, "leader with the new member", Cluster::has_leader)?;
         // The new member can serve once it has the log.
         let read = self.range(false);
         self.retry_until_done(NEW, &read, &Error::Compacted)?;

@@ -156,7 +156,7 @@ impl Simulation {
             for machine in self.members.clone() {
                 self.start(&machine)?;
             }
-            self.wait_for(FORMED_MS, "first leader", Cluster::is_led)?;
+            self.wait_for(FORMED_MS, "first leader", Cluster::has_leader)?;
         }
         self.run_with_faults()?;
         self.recover()?;
@@ -204,12 +204,12 @@ impl Simulation {
         self.cluster.net.faults = Faults::default();
         self.cluster.net.clear();
         (self.flapping, self.crash_trigger) = (None, None);
-        if !self.cluster.hub_runs() {
+        if !self.cluster.is_hub_running() {
             self.cluster.start_hub();
         }
         for machine in self.members.clone() {
             self.cluster.net.throttle(&machine, None);
-            self.cluster.clock_rate(&machine, 1000);
+            self.cluster.set_clock_rate(&machine, 1000);
             self.cluster.clear_disk_faults(&machine);
             self.cluster.slow_disk(&machine, None);
             self.cluster.slow_jobs(&machine, self.plan.step_ms);
@@ -217,7 +217,7 @@ impl Simulation {
             self.cluster.thaw(&machine);
             self.cluster.hold_syncs(&machine, false);
             self.cluster.link(&machine);
-            self.cluster.link_full(&machine, false);
+            self.cluster.set_link_full(&machine, false);
         }
         self.restore()?;
         // Members that were leaving have left after this time.
@@ -225,7 +225,7 @@ impl Simulation {
         for machine in self.members.clone() {
             self.start(&machine)?;
         }
-        self.wait_for(LED_MS, "common leader", Cluster::is_led)?;
+        self.wait_for(LED_MS, "common leader", Cluster::has_leader)?;
         self.clear_alarms()?;
         for machine in self.members.clone() {
             self.serves(&machine)?;
@@ -449,7 +449,7 @@ impl Simulation {
     /// Whether members answer clients that are connected to the hub.
     fn is_served_by_hub(&self) -> bool {
         let has_members = self.plan.links != Links::Direct && !self.plan.private;
-        has_members && self.cluster.hub_runs()
+        has_members && self.cluster.is_hub_running()
     }
 
     /// Opens a console if there is none and the hub runs.
@@ -458,15 +458,15 @@ impl Simulation {
         if self.console.is_none() && self.is_served_by_hub() {
             self.consoles += 1;
             let name = format!("c{}", self.consoles);
-            self.cluster.console(&name, NAME);
+            self.cluster.open_console(&name, NAME);
             self.console = Some(name);
         }
     }
 
     /// Lets an unknown console send a forbidden frame to the hub. This must not affect members.
     fn inject_invalid_frame(&mut self) {
-        if self.cluster.hub_runs() && self.plan.links != Links::Direct {
-            self.cluster.stranger(NAME);
+        if self.cluster.is_hub_running() && self.plan.links != Links::Direct {
+            self.cluster.send_forbidden_frame(NAME);
             self.stats.count("strange console", 1);
         }
     }

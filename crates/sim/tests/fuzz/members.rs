@@ -166,7 +166,7 @@ impl<'a> Forger<'a> {
         for name in &names {
             cluster.start(name).expect("start the node");
         }
-        assert!(cluster.run_to(PATIENCE_MS, Cluster::is_led), "no leader");
+        assert!(cluster.run_to(PATIENCE_MS, Cluster::has_leader), "no leader");
         let leads = |name: &&String| role_of(&cluster, name) == Some(Shown::Leader);
         let machine = match role {
             Role::Leader => names.iter().find(leads),
@@ -199,7 +199,9 @@ impl<'a> Forger<'a> {
     fn meet(&mut self, name: &str) {
         let until = self.cluster.now() + 400;
         let id = self.cluster.trace.id_of(name).expect("the trace has the peer's id");
-        let Some(bytes) = self.cluster.catch(name, &self.machine.clone(), until) else { return };
+        let Some(bytes) = self.cluster.intercept(name, &self.machine.clone(), until) else {
+            return;
+        };
         if let Ok(Frame::Peer { route: route @ Route::Members { .. }, .. }) = Frame::decode(&bytes)
         {
             self.peers.push(Peer { name: name.into(), route, id });
