@@ -84,7 +84,7 @@ impl World {
             // The directory is empty, so the member always starts.
             let _ = world.cluster.start(name);
         }
-        world.look();
+        world.check_step();
         world
     }
 
@@ -101,7 +101,7 @@ impl World {
         }
         let happened = self.cluster.step(until);
         match happened {
-            true => self.look(),
+            true => self.check_step(),
             false => self.cluster.run_until(until),
         }
         happened
@@ -151,7 +151,7 @@ impl World {
             Act::Break(rule) => self.cluster.set_host_fault(rule.map(Rule::fault)),
         }
         self.cluster.touched.extend(self.names.iter().cloned());
-        self.look();
+        self.check_step();
     }
 
     fn crash(&mut self, name: &str) {
@@ -237,10 +237,10 @@ impl World {
     }
 
     /// Checks and records all changes of the last step.
-    fn look(&mut self) {
+    fn check_step(&mut self) {
         let now = self.now();
         let touched = self.cluster.touched.clone();
-        let mut check = self.invariants.look(&mut self.cluster, &self.history, None);
+        let mut check = self.invariants.check_cluster(&mut self.cluster, &self.history, None);
         for flight in self.cluster.flights.as_mut().map(std::mem::take).unwrap_or_default() {
             self.sent(flight);
         }

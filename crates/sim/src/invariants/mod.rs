@@ -78,7 +78,7 @@ impl Invariants {
     /// Checks every node that has received an input since the last call, and returns the first
     /// violation. `impostor` is exempt from `identity`: it is a machine whose member was removed,
     /// or whose directory was wiped or rolled back.
-    pub fn look(
+    pub fn check_cluster(
         &mut self,
         cluster: &mut Cluster,
         history: &History,

@@ -139,7 +139,7 @@ impl Simulation {
                 for request in self.requests_to_free_space() {
                     self.request(&machine, request);
                     // The request may stop the member, so check its answer first.
-                    self.look()?;
+                    self.check_step()?;
                 }
             }
             Action::MakeRoom => {}

@@ -193,7 +193,7 @@ impl Simulation {
                 false => self.ask(),
             }
             // Answers that come at once are checked before the next request.
-            self.look()?;
+            self.check_step()?;
         }
         Ok(())
     }
@@ -327,7 +327,7 @@ impl Simulation {
         let ms = self.patient(SERVED_MS);
         let until = self.cluster.now() + ms;
         while self.history.is_open(id) && self.cluster.step(until) {
-            self.look()?;
+            self.check_step()?;
         }
         let error = self.history.error_of(id).map(ToString::to_string);
         let late = self.history.is_open(id).then(|| format!("no answer in {ms} ms"));
@@ -353,7 +353,7 @@ impl Simulation {
             if !self.cluster.step(until) {
                 return Err(Failure::Liveness(format!("no {what} within {ms} ms after {begun}")));
             }
-            self.look()?;
+            self.check_step()?;
         }
         Ok(())
     }
@@ -367,18 +367,18 @@ impl Simulation {
     pub(super) fn run(&mut self, ms: u64) -> Check {
         let until = self.cluster.now() + ms;
         while self.cluster.step(until) {
-            self.look()?;
+            self.check_step()?;
         }
         self.cluster.run_until(until);
         Ok(())
     }
 
     /// Checks everything that the last step has changed.
-    pub(super) fn look(&mut self) -> Check {
+    pub(super) fn check_step(&mut self) -> Check {
         self.stats.steps += 1;
         let impostor = self.impostor.as_ref().map(|impostor| &impostor.machine);
         let impostor = impostor.or(self.removed.as_ref()).map(String::as_str);
-        self.invariants.look(&mut self.cluster, &self.history, impostor)?;
+        self.invariants.check_cluster(&mut self.cluster, &self.history, impostor)?;
         self.leases.committed(&self.invariants.truth, self.cluster.now())?;
         for (client, message) in std::mem::take(&mut self.cluster.replies) {
             self.receive(&client, message)?;
