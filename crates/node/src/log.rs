@@ -131,7 +131,7 @@ impl RaftLog {
 
     /// The lowest anchor that leaves at most `max_entries` entries and `max_bytes` bytes in the
     /// log.
-    pub(crate) fn within(&self, max_entries: u64, max_bytes: usize) -> u64 {
+    pub(crate) fn lowest_anchor(&self, max_entries: u64, max_bytes: usize) -> u64 {
         let mut bytes = 0;
         let kept = self.entries.iter().rev().take_while(|entry| {
             bytes += entry.data.len();
@@ -283,7 +283,10 @@ mod tests {
         assert_eq!(indexes(2, 5, 1), Ok(vec![2]), "at least one");
         assert_eq!(indexes(2, 9, 300), Ok(vec![2, 3]));
         assert!(indexes(2, 11, 1).is_err());
-        assert_eq!((log.within(4, 10_000), log.within(100, 250), log.within(9, 99)), (5, 7, 9));
+        assert_eq!(
+            (log.lowest_anchor(4, 10_000), log.lowest_anchor(100, 250), log.lowest_anchor(9, 99)),
+            (5, 7, 9)
+        );
     }
 
     #[test]

@@ -273,7 +273,9 @@ impl Members {
                 }
                 Ok(id)
             }
-            Request::MemberRemove(remove) if self.revoke(remove.id) => Ok(RaftId(remove.id)),
+            Request::MemberRemove(remove) if self.revoke_invitation(remove.id) => {
+                Ok(RaftId(remove.id))
+            }
             Request::MemberRemove(remove) => {
                 let at = self.position_of(remove.id)?;
                 let member = self.list.remove(at);
@@ -368,7 +370,7 @@ impl Members {
         Ok(())
     }
 
-    fn revoke(&mut self, invitation: u64) -> bool {
+    fn revoke_invitation(&mut self, invitation: u64) -> bool {
         let before = self.invitations.len();
         self.invitations.retain(|open| open.id != invitation);
         self.invitations.len() < before

@@ -119,8 +119,8 @@ impl Users {
             Request::UserRevokeRole(revoke) => self.revoke_role(&revoke.name, &revoke.role),
             Request::RoleAdd(add) => self.add_role(&add.name),
             Request::RoleDelete(delete) => self.delete_role(&delete.role),
-            Request::RoleGrantPermission(grant) => self.grant(grant),
-            Request::RoleRevokePermission(revoke) => self.revoke(revoke),
+            Request::RoleGrantPermission(grant) => self.grant_permission(grant),
+            Request::RoleRevokePermission(revoke) => self.revoke_permission(revoke),
             _ => return self.answer(request),
         })
     }
@@ -270,7 +270,7 @@ impl Users {
         Ok(AuthRoleDeleteResponse::default().into())
     }
 
-    fn grant(&mut self, grant: &AuthRoleGrantPermissionRequest) -> Result<Response> {
+    fn grant_permission(&mut self, grant: &AuthRoleGrantPermissionRequest) -> Result<Response> {
         let perm = grant.perm.as_ref().ok_or(Error::PermissionNotGiven)?;
         if perm.key.is_empty() || KeyRange::new(&perm.key, &perm.range_end).is_empty() {
             return Err(Error::InvalidAuthMgmt);
@@ -285,7 +285,7 @@ impl Users {
         Ok(AuthRoleGrantPermissionResponse::default().into())
     }
 
-    fn revoke(&mut self, revoke: &AuthRoleRevokePermissionRequest) -> Result<Response> {
+    fn revoke_permission(&mut self, revoke: &AuthRoleRevokePermissionRequest) -> Result<Response> {
         let granted = &mut self.role_mut(&revoke.role)?.key_permission;
         let keys = (&revoke.key, &revoke.range_end);
         let at = granted.iter().position(|perm| (&perm.key, &perm.range_end) == keys);

@@ -79,8 +79,8 @@ impl State {
                     && store.leases().len() >= OLD_MAX_LEASES =>
             {
                 Work::Done(Err(Error::Invalid(format!(
-                    "kvorum: there are {OLD_MAX_LEASES} leases; for more, all members must run a newer \
-                     version"
+                    "kvorum: there are {OLD_MAX_LEASES} leases; for more, all members must run a \
+                     newer version"
                 ))))
             }
             request => Work::Done(apply(store, alarms, &request)),
@@ -178,7 +178,7 @@ impl Node {
                         // The first entry of a leader's term, or a new level.
                         self.raised(LevelChange::level_in(&entry.data))?;
                         budget.spend(0);
-                        self.passed(LogPosition::of(&entry));
+                        self.mark_applied(LogPosition::of(&entry));
                         continue;
                     };
                     if self.must_wait(&command.request) {
@@ -272,7 +272,7 @@ impl Node {
         budget.spend_keys(events.map_err(|error| error.to_string())?);
         self.clock.watches_wait |= !self.state.watchers.is_empty();
         let caller = self.caller_of(id);
-        self.passed(position);
+        self.mark_applied(position);
         let Some(caller) = caller else { return Ok(()) };
         match purges.filter(|revision| result.is_ok() && !self.is_purged(*revision)) {
             Some(revision) => {
@@ -286,7 +286,7 @@ impl Node {
         Ok(())
     }
 
-    fn passed(&mut self, position: LogPosition) {
+    fn mark_applied(&mut self, position: LogPosition) {
         self.state.applied = position.index;
         self.state.proposals.term_applied(position.term);
         if let Some(raft) = &mut self.raft {

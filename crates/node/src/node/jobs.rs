@@ -125,7 +125,7 @@ impl Node {
     pub(super) fn done(&mut self, done: Done) {
         let Some(kind) = self.scheduler.in_progress.take() else { return };
         match (kind, done) {
-            (JobKind::Flush, Done::Base(base)) => self.flushed(base),
+            (JobKind::Flush, Done::Base(base)) => self.handle_flushed(base),
             (JobKind::Purge, Done::Base(base)) => {
                 self.scheduler.purges += 1;
                 self.use_base(base);
@@ -198,7 +198,7 @@ impl Node {
         Some(Job::Flush { generation: self.scheduler.own_generation(), layer })
     }
 
-    fn flushed(&mut self, base: SharedBase) {
+    fn handle_flushed(&mut self, base: SharedBase) {
         self.scheduler.generation = self.scheduler.own_generation();
         let applied_state = match AppliedState::of(base.summary()) {
             Ok(applied_state) => applied_state,

@@ -62,7 +62,7 @@ impl Node {
         let Some((leader, term)) = self.reachable_leader() else { return };
         let calls = self.state.leader_requests.take_unsent(term, self.clock.now);
         if self.me().is_some_and(|(_, me)| me == leader) {
-            return calls.into_iter().for_each(|call| self.leader_request(leader, call));
+            return calls.into_iter().for_each(|call| self.queue_member_request(leader, call));
         }
         let calls: Vec<Vec<u8>> = calls.iter().map(Message::encode_to_vec).collect();
         for calls in by_size(&calls) {
@@ -85,14 +85,14 @@ impl Node {
     pub(super) fn leader_requests(&mut self, from: RaftId, calls: &[&[u8]]) {
         for call in calls {
             if let Ok(call) = Call::decode(*call) {
-                self.leader_request(from, call);
+                self.queue_member_request(from, call);
             }
         }
     }
 
     /// Queues a member's request as a linearizable read. If that is not possible now, the request
     /// is dropped, and the member retries it.
-    fn leader_request(&mut self, from: RaftId, Call { id, request, .. }: Call) {
+    fn queue_member_request(&mut self, from: RaftId, Call { id, request, .. }: Call) {
         let leads = self.raft.as_ref().is_some_and(RaftNode::is_leader);
         if !leads || !is_leader_request(&request) {
             return;

@@ -22,7 +22,7 @@ impl Node {
         for action in self.outbox.persisted(number) {
             match action {
                 OnDurable::Start => self.start(),
-                OnDurable::Formed => self.formed(),
+                OnDurable::Formed => self.start_raft(),
                 OnDurable::BootRecorded(name, boot) => self.accept(&name, boot),
             }
         }
@@ -34,7 +34,7 @@ impl Node {
     pub(super) fn start(&mut self) {
         self.phase = Phase::Forming;
         if self.identity.formation().is_some() {
-            return self.formed();
+            return self.start_raft();
         }
         match self.greeting().decide() {
             // Only a cluster with a single initial member forms here. It registers at relays once
@@ -45,7 +45,7 @@ impl Node {
     }
 
     /// Starts raft, once the list of initial members is durable.
-    fn formed(&mut self) {
+    fn start_raft(&mut self) {
         if self.is_refused() {
             return;
         }

@@ -32,7 +32,7 @@ impl Node {
         let lost = self.peers.link_down(link);
         if direct {
             // No relay will report that these members are gone.
-            lost.into_iter().for_each(|id| self.lost(id));
+            lost.into_iter().for_each(|id| self.handle_peer_lost(id));
         }
         self.outbox.drop_link(link);
         for session in self.state.sessions.end_link(link) {
@@ -82,16 +82,16 @@ impl Node {
                 }
                 _ => {}
             },
-            Ok(frame) if self.peers.is_direct(link) => self.direct_frame(link, frame),
-            Ok(frame) => self.relay_frame(link, frame),
+            Ok(frame) if self.peers.is_direct(link) => self.handle_direct_frame(link, frame),
+            Ok(frame) => self.handle_relay_frame(link, frame),
             Err(error) => self.close(link, error.close_code(), error.to_string()),
         }
     }
 
-    fn direct_frame(&mut self, link: LinkId, frame: Frame<'_>) {
+    fn handle_direct_frame(&mut self, link: LinkId, frame: Frame<'_>) {
         match frame {
             Frame::Present(identity) => self.identify_peer(link, identity),
-            Frame::Peer { route, body } => self.peer_frame(link, &route, body),
+            Frame::Peer { route, body } => self.handle_peer_frame(link, &route, body),
             // The peer closes this link. The host shows the reason to its user.
             Frame::Refused { .. } | Frame::Unknown => {}
             _ => {
@@ -106,7 +106,7 @@ impl Node {
     fn identify_peer(&mut self, link: LinkId, identity: MemberIdentity) {
         let mut greeting = self.greeting();
         if greeting.was_removed(&identity) {
-            return self.present(link, identity);
+            return self.handle_present(link, identity);
         }
         if !greeting.may_greet(&identity) {
             let reason = greeting.refusal_reason(&identity.name);
@@ -116,7 +116,7 @@ impl Node {
             let reason = "a newer connection of the same member has replaced this one".to_owned();
             self.close(older, CloseCode::Replaced, reason);
         }
-        self.present(link, identity);
+        self.handle_present(link, identity);
     }
 
     /// Closes a link to a peer. A link to a relay stays open, because other members use it as well.
@@ -126,26 +126,26 @@ impl Node {
         }
     }
 
-    fn relay_frame(&mut self, link: LinkId, frame: Frame<'_>) {
+    fn handle_relay_frame(&mut self, link: LinkId, frame: Frame<'_>) {
         match frame {
             Frame::Attached(_) => {
                 self.peers.attached(link);
                 self.reporter.again();
             }
-            Frame::Present(identity) => self.present(link, identity),
-            Frame::Gone(identity) => self.gone(link, &identity),
+            Frame::Present(identity) => self.handle_present(link, identity),
+            Frame::Gone(identity) => self.handle_gone(link, &identity),
             // A private cluster ignores plain frames: the relay could have forged them.
             Frame::Peer { .. } if self.peers.encrypts(link) => {}
-            Frame::Peer { route, body } => self.peer_frame(link, &route, body),
+            Frame::Peer { route, body } => self.handle_peer_frame(link, &route, body),
             Frame::Sealed { route, body } => match self.peers.open(&route, body) {
-                Some(body) => self.peer_frame(link, &route, &body),
-                None => self.cannot_read(&route),
+                Some(body) => self.handle_peer_frame(link, &route, &body),
+                None => self.handle_undecryptable(&route),
             },
             Frame::Client { session, .. } if self.peers.encrypts(link) => {
                 self.outbox.push(lost(Origin::Link(link), session, private_cluster_error()));
             }
             Frame::Client { session, body } => self.client(Origin::Link(link), session, body),
-            Frame::Refused { code, reason } => self.refused_by_relay(code, reason),
+            Frame::Refused { code, reason } => self.handle_relay_refusal(code, reason),
             Frame::Register(_)
             | Frame::Report(_)
             | Frame::Server { .. }
@@ -157,7 +157,7 @@ impl Node {
     }
 
     /// Handles a peer that has become reachable by this link.
-    fn present(&mut self, link: LinkId, identity: MemberIdentity) {
+    fn handle_present(&mut self, link: LinkId, identity: MemberIdentity) {
         let is_new = self.me().is_none() && identity.formed.is_none();
         if is_new && self.is_refused() && self.peers.is_direct(link) {
             // A member of an earlier cluster refused this member, but a new unformed peer now has
@@ -170,15 +170,15 @@ impl Node {
     }
 
     /// Handles a relay's report that a peer has disconnected.
-    fn gone(&mut self, link: LinkId, identity: &MemberIdentity) {
+    fn handle_gone(&mut self, link: LinkId, identity: &MemberIdentity) {
         if let Some(id) = self.peers.part(link, identity) {
-            self.lost(id);
+            self.handle_peer_lost(id);
         }
     }
 
     /// Handles the loss of the last link to a member. If it led, schedules a campaign without
     /// waiting for the election timeout.
-    fn lost(&mut self, id: RaftId) {
+    fn handle_peer_lost(&mut self, id: RaftId) {
         let Some(raft) = self.raft.as_mut().filter(|raft| raft.leader() == id.0) else { return };
         raft.forget_leader();
         let pause = self.config.timing.pause(&mut self.rng, 10, 150);
@@ -187,17 +187,17 @@ impl Node {
 
     /// Handles a frame that cannot be decrypted. A member that joins a private cluster without its
     /// key is refused.
-    fn cannot_read(&mut self, route: &Route) {
+    fn handle_undecryptable(&mut self, route: &Route) {
         let Route::Names { from, .. } = route else { return };
         let may_refuse = self.peers.may_refuse(from, None) && self.peers.lacks_key();
         if self.me().is_none() && !self.is_refused() && may_refuse {
             let reason = "this cluster is private, and its key is not known here: come by the link \
                           of an invitation";
-            self.refused(reason.into());
+            self.enter_refused(reason.into());
         }
     }
 
-    fn peer_frame(&mut self, link: LinkId, route: &Route, body: &[u8]) {
+    fn handle_peer_frame(&mut self, link: LinkId, route: &Route, body: &[u8]) {
         if self.is_refused() {
             return;
         }
@@ -209,18 +209,18 @@ impl Node {
             }
         };
         match (route, body) {
-            (Route::Names { from, .. }, body) => self.named(link, from, body),
+            (Route::Names { from, .. }, body) => self.handle_named_frame(link, from, body),
             (Route::Members { cluster, from, from_boot, to, to_boot, counter }, body) => {
                 let me = self.me() == Some((*cluster, *to)) && self.identity.boot() == *to_boot;
                 if me && self.peers.receive(link, (*from, *from_boot), *counter) {
-                    self.member_frame(link, *from, body);
+                    self.handle_member_frame(link, *from, body);
                 }
             }
         }
     }
 
     /// Handles frames that are addressed by name: hellos, ballots, admissions and refusals.
-    fn named(&mut self, link: LinkId, from: &str, body: PeerBody<'_>) {
+    fn handle_named_frame(&mut self, link: LinkId, from: &str, body: PeerBody<'_>) {
         match body {
             PeerBody::Hello(hello) if hello.me.name == from => {
                 let actions = self.greeting().hello(link, &hello);
@@ -242,7 +242,7 @@ impl Node {
             {
                 match removed {
                     true => self.halt(reason),
-                    false => self.refused(reason),
+                    false => self.enter_refused(reason),
                 }
             }
             _ => {}
@@ -250,7 +250,7 @@ impl Node {
     }
 
     /// Handles frames between two members whose handshake is complete.
-    fn member_frame(&mut self, link: LinkId, from: RaftId, body: PeerBody<'_>) {
+    fn handle_member_frame(&mut self, link: LinkId, from: RaftId, body: PeerBody<'_>) {
         match body {
             PeerBody::Raft(messages) => {
                 for message in messages {
@@ -314,12 +314,16 @@ impl Node {
         }
     }
 
-    fn refused_by_relay(&mut self, code: CloseCode, reason: String) {
+    fn handle_relay_refusal(&mut self, code: CloseCode, reason: String) {
         match code {
-            CloseCode::Foreign | CloseCode::NameTaken | CloseCode::Rebound => self.refused(reason),
+            CloseCode::Foreign | CloseCode::NameTaken | CloseCode::Rebound => {
+                self.enter_refused(reason)
+            }
             // A member that has joined is not refused: the relay's server just has not applied its
             // admission yet.
-            CloseCode::Uninvited if self.identity.formation().is_none() => self.refused(reason),
+            CloseCode::Uninvited if self.identity.formation().is_none() => {
+                self.enter_refused(reason)
+            }
             // These codes concern the link or the page, not the member.
             CloseCode::Malformed
             | CloseCode::TooLarge
@@ -332,7 +336,7 @@ impl Node {
         }
     }
 
-    fn refused(&mut self, reason: String) {
+    fn enter_refused(&mut self, reason: String) {
         if let Some(raft) = self.raft.as_mut().filter(|raft| raft.is_leader()) {
             raft.step_down();
         }
@@ -387,7 +391,7 @@ impl Node {
                 Action::Form(list) => self.form(list),
                 Action::Claim(claim) => self.propose_claim(claim),
                 Action::RemoveGuest(guest) => self.remove_guest(guest),
-                Action::Refused(reason) => self.refused(reason),
+                Action::Refused(reason) => self.enter_refused(reason),
             }
         }
     }

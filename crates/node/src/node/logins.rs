@@ -59,13 +59,13 @@ impl Node {
             token if token.is_empty() && !credentials.user.is_empty() => {
                 (credentials.user.clone(), auth_revision)
             }
-            token => self.user_of(token).ok_or(Error::InvalidAuthToken)?,
+            token => self.user_of_token(token).ok_or(Error::InvalidAuthToken)?,
         };
         Ok(AuthInfo { user, revision, member: false })
     }
 
     /// The user of a token, and the auth revision for which the token is valid.
-    fn user_of(&mut self, token: &str) -> Option<(String, u64)> {
+    fn user_of_token(&mut self, token: &str) -> Option<(String, u64)> {
         let Logins { signed, token_ms, .. } = &self.config.logins;
         if let Some(signed) = signed {
             return signed.read(token);

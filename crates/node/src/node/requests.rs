@@ -66,7 +66,7 @@ impl Node {
         match message {
             ClientMessage::Request(Call { id, request, credentials }) => {
                 let caller = Caller { session: number, id };
-                if let Err(error) = self.request(caller, request, credentials) {
+                if let Err(error) = self.handle_request(caller, request, credentials) {
                     self.answer(caller, Err(error));
                 }
             }
@@ -76,7 +76,7 @@ impl Node {
                         if self.state.sessions.is_held(origin) {
                             self.state.watchers.hold(number, true);
                         }
-                        self.watch(number, request, credentials);
+                        self.handle_watch(number, request, credentials);
                     }
                     Err(error) => {
                         self.outbox.push(lost(origin, session, error));
@@ -137,7 +137,7 @@ impl Node {
 
     /// Handles a request. If authorization fails, the request is checked again once this member has
     /// caught up with the leader, because its users and roles may be stale.
-    fn request(
+    fn handle_request(
         &mut self,
         caller: Caller,
         request: Request,
@@ -205,7 +205,12 @@ impl Node {
 
     /// Handles a watch request. If authorization fails, it is checked again as in
     /// [`Self::handle_request`].
-    fn watch(&mut self, session: u64, request: WatchRequest, credentials: Option<Credentials>) {
+    fn handle_watch(
+        &mut self,
+        session: u64,
+        request: WatchRequest,
+        credentials: Option<Credentials>,
+    ) {
         let WatchRequest::Create(create) = request else {
             return self.request_watch(session, &request);
         };

@@ -47,7 +47,7 @@ impl Node {
             self.send_offer(peer);
         }
         let request = self.snapshots.ask_again(now, self.state.applied);
-        self.ask(request);
+        self.send_piece_request(request);
     }
 
     /// Handles a follower's request for pieces.
@@ -104,7 +104,7 @@ impl Node {
         }
         let (applied, now) = (self.state.applied, self.clock.now);
         let request = self.snapshots.offered(from, (id, message), applied, now);
-        self.ask(request);
+        self.send_piece_request(request);
         Ok(())
     }
 
@@ -113,17 +113,17 @@ impl Node {
         let generation = self.scheduler.next_generation();
         let job = self.snapshots.job(self.scheduler.next, generation)?;
         let request = self.snapshots.ask_on(self.clock.now);
-        self.ask(request);
+        self.send_piece_request(request);
         Some(job)
     }
 
     /// Requests the first pieces, once the generation for the snapshot exists.
     pub(super) fn snapshot_begun(&mut self) {
         let request = self.snapshots.begun(self.scheduler.next, self.clock.now);
-        self.ask(request);
+        self.send_piece_request(request);
     }
 
-    fn ask(&mut self, request: Option<PieceRequest>) {
+    fn send_piece_request(&mut self, request: Option<PieceRequest>) {
         let Some(PieceRequest { to, id, from: Revision { main, sub }, anew }) = request else {
             return;
         };
@@ -142,7 +142,7 @@ impl Node {
         let revision = |(main, sub)| Revision { main, sub };
         let piece = Piece { id, from: revision(from), next: next.map(revision), rows, summary };
         let request = self.snapshots.take_piece(sender, &piece, self.clock.now)?;
-        self.ask(request);
+        self.send_piece_request(request);
         Ok(())
     }
 
@@ -172,7 +172,7 @@ impl Node {
             }
         }
         let request = self.snapshots.resume(end, self.clock.now);
-        self.ask(request);
+        self.send_piece_request(request);
     }
 
     /// Replaces the store with the snapshot that raft has accepted. Returns the log record that

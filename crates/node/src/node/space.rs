@@ -35,7 +35,7 @@ impl Node {
         raft.admission().set_free_bytes(bytes);
         let leads = raft.is_leader();
         match low {
-            true if leads => self.hand_over(),
+            true if leads => self.transfer_to_healthy_disk(),
             // A follower's log also grows by the leader's entries, so its reserve may not last
             // until the next tick.
             true => self.raise_alarm(),
@@ -44,7 +44,7 @@ impl Node {
     }
 
     /// Transfers leadership to a member whose disk has space, at most once per election timeout.
-    fn hand_over(&mut self) {
+    fn transfer_to_healthy_disk(&mut self) {
         let (now, pause) = (self.clock.now, self.config.timing.election_ms);
         let Some(raft) = self.raft.as_mut().filter(|raft| raft.is_leader()) else { return };
         if self.space.transferred_at.is_some_and(|at| at + pause > now) {
@@ -102,10 +102,10 @@ impl Node {
     pub(super) fn tick_space(&mut self) {
         if self.space.log_low {
             self.send_free_space();
-            self.hand_over();
+            self.transfer_to_healthy_disk();
         }
         if self.is_disk_stuck() {
-            self.hand_over();
+            self.transfer_to_healthy_disk();
         }
         self.raise_alarm();
     }

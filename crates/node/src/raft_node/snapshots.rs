@@ -34,13 +34,14 @@ impl RaftNode {
         self.raw.mut_store().set_base(base, conf.clone());
         let log = self.raw.store();
         let wanted = match self.is_leader() {
-            true => self.min_matched().min(log.within(limits.keep_entries, usize::MAX)),
-            false => log.within(limits.keep_entries, usize::MAX),
+            true => self.min_matched().min(log.lowest_anchor(limits.keep_entries, usize::MAX)),
+            false => log.lowest_anchor(limits.keep_entries, usize::MAX),
         };
-        let min_index = log.within(16 * limits.keep_entries, limits.keep_bytes);
+        let min_index = log.lowest_anchor(16 * limits.keep_entries, limits.keep_bytes);
         // The log keeps at most twice as many bytes for a follower that has just received a
         // snapshot.
-        let pinned = pinned.map(|index| index.max(log.within(u64::MAX, 2 * limits.keep_bytes)));
+        let pinned =
+            pinned.map(|index| index.max(log.lowest_anchor(u64::MAX, 2 * limits.keep_bytes)));
         let index = wanted.max(min_index).min(base.index).min(pinned.unwrap_or(u64::MAX));
         // Each truncation costs a batch, so it is not done for every entry.
         let is_small = index < log.anchor().index + limits.keep_entries / 8 + 1;
