@@ -265,7 +265,7 @@ impl Node {
         if let (Some(lease), Ok(_)) = (revokes, &result)
             && self.state.members.lease_ended(lease)
         {
-            self.follow_members()?;
+            self.sync_membership()?;
         }
         self.state.leases.applied(self.clock.now, revokes, &result);
         let events = self.state.watchers.changed(&self.state.store);

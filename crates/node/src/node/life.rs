@@ -73,7 +73,7 @@ impl Node {
             }
             Err(error) => return self.halt(error.to_string()),
         }
-        if let Err(reason) = self.follow_members() {
+        if let Err(reason) = self.sync_membership() {
             return self.halt(reason);
         }
         self.phase = Phase::Running;

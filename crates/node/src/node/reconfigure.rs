@@ -72,7 +72,7 @@ impl Node {
         }
         let rules = self.rules();
         let member_id = self.state.members.apply(rules, id, request)?;
-        self.follow_members().map_err(Error::Damaged)?;
+        self.sync_membership().map_err(Error::Damaged)?;
         let MemberListResponse { header, members, .. } = self.member_list();
         Ok(match request {
             Request::MemberAdd(_) => {
@@ -114,7 +114,7 @@ impl Node {
                 self.act([action]);
             }
         }
-        self.follow_members()
+        self.sync_membership()
     }
 
     pub(super) fn apply_status_change(
@@ -122,11 +122,11 @@ impl Node {
         status_change: StatusChange,
     ) -> Result<(), String> {
         self.state.members.apply_status_change(status_change);
-        self.follow_members()
+        self.sync_membership()
     }
 
     /// Propagates the current members to raft, the table of peers and the host.
-    pub(super) fn follow_members(&mut self) -> Result<(), String> {
+    pub(super) fn sync_membership(&mut self) -> Result<(), String> {
         let Some((_, me)) = self.me() else { return Ok(()) };
         if let Some(raft) = &mut self.raft {
             raft.follow(&self.state.members.conf())?;

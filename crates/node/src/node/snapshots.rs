@@ -199,7 +199,7 @@ impl Node {
         (self.state.applied, self.state.flushed) = (position.index, position);
         // The snapshot holds the changes of these entries.
         self.state.committed = Committed::default();
-        self.follow_members()?;
+        self.sync_membership()?;
         self.scheduler.next = Next::Named { batch: self.outbox.batch() };
         self.scheduler.forget_store();
         self.space.set_store_full(false);
