@@ -228,7 +228,7 @@ impl Node {
                 Work::Done(self.change_members(id, &auth.unwrap_or_default(), request))
             }
             _ if claim.is_some() || status_change.is_some() => {
-                let claim_result = claim.map_or(Ok(()), |claim| self.claimed(claim));
+                let claim_result = claim.map_or(Ok(()), |claim| self.apply_claim(claim));
                 let status_result = status_change
                     .map_or(Ok(()), |status_change| self.apply_status_change(status_change));
                 let done = claim_result.and(status_result).map(|()| Response::Nothing);

@@ -98,7 +98,7 @@ impl Node {
     }
 
     /// Applies a claim, and notifies the admitted peer on all links to it.
-    pub(super) fn claimed(&mut self, claim: Claim) -> Result<(), String> {
+    pub(super) fn apply_claim(&mut self, claim: Claim) -> Result<(), String> {
         let Claim { id, name, incarnation, .. } = claim.clone();
         let rules = self.rules();
         if !self.state.members.claim(rules, claim) {
