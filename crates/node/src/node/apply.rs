@@ -176,7 +176,7 @@ impl Node {
                     let Some(entry) = self.state.committed.entries.pop_front() else { break };
                     let Some(command) = command_of(&entry)? else {
                         // The first entry of a leader's term, or a new level.
-                        self.raised(LevelChange::level_in(&entry.data))?;
+                        self.apply_level(LevelChange::level_in(&entry.data))?;
                         budget.spend(0);
                         self.mark_applied(LogPosition::of(&entry));
                         continue;

@@ -20,7 +20,7 @@ impl Node {
     }
 
     /// Raises the cluster's level to that of an entry or a snapshot, if it is higher.
-    pub(super) fn raised(&mut self, level: u32) -> Result<(), String> {
+    pub(super) fn apply_level(&mut self, level: u32) -> Result<(), String> {
         if level > self.state.level.agreed {
             let level = Level::new(level, self.config.level).map_err(|error| error.to_string())?;
             self.state.level = level;

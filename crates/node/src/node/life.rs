@@ -55,7 +55,7 @@ impl Node {
         {
             self.state.members = Members::formed(formation, &self.config.learners);
             let level = formation.level;
-            if let Err(reason) = self.raised(level) {
+            if let Err(reason) = self.apply_level(level) {
                 return self.halt(reason);
             }
         }

@@ -188,7 +188,7 @@ impl Node {
                 "raft has accepted a snapshot at {position:?}, but the received one is at {at:?}"
             ));
         }
-        self.raised(applied_state.level)?;
+        self.apply_level(applied_state.level)?;
         self.state.store = Store::on(base);
         self.state.members = self.members_in(applied_state.clone());
         self.state.flushed_conf = self.state.members.conf();
