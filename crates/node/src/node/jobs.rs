@@ -122,7 +122,7 @@ impl Node {
     }
 
     /// Handles the result of a job.
-    pub(super) fn done(&mut self, done: Done) {
+    pub(super) fn handle_job_done(&mut self, done: Done) {
         let Some(kind) = self.scheduler.in_progress.take() else { return };
         match (kind, done) {
             (JobKind::Flush, Done::Base(base)) => self.handle_flushed(base),

@@ -220,7 +220,7 @@ impl Node {
                 self.handle_client_message(Origin::Host, session, message);
             }
             Input::Persisted { number } => self.persisted(number),
-            Input::Done(done) => self.done(done),
+            Input::Done(done) => self.handle_job_done(done),
             Input::Hashed(hashing) => self.hashed(&hashing),
             Input::FreeSpace { bytes, low } => self.free_space(bytes, low),
             Input::Sidecar(message) => self.handle_sidecar(message),
