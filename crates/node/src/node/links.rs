@@ -69,7 +69,7 @@ impl Node {
 
     /// Handles a frame. An invalid frame is dropped. If it came from a peer, its link is closed; a
     /// link to a relay stays open, because others use it as well.
-    pub(super) fn frame(&mut self, link: LinkId, bytes: &[u8]) {
+    pub(super) fn handle_frame(&mut self, link: LinkId, bytes: &[u8]) {
         if !self.peers.has_link(link) {
             return;
         }

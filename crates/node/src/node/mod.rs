@@ -215,7 +215,7 @@ impl Node {
             Input::LinkDown { link } => self.link_down(link),
             Input::LinkFull { link } => self.hold_link(link, true),
             Input::LinkWritable { link } => self.hold_link(link, false),
-            Input::Frame { link, bytes } => self.frame(link, bytes),
+            Input::Frame { link, bytes } => self.handle_frame(link, bytes),
             Input::Client { session, message } => {
                 self.handle_client_message(Origin::Host, session, message);
             }
