@@ -144,7 +144,9 @@ impl Node {
             Frame::Client { session, .. } if self.peers.encrypts(link) => {
                 self.outbox.push(lost(Origin::Link(link), session, private_cluster_error()));
             }
-            Frame::Client { session, body } => self.client(Origin::Link(link), session, body),
+            Frame::Client { session, body } => {
+                self.handle_client_frame(Origin::Link(link), session, body)
+            }
             Frame::Refused { code, reason } => self.handle_relay_refusal(code, reason),
             Frame::Register(_)
             | Frame::Report(_)

@@ -28,7 +28,7 @@ const PURGE_DELAY_MS: u64 = 10_000;
 
 impl Node {
     /// Handles a message of a client behind a link. If it cannot be decoded, the session ends.
-    pub(super) fn client(&mut self, origin: Origin, session: u64, body: &[u8]) {
+    pub(super) fn handle_client_frame(&mut self, origin: Origin, session: u64, body: &[u8]) {
         match ClientMessage::decode(body) {
             Ok(mut message) => {
                 if let Some(credentials) = message.credentials_mut() {
