@@ -59,7 +59,7 @@ impl Node {
         }
         for (name, link) in self.peers.unformed() {
             let action = self.greeting().send(link, &name, &PeerBody::Proposal(proposal.clone()));
-            self.act([action]);
+            self.run_actions([action]);
         }
         self.count_vote(&self.config.name.clone(), self.identity.vote());
     }
@@ -76,7 +76,7 @@ impl Node {
         }
         let vote = PeerBody::Vote(self.identity.vote());
         let action = self.greeting().send(link, from, &vote);
-        self.act([action]);
+        self.run_actions([action]);
     }
 
     pub(super) fn count_vote(&mut self, from: &str, vote: Vote) {
@@ -98,7 +98,7 @@ impl Node {
                     if list.member(&name).is_some() {
                         let body = PeerBody::Formation(list.clone());
                         let action = self.greeting().send(link, &name, &body);
-                        self.act([action]);
+                        self.run_actions([action]);
                     }
                 }
             }

@@ -168,7 +168,7 @@ impl Node {
         }
         let is_refused = self.is_refused();
         let action = self.greeting().present(link, identity, is_refused);
-        self.act(action);
+        self.run_actions(action);
     }
 
     /// Handles a relay's report that a peer has disconnected.
@@ -226,14 +226,14 @@ impl Node {
         match body {
             PeerBody::Hello(hello) if hello.me.name == from => {
                 let actions = self.greeting().hello(link, &hello);
-                self.act(actions);
+                self.run_actions(actions);
                 self.bootstrap_if_due();
             }
             PeerBody::Proposal(proposal) => self.vote_on(link, from, &proposal),
             PeerBody::Vote(vote) => self.count_vote(from, vote),
             PeerBody::Formation(list) => {
                 let action = self.greeting().formation(&list);
-                self.act(action);
+                self.run_actions(action);
             }
             PeerBody::Admitted { member, formation } if self.me().is_none() => {
                 self.join(formation, RaftId(member));
@@ -372,11 +372,11 @@ impl Node {
     pub(super) fn greet_again(&mut self) {
         if matches!(self.phase, Phase::Forming | Phase::Running | Phase::Leaving { .. }) {
             let actions = self.greeting().retry();
-            self.act(actions);
+            self.run_actions(actions);
         }
     }
 
-    pub(super) fn act(&mut self, actions: impl IntoIterator<Item = Action>) {
+    pub(super) fn run_actions(&mut self, actions: impl IntoIterator<Item = Action>) {
         for action in actions {
             match action {
                 Action::Send(link, frame) => self.outbox.send_identity(link, frame),
@@ -427,14 +427,14 @@ impl Node {
             self.peers.unformed().into_iter().filter(|(name, _)| is_listed(name)).collect();
         for (name, link) in waiting {
             let action = self.greeting().send_list(link, &name);
-            self.act(action);
+            self.run_actions(action);
         }
     }
 
     pub(super) fn accept(&mut self, name: &str, boot: Boot) {
         if let Some(link) = self.peers.accept(name, boot) {
             let action = self.greeting().greet(name, (boot, link));
-            self.act(action);
+            self.run_actions(action);
         }
     }
 

@@ -111,7 +111,7 @@ impl Node {
         let links: Vec<_> = matching.map(|((_, link), _)| *link).collect();
         for link in links {
             if let Some(action) = self.greeting().send_admission(link, &name, id) {
-                self.act([action]);
+                self.run_actions([action]);
             }
         }
         self.sync_membership()
@@ -240,7 +240,7 @@ impl Node {
         for id in ids {
             for (link, identity) in self.peers.disconnect_removed(id) {
                 let action = self.greeting().part_with(link, &identity);
-                self.act([action]);
+                self.run_actions([action]);
             }
         }
         self.peers.remove_unknown_peers();
