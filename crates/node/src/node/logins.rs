@@ -75,7 +75,7 @@ impl Node {
     }
 
     /// Authenticates a request, and checks its user's permissions.
-    pub(super) fn admit(
+    pub(super) fn authorize(
         &mut self,
         session: u64,
         credentials: Option<&Credentials>,

@@ -161,7 +161,7 @@ impl Node {
         if is_for_host && self.state.sessions.origin(caller.session) != Some(Origin::Host) {
             return Err(Error::PermissionDenied);
         }
-        let authorized = self.admit(caller.session, credentials.as_ref(), &request);
+        let authorized = self.authorize(caller.session, credentials.as_ref(), &request);
         let local = authorized.is_ok() && check::is_local(&request);
         match authorized {
             Ok(auth) if !is_read(&request) => return self.serve(caller, request, auth),
@@ -356,7 +356,7 @@ impl Node {
                 .admit_watch(session, credentials, &create)
                 .map(|()| self.request_watch(session, &create.into())),
             ReadRequest::Call(request) => self
-                .admit(session, credentials, &request)
+                .authorize(session, credentials, &request)
                 .and_then(|auth| self.answer_call(caller, request, auth, budget)),
         };
         if let Err(error) = result {
