@@ -90,7 +90,7 @@ impl Node {
     }
 
     /// Refuses a watch whose keys its user may not read.
-    pub(super) fn admit_watch(
+    pub(super) fn authorize_watch(
         &mut self,
         session: u64,
         credentials: Option<&Credentials>,

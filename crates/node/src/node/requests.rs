@@ -217,7 +217,7 @@ impl Node {
         if let Err(error) = self.state.followed.check_read() {
             return self.answer(Caller::watch(session), Err(error));
         }
-        if self.admit_watch(session, credentials.as_ref(), &create).is_ok() {
+        if self.authorize_watch(session, credentials.as_ref(), &create).is_ok() {
             return self.request_watch(session, &create.into());
         }
         let (caller, bytes) = (Caller::watch(session), create.encoded_len());
@@ -353,7 +353,7 @@ impl Node {
         let (session, credentials) = (caller.session, credentials.as_ref());
         let result = match asked {
             ReadRequest::Watch(create) => self
-                .admit_watch(session, credentials, &create)
+                .authorize_watch(session, credentials, &create)
                 .map(|()| self.request_watch(session, &create.into())),
             ReadRequest::Call(request) => self
                 .authorize(session, credentials, &request)
