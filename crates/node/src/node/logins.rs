@@ -129,7 +129,7 @@ impl Node {
     }
 
     /// Proposes a request whose password is now hashed, unless the password of a login is wrong.
-    pub(super) fn hashed(&mut self, hashing: &Hashing) {
+    pub(super) fn handle_hashed(&mut self, hashing: &Hashing) {
         let Some((waiting, result)) = self.passwords.end(hashing) else { return };
         let PasswordRequest { caller, mut request, auth } = waiting;
         if let Request::Authenticate(login) = &mut request {
