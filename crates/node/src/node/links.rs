@@ -268,10 +268,10 @@ impl Node {
             }
             PeerBody::Forward { term, commands } => self.forwarded(from, term, &commands),
             PeerBody::NoSpace { term, nonce, sequence } => {
-                self.declined(from, (term, nonce, sequence), Error::NoSpace);
+                self.handle_declined(from, (term, nonce, sequence), Error::NoSpace);
             }
             PeerBody::Declined { term, nonce, sequence, error } => {
-                self.declined(from, (term, nonce, sequence), error);
+                self.handle_declined(from, (term, nonce, sequence), error);
             }
             PeerBody::LeaderRequests { calls } => self.leader_requests(from, &calls),
             PeerBody::Answered { answer } => match Answer::decode(answer) {

@@ -176,7 +176,7 @@ impl Node {
     /// Handles a write that the leader has declined, for lack of space or by the membership rules.
     /// The write is in no log, so it is safe to fail it: in this term it was sent to this leader
     /// only, and a copy from an earlier term is lost.
-    pub(super) fn declined(
+    pub(super) fn handle_declined(
         &mut self,
         from: RaftId,
         (term, nonce, sequence): (u64, u64, u64),
