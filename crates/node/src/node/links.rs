@@ -266,7 +266,7 @@ impl Node {
                 // log.
                 self.run_raft();
             }
-            PeerBody::Forward { term, commands } => self.forwarded(from, term, &commands),
+            PeerBody::Forward { term, commands } => self.handle_forwarded(from, term, &commands),
             PeerBody::NoSpace { term, nonce, sequence } => {
                 self.handle_declined(from, (term, nonce, sequence), Error::NoSpace);
             }

@@ -239,7 +239,7 @@ impl Node {
 
     /// Queues writes that a peer forwards to the leader of `term`. If this member does not lead in
     /// that term it drops them: the peer resends them when it applies an entry of a later term.
-    pub(super) fn forwarded(&mut self, from: RaftId, term: u64, commands: &[&[u8]]) {
+    pub(super) fn handle_forwarded(&mut self, from: RaftId, term: u64, commands: &[&[u8]]) {
         let Some(raft) = &mut self.raft else { return };
         if !raft.is_leader() || raft.term() != term {
             return;
