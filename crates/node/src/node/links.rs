@@ -279,7 +279,9 @@ impl Node {
                 Err(error) => self.close_if_invalid(link, from, Err(error.to_string())),
             },
             PeerBody::FreeSpace { bytes } => self.min_peer_free_bytes(from, bytes),
-            PeerBody::Ask { id, from: revision, anew } => self.asked(from, id, revision, anew),
+            PeerBody::Ask { id, from: revision, anew } => {
+                self.handle_piece_request(from, id, revision, anew)
+            }
             PeerBody::Offer { id, message } => {
                 let offered = self.offered(from, id, message);
                 self.close_if_invalid(link, from, offered);

@@ -51,7 +51,13 @@ impl Node {
     }
 
     /// Handles a follower's request for pieces.
-    pub(super) fn asked(&mut self, from: RaftId, id: u64, (main, sub): (i64, u32), anew: bool) {
+    pub(super) fn handle_piece_request(
+        &mut self,
+        from: RaftId,
+        id: u64,
+        (main, sub): (i64, u32),
+        anew: bool,
+    ) {
         let at = Revision { main, sub };
         if self.snapshots.asked(from, id, (at, anew), self.clock.now) {
             for _ in 0..PIECES_PER_REQUEST {
