@@ -283,7 +283,7 @@ impl Node {
                 self.handle_piece_request(from, id, revision, anew)
             }
             PeerBody::Offer { id, message } => {
-                let offered = self.offered(from, id, message);
+                let offered = self.handle_offer(from, id, message);
                 self.close_if_invalid(link, from, offered);
             }
             PeerBody::Piece { id, from: revision, next, rows, summary } => {

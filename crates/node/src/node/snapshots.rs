@@ -94,7 +94,12 @@ impl Node {
     }
 
     /// Handles the leader's offer of a snapshot.
-    pub(super) fn offered(&mut self, from: RaftId, id: u64, bytes: &[u8]) -> Result<(), String> {
+    pub(super) fn handle_offer(
+        &mut self,
+        from: RaftId,
+        id: u64,
+        bytes: &[u8],
+    ) -> Result<(), String> {
         let Some(raft) = &mut self.raft else { return Ok(()) };
         let (message, position) = raft.check_offer(from.0, bytes)?;
         if position.index <= raft.commit() || raft.term_of(position.index) == Some(position.term) {
