@@ -287,7 +287,7 @@ impl Node {
                 self.close_if_invalid(link, from, offered);
             }
             PeerBody::Piece { id, from: revision, next, rows, summary } => {
-                let taken = self.piece(from, id, revision, next, (rows, summary));
+                let taken = self.handle_piece(from, id, revision, next, (rows, summary));
                 self.close_if_invalid(link, from, taken);
             }
             PeerBody::Hello(_)

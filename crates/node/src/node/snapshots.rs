@@ -142,7 +142,7 @@ impl Node {
     }
 
     /// Handles a piece of the leader's snapshot.
-    pub(super) fn piece(
+    pub(super) fn handle_piece(
         &mut self,
         sender: RaftId,
         id: u64,
