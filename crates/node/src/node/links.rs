@@ -278,7 +278,7 @@ impl Node {
                 Ok(answer) => self.leader_answered(answer),
                 Err(error) => self.close_if_invalid(link, from, Err(error.to_string())),
             },
-            PeerBody::FreeSpace { bytes } => self.min_peer_free_bytes(from, bytes),
+            PeerBody::FreeSpace { bytes } => self.handle_peer_free_space(from, bytes),
             PeerBody::Ask { id, from: revision, anew } => {
                 self.handle_piece_request(from, id, revision, anew)
             }

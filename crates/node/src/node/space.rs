@@ -65,7 +65,7 @@ impl Node {
         }
     }
 
-    pub(super) fn min_peer_free_bytes(&mut self, peer: RaftId, bytes: u64) {
+    pub(super) fn handle_peer_free_space(&mut self, peer: RaftId, bytes: u64) {
         self.space.set_peer(peer, bytes, self.clock.now);
     }
 
