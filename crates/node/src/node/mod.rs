@@ -222,7 +222,7 @@ impl Node {
             Input::Persisted { number } => self.persisted(number),
             Input::Done(done) => self.handle_job_done(done),
             Input::Hashed(hashing) => self.handle_hashed(&hashing),
-            Input::FreeSpace { bytes, low } => self.free_space(bytes, low),
+            Input::FreeSpace { bytes, low } => self.handle_free_space(bytes, low),
             Input::Sidecar(message) => self.handle_sidecar(message),
             Input::Leave => self.leave(),
         }
