@@ -82,7 +82,7 @@ impl Node {
 
     /// Handles requests that a peer has forwarded for its clients, because it considers this member
     /// the leader.
-    pub(super) fn leader_requests(&mut self, from: RaftId, calls: &[&[u8]]) {
+    pub(super) fn handle_leader_requests(&mut self, from: RaftId, calls: &[&[u8]]) {
         for call in calls {
             if let Ok(call) = Call::decode(*call) {
                 self.queue_member_request(from, call);

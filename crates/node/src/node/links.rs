@@ -273,7 +273,7 @@ impl Node {
             PeerBody::Declined { term, nonce, sequence, error } => {
                 self.handle_declined(from, (term, nonce, sequence), error);
             }
-            PeerBody::LeaderRequests { calls } => self.leader_requests(from, &calls),
+            PeerBody::LeaderRequests { calls } => self.handle_leader_requests(from, &calls),
             PeerBody::Answered { answer } => match Answer::decode(answer) {
                 Ok(answer) => self.leader_answered(answer),
                 Err(error) => self.close_if_invalid(link, from, Err(error.to_string())),
