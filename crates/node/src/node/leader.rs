@@ -121,14 +121,14 @@ impl Node {
             return;
         }
         if self.me().is_some_and(|(_, me)| me == to) {
-            return self.leader_answered(Answer { id, result });
+            return self.handle_leader_answer(Answer { id, result });
         }
         let answer = Answer { id, result }.encode_to_vec();
         self.send_to(to, &PeerBody::Answered { answer: &answer });
     }
 
     /// Handles the leader's answer to a request of this member's client.
-    pub(super) fn leader_answered(&mut self, answer: Answer) {
+    pub(super) fn handle_leader_answer(&mut self, answer: Answer) {
         let revision = self.state.store.revision();
         if let Some((caller, result)) = self.state.leader_requests.answered(answer, revision) {
             self.answer(caller, result);

@@ -275,7 +275,7 @@ impl Node {
             }
             PeerBody::LeaderRequests { calls } => self.handle_leader_requests(from, &calls),
             PeerBody::Answered { answer } => match Answer::decode(answer) {
-                Ok(answer) => self.leader_answered(answer),
+                Ok(answer) => self.handle_leader_answer(answer),
                 Err(error) => self.close_if_invalid(link, from, Err(error.to_string())),
             },
             PeerBody::FreeSpace { bytes } => self.handle_peer_free_space(from, bytes),
