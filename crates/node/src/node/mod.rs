@@ -205,7 +205,7 @@ impl Node {
             return;
         }
         let now = self.clock.at(now);
-        self.pass_time(now);
+        self.advance_time(now);
         // A host may send these inputs while it carries out the outputs of a turn. They do not
         // begin a new turn.
         self.clock.rests &= matches!(input, Input::LinkFull { .. } | Input::FreeSpace { .. });

@@ -43,7 +43,7 @@ impl Node {
     }
 
     /// Advances the time: ticks raft, and checks all deadlines.
-    pub(super) fn pass_time(&mut self, now: u64) {
+    pub(super) fn advance_time(&mut self, now: u64) {
         let gap = now - self.clock.now;
         self.clock.now = now;
         if gap > self.config.timing.election_ms {
