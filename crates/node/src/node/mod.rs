@@ -234,7 +234,7 @@ impl Node {
     pub fn poll(&mut self) -> Option<Output> {
         if self.outbox.is_empty() && !self.is_over() && !std::mem::take(&mut self.clock.rests) {
             self.turn();
-            self.clock.rests = self.work_waits();
+            self.clock.rests = self.has_pending_work();
         }
         let next = self.state_for_sidecar().or_else(|| self.outbox.pop().map(sidecar::redirect));
         self.clock.rests &= next.is_some();

@@ -18,7 +18,7 @@ impl Node {
     }
 
     fn next_tick(&self) -> u64 {
-        if self.work_waits() {
+        if self.has_pending_work() {
             return self.clock.now;
         }
         let tick = self.clock.ticked + self.config.timing.heartbeat_ms;
@@ -28,7 +28,7 @@ impl Node {
     }
 
     /// Whether the next turn has work to do without any new input.
-    pub(super) fn work_waits(&self) -> bool {
+    pub(super) fn has_pending_work(&self) -> bool {
         let Self { clock, state, .. } = self;
         let pending = clock.watches_wait
             || clock.entries_wait
