@@ -275,7 +275,7 @@ impl Node {
             return self.answer_member(member, caller.id, result);
         }
         let message = match self.header_fields().fill_result(result) {
-            Err(error) if caller.is_watch() => ServerMessage::Watch(self.no_watch(&error)),
+            Err(error) if caller.is_watch() => ServerMessage::Watch(self.watch_rejection(&error)),
             result => ServerMessage::Response(Answer { id: caller.id, result }),
         };
         self.state.sessions.deliver(caller.session, message, &mut self.outbox);

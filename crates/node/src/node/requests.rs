@@ -237,7 +237,7 @@ impl Node {
     }
 
     /// The response for a watch that is refused, as etcd's clients expect it.
-    pub(super) fn no_watch(&self, error: &Error) -> WatchResponse {
+    pub(super) fn watch_rejection(&self, error: &Error) -> WatchResponse {
         let mut response = WatchResponse {
             watch_id: -1,
             created: true,
