@@ -226,7 +226,7 @@ impl Node {
     }
 
     /// Disconnects removed members. If this member was removed, it halts.
-    pub(super) fn part_from_removed(&mut self) {
+    pub(super) fn disconnect_removed(&mut self) {
         let Some((cluster, me)) = self.me() else { return };
         if self.state.members.is_removed(me) {
             // A guest that leaves has requested its own removal.

@@ -104,7 +104,7 @@ impl Node {
         self.peers.note_up(now);
         self.settle_votes();
         self.transfer_to_server();
-        self.part_from_removed();
+        self.disconnect_removed();
         self.notify_progress();
     }
 
