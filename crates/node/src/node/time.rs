@@ -102,7 +102,7 @@ impl Node {
         self.greet_again();
         self.bootstrap_if_due();
         self.peers.note_up(now);
-        self.settle_votes();
+        self.reconcile_voters();
         self.transfer_to_server();
         self.disconnect_removed();
         self.notify_progress();

@@ -23,7 +23,7 @@ impl Node {
     }
 
     /// Proposes the next promotion or demotion, if this member leads and one is due.
-    pub(super) fn settle_votes(&mut self) {
+    pub(super) fn reconcile_voters(&mut self) {
         let Some(raft) = self.raft.as_ref().filter(|raft| raft.is_leader()) else { return };
         if !raft.may_change_members() {
             return;
