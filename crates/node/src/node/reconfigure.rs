@@ -170,7 +170,7 @@ impl Node {
     }
 
     /// Whether this member has joined, but has not applied the entry that admits it.
-    pub(super) fn is_behind_its_admission(&self) -> bool {
+    pub(super) fn awaits_own_admission(&self) -> bool {
         self.me().is_some_and(|(_, me)| self.state.members.get(me).is_none())
     }
 

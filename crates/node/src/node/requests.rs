@@ -98,7 +98,7 @@ impl Node {
         let unavailable = |text: String| Err(Error::Unavailable(text));
         match &self.phase {
             // Until its admission is applied, this member lacks the current users and roles.
-            Phase::Running if self.is_behind_its_admission() => {
+            Phase::Running if self.awaits_own_admission() => {
                 unavailable("kvorum: this member has just joined, and is catching up".into())
             }
             Phase::Running => Ok(()),
