@@ -18,7 +18,7 @@ const TRANSFER_TIMEOUT_MS: u64 = 1000;
 const DRAIN_TIMEOUT_MS: u64 = 2000;
 
 impl Node {
-    pub(super) fn persisted(&mut self, number: u64) {
+    pub(super) fn handle_persisted(&mut self, number: u64) {
         for action in self.outbox.persisted(number) {
             match action {
                 OnDurable::Start => self.start(),

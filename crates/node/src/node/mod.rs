@@ -219,7 +219,7 @@ impl Node {
             Input::Client { session, message } => {
                 self.handle_client_message(Origin::Host, session, message);
             }
-            Input::Persisted { number } => self.persisted(number),
+            Input::Persisted { number } => self.handle_persisted(number),
             Input::Done(done) => self.handle_job_done(done),
             Input::Hashed(hashing) => self.handle_hashed(&hashing),
             Input::FreeSpace { bytes, low } => self.handle_free_space(bytes, low),
