@@ -278,7 +278,7 @@ impl Node {
             Some(revision) => {
                 let deadline = self.clock.now + self.config.timing.request_ms();
                 self.wait(caller, deadline, Error::Timeout, move |node| {
-                    node.is_purged(revision).then(|| Ok(node.compacted()))
+                    node.is_purged(revision).then(|| Ok(node.compaction_response()))
                 });
             }
             None => self.answer(caller, result),

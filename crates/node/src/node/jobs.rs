@@ -216,7 +216,7 @@ impl Node {
     }
 
     /// The response to a compaction.
-    pub(super) fn compacted(&self) -> Response {
+    pub(super) fn compaction_response(&self) -> Response {
         let revision = self.state.store.revision();
         let header = ResponseHeader { revision, ..ResponseHeader::default() };
         Response::Compact(CompactionResponse { header })
