@@ -135,7 +135,7 @@ impl Node {
         if let Request::Authenticate(login) = &mut request {
             login.simple_token = self.secret.letters();
         }
-        if let Err(error) = result.and_then(|()| self.write(caller, request, auth)) {
+        if let Err(error) = result.and_then(|()| self.submit_write(caller, request, auth)) {
             self.answer(caller, Err(error));
         }
     }

@@ -186,7 +186,7 @@ impl Node {
                 return self.ask_sidecar(caller, request);
             }
             _ if has_password(&request) => return self.hash_password(caller, request, auth),
-            _ if request.is_change() => return self.write(caller, request, auth),
+            _ if request.is_change() => return self.submit_write(caller, request, auth),
             _ => match self.state.users.lease_keys(&auth, &request, &self.state.store) {
                 Some(keys) => {
                     self.state.paged_reads.push_back((caller, PagedRead::Check(keys, request)));
@@ -269,7 +269,7 @@ impl Node {
     }
 
     /// Checks and completes a request that changes the state, and adds it to the proposals.
-    pub(super) fn write(
+    pub(super) fn submit_write(
         &mut self,
         caller: Caller,
         mut request: Request,

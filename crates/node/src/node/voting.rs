@@ -99,6 +99,6 @@ impl Node {
         let Some(session) = self.state.sessions.number(Origin::Member(me), 0) else { return };
         let auth = if self.state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
         let remove = MemberRemoveRequest { id: me.0 }.into();
-        let _ = self.write(Caller { session, id: u64::MAX }, remove, auth);
+        let _ = self.submit_write(Caller { session, id: u64::MAX }, remove, auth);
     }
 }
