@@ -371,7 +371,7 @@ impl Node {
         }
     }
 
-    pub(super) fn greet_again(&mut self) {
+    pub(super) fn retry_hellos(&mut self) {
         if matches!(self.phase, Phase::Forming | Phase::Running | Phase::Leaving { .. }) {
             let actions = self.greeting().retry();
             self.run_actions(actions);

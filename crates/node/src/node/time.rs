@@ -99,7 +99,7 @@ impl Node {
         self.tick_snapshots();
         self.tick_space();
         self.remember_acknowledged();
-        self.greet_again();
+        self.retry_hellos();
         self.bootstrap_if_due();
         self.peers.note_up(now);
         self.reconcile_voters();
