@@ -55,7 +55,7 @@ impl Node {
     }
 
     /// Sends the leader the requests that only it can answer.
-    pub(super) fn ask_leader(&mut self) {
+    pub(super) fn send_leader_requests(&mut self) {
         if !self.state.leader_requests.has_unsent() {
             return;
         }

@@ -299,7 +299,7 @@ impl Node {
         self.raise_level();
         self.remove_others();
         self.revoke_expired();
-        self.ask_leader();
+        self.send_leader_requests();
         self.begin_read();
         self.run_raft();
         // Answered writes no longer count against the limit of forwarded bytes.
