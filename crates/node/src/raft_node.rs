@@ -308,7 +308,7 @@ impl RaftNode {
 
     /// Transfers leadership to the reachable voter whose log is longest. Returns false if there is
     /// none.
-    pub(crate) fn hand_over(&mut self, reachable: &[u64]) -> bool {
+    pub(crate) fn transfer_leadership(&mut self, reachable: &[u64]) -> bool {
         let progress = self.raw.raft.prs();
         let best = reachable
             .iter()

@@ -44,7 +44,7 @@ impl Node {
         let mut servers = self.peers.servers_up();
         // A server without disk space would transfer leadership back.
         servers.retain(|peer| !self.space.peers.contains_key(&RaftId(*peer)));
-        if raft.hand_over(&servers) {
+        if raft.transfer_leadership(&servers) {
             self.clock.transferred_at = Some(now);
         }
     }

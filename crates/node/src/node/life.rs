@@ -89,7 +89,8 @@ impl Node {
         }
         match (&self.phase, &mut self.raft) {
             (Phase::Running, Some(raft)) => {
-                let is_transferring = raft.is_leader() && raft.hand_over(&self.peers.up());
+                let is_transferring =
+                    raft.is_leader() && raft.transfer_leadership(&self.peers.up());
                 let transfer_deadline =
                     if is_transferring { now + TRANSFER_TIMEOUT_MS } else { now };
                 let drain_deadline = now + DRAIN_TIMEOUT_MS;

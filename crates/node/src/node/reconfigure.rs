@@ -368,7 +368,7 @@ impl Node {
             _ => {
                 let up = self.peers.up();
                 if let Some(raft) = &mut self.raft {
-                    raft.hand_over(&up);
+                    raft.transfer_leadership(&up);
                 }
                 Ok(false)
             }

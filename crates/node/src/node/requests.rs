@@ -257,7 +257,7 @@ impl Node {
             return Err(Error::BadLeaderTransferee);
         }
         // A transfer to itself needs no message.
-        raft.hand_over(&[target]);
+        raft.transfer_leadership(&[target]);
         // raft aborts the transfer after one election timeout. A target that got the message in
         // time may need a second timeout to win.
         let deadline = self.clock.now + 2 * self.config.timing.election_ms;

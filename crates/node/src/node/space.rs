@@ -52,7 +52,7 @@ impl Node {
         }
         let mut candidates = self.peers.up();
         candidates.retain(|peer| !self.space.peers.contains_key(&RaftId(*peer)));
-        if raft.hand_over(&candidates) {
+        if raft.transfer_leadership(&candidates) {
             self.space.transferred_at = Some(now);
         }
     }

@@ -68,7 +68,7 @@ impl Node {
             }
             VoteChange::Demote(id) if self.me().is_some_and(|(_, me)| me == id) => {
                 let up = self.peers.up();
-                self.raft.as_mut().map(|raft| raft.hand_over(&up));
+                self.raft.as_mut().map(|raft| raft.transfer_leadership(&up));
             }
             VoteChange::Demote(id) => {
                 self.propose_status_change(StatusChange { id, votes: false, is_permanent: false });
