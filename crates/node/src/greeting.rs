@@ -99,7 +99,7 @@ impl Greeting<'_> {
         is_refused: bool,
     ) -> Option<Action> {
         if self.was_removed(&identity) {
-            return Some(self.part_with(link, &identity));
+            return Some(self.notify_removed(link, &identity));
         }
         if is_refused || !self.may_greet(&identity) {
             return None;
@@ -181,7 +181,7 @@ impl Greeting<'_> {
     /// Handles a peer's hello.
     pub(crate) fn hello(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
         if self.was_removed(&hello.me) {
-            return vec![self.part_with(link, &hello.me)];
+            return vec![self.notify_removed(link, &hello.me)];
         }
         if !self.may_greet(&hello.me) && !self.is_invited(hello) {
             return Vec::new();
@@ -539,7 +539,7 @@ impl Greeting<'_> {
     }
 
     /// Notifies a peer that it was removed from the cluster.
-    pub(crate) fn part_with(&self, link: LinkId, peer: &MemberIdentity) -> Action {
+    pub(crate) fn notify_removed(&self, link: LinkId, peer: &MemberIdentity) -> Action {
         let cluster = self.identity.formed().map_or(ClusterId(0), |(cluster, _)| cluster);
         self.reject(link, peer, removed(cluster), true)
     }

@@ -239,7 +239,7 @@ impl Node {
         let ids: Vec<RaftId> = peers.filter(|id| self.state.members.is_removed(*id)).collect();
         for id in ids {
             for (link, identity) in self.peers.disconnect_removed(id) {
-                let action = self.greeting().part_with(link, &identity);
+                let action = self.greeting().notify_removed(link, &identity);
                 self.run_actions([action]);
             }
         }
