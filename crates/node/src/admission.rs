@@ -119,7 +119,7 @@ impl Admission {
 
     /// Whether a follower may append `bytes` bytes. If not, it drops the leader's message, as if
     /// the network had lost it, and the leader sends it again.
-    pub(crate) fn takes_append(&self, bytes: usize, unsynced: usize) -> bool {
+    pub(crate) fn admits_append(&self, bytes: usize, unsynced: usize) -> bool {
         let needed = (unsynced + bytes + self.limits.kept_bytes(false)) as u64;
         !self.store_behind && needed <= self.free_bytes
     }

@@ -333,7 +333,7 @@ impl RaftNode {
             // sender retries it.
             return Ok(());
         }
-        if message.msg_type() == MessageType::MsgAppend && !self.takes_append(bytes.len()) {
+        if message.msg_type() == MessageType::MsgAppend && !self.admits_append(bytes.len()) {
             return Ok(());
         }
         if self.is_early_read(&message) {

@@ -27,8 +27,8 @@ impl RaftNode {
     }
 
     /// Whether this follower may append `bytes` bytes.
-    pub(super) fn takes_append(&self, bytes: usize) -> bool {
-        !self.unsynced.is_full() && self.admission.takes_append(bytes, self.unsynced.bytes())
+    pub(super) fn admits_append(&self, bytes: usize) -> bool {
+        !self.unsynced.is_full() && self.admission.admits_append(bytes, self.unsynced.bytes())
     }
 
     /// Whether this leader may append a command of `bytes` bytes.
