@@ -125,7 +125,7 @@ impl Admission {
     }
 
     /// Records that a command was appended to the log.
-    pub(crate) fn taken(&mut self, index: u64, bytes: usize, needs_space: bool) {
+    pub(crate) fn record_append(&mut self, index: u64, bytes: usize, needs_space: bool) {
         self.uncommitted.push_back(Uncommitted { index, bytes, needs_space });
         self.bytes += bytes;
         self.put_bytes += if needs_space { bytes } else { 0 };
@@ -141,7 +141,7 @@ impl Admission {
     pub(crate) fn lead(&mut self, term: u64, last: u64, bytes: usize) {
         self.follow();
         self.term = term;
-        self.taken(last, bytes, true);
+        self.record_append(last, bytes, true);
     }
 
     /// Records that all entries up to this one are committed.

@@ -36,7 +36,7 @@ impl RaftNode {
         let accepted = self.is_leader() && self.raw.propose_conf_change(Vec::new(), change).is_ok();
         if accepted {
             let index = self.last_index();
-            self.admission.taken(index, bytes, false);
+            self.admission.record_append(index, bytes, false);
         }
         accepted
     }

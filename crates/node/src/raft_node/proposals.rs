@@ -47,7 +47,7 @@ impl RaftNode {
         let accepted = self.is_leader() && self.raw.propose(Vec::new(), command).is_ok();
         if accepted {
             let index = self.last_index();
-            self.admission.taken(index, bytes, needs_space);
+            self.admission.record_append(index, bytes, needs_space);
         }
         accepted
     }
