@@ -29,7 +29,7 @@ impl Followed {
     }
 
     /// Whether this cluster follows another one now.
-    pub(crate) fn is_on(self) -> bool {
+    pub(crate) fn is_following(self) -> bool {
         self.cluster != 0 && !self.finished
     }
 
@@ -72,7 +72,7 @@ impl Followed {
             Request::LeaseKeepAlive(_) => true,
             _ => request.is_change() && !request.changes_members(),
         };
-        match self.is_on() && changes {
+        match self.is_following() && changes {
             true => Err(refused(format!(
                 "kvorum: this cluster follows cluster {:x}, which alone takes writes and logins: \
                  send them to it, or to a member here that runs with --follow",

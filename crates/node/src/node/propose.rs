@@ -157,7 +157,7 @@ impl Node {
         let (now, grace) = (self.clock.now, self.config.timing.election_ms);
         let term = (raft.is_leader() && raft.may_read()).then(|| raft.term());
         leases.lead(term, now, grace, store);
-        if followed.is_on() {
+        if followed.is_following() {
             // Only the followed cluster revokes leases.
             return;
         }

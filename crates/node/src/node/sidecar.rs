@@ -100,7 +100,7 @@ impl Node {
     pub(super) fn ask_sidecar(&mut self, caller: Caller, request: Request) -> Result<()> {
         let SidecarTasks { follows, archives } = self.sidecar.tasks;
         let refusal = match request {
-            Request::Finish(_) if !follows || !self.state.followed.is_on() => {
+            Request::Finish(_) if !follows || !self.state.followed.is_following() => {
                 "kvorum: this server does not follow another cluster"
             }
             Request::ArchiveRange(_) if !archives => "kvorum: this server has no archive",
@@ -119,7 +119,7 @@ impl Node {
             return None;
         }
         let (followed, store) = (self.state.followed, &self.state.store);
-        let is_readable = followed.is_on() && !followed.is_incomplete();
+        let is_readable = followed.is_following() && !followed.is_incomplete();
         let state = MemberState {
             cluster: self.me().map_or(0, |(cluster, _)| cluster.0),
             leads: self.raft.as_ref().is_some_and(RaftNode::is_leader),
