@@ -100,7 +100,7 @@ impl Admission {
     /// A peer whose disk is full does not block commands that free space: the other members commit
     /// them without it.
     pub(crate) fn admits(&self, bytes: usize, needs_space: bool, unsynced: usize) -> Admit {
-        let needed = (bytes + OVERHEAD_BYTES + self.limits.kept_bytes(needs_space)) as u64;
+        let needed = (bytes + OVERHEAD_BYTES + self.limits.margin_bytes(needs_space)) as u64;
         let free_bytes = if needs_space {
             self.free_bytes.min(self.min_peer_free_bytes)
         } else {
@@ -120,7 +120,7 @@ impl Admission {
     /// Whether a follower may append `bytes` bytes. If not, it drops the leader's message, as if
     /// the network had lost it, and the leader sends it again.
     pub(crate) fn admits_append(&self, bytes: usize, unsynced: usize) -> bool {
-        let needed = (unsynced + bytes + self.limits.kept_bytes(false)) as u64;
+        let needed = (unsynced + bytes + self.limits.margin_bytes(false)) as u64;
         !self.store_behind && needed <= self.free_bytes
     }
 

@@ -241,7 +241,7 @@ impl StorageLimits {
     /// The free bytes that a write must leave on the log's disk. Writes that need space leave a
     /// margin for deletions, compactions and alarms, which leave a smaller one for raft's own
     /// records.
-    pub(crate) const fn kept_bytes(&self, needs_space: bool) -> usize {
+    pub(crate) const fn margin_bytes(&self, needs_space: bool) -> usize {
         if needs_space { self.log_bytes / 6 } else { self.log_bytes / 24 }
     }
 
@@ -250,7 +250,7 @@ impl StorageLimits {
     #[must_use]
     pub const fn log_reserve_bytes(&self) -> u64 {
         let largest = self.requests.bytes + REQUEST_OVERHEAD_BYTES;
-        (self.log_bytes + largest + 2 * self.kept_bytes(true)) as u64
+        (self.log_bytes + largest + 2 * self.margin_bytes(true)) as u64
     }
 
     /// The bytes that the store keeps in reserve on disk, so that a full disk does not prevent a

@@ -118,7 +118,7 @@ fn a_leaders_uncommitted_writes_fit_into_the_reserve() {
         let admitted = raft.fill(bytes);
         assert_eq!(admitted, LIMITS.log_bytes.div_ceil(bytes) * bytes);
         assert!(
-            (admitted + LIMITS.kept_bytes(true)) as u64 <= LIMITS.log_reserve_bytes(),
+            (admitted + LIMITS.margin_bytes(true)) as u64 <= LIMITS.log_reserve_bytes(),
             "{admitted}"
         );
         // Commands that free space are still admitted.
@@ -220,7 +220,7 @@ fn a_write_that_does_not_fit_delays_no_other() {
     assert_eq!(raft.node.admits(MIB, true), Admit::Never);
     assert_eq!(raft.node.admits(MIB, false), Admit::Never);
     // Space is kept for commands that free space, and for raft.
-    let all = MIB - LIMITS.kept_bytes(true) - 256;
+    let all = MIB - LIMITS.margin_bytes(true) - 256;
     assert_eq!(raft.node.admits(all, true), Admit::Now);
     assert_eq!(raft.node.admits(all + 1, true), Admit::Never);
     assert_eq!(raft.node.admits(all + 1, false), Admit::Now);
