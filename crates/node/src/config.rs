@@ -228,7 +228,7 @@ impl StorageLimits {
     };
 
     /// Unflushed bytes above which proposals stop.
-    pub(crate) const fn behind_bytes(&self) -> usize {
+    pub(crate) const fn max_unflushed_bytes(&self) -> usize {
         3 * self.flush_bytes
     }
 
@@ -259,7 +259,7 @@ impl StorageLimits {
     #[must_use]
     pub const fn reserve_bytes(&self) -> u64 {
         // A layer that is being flushed may be as large as the changes that come after it.
-        let in_memory = 2 * self.behind_bytes() as u64;
+        let in_memory = 2 * self.max_unflushed_bytes() as u64;
         in_memory / 3 * 4
     }
 }

@@ -259,6 +259,6 @@ impl Node {
     /// Whether the store worker is behind: too many changes are only in memory, so writes have to
     /// wait.
     pub(super) fn is_behind(&self) -> bool {
-        self.state.store.weight().bytes >= self.config.limits.behind_bytes()
+        self.state.store.weight().bytes >= self.config.limits.max_unflushed_bytes()
     }
 }
