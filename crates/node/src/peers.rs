@@ -288,7 +288,7 @@ impl Peers {
     }
 
     /// Records the time since which each peer is connected.
-    pub(crate) fn note_up(&mut self, now: u64) {
+    pub(crate) fn record_connected(&mut self, now: u64) {
         for active in self.by_name.iter_mut().filter_map(|(_, peer)| peer.active.as_mut()) {
             if active.accepts_us {
                 active.up_since.get_or_insert(now);

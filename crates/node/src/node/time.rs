@@ -101,7 +101,7 @@ impl Node {
         self.remember_acknowledged();
         self.retry_hellos();
         self.bootstrap_if_due();
-        self.peers.note_up(now);
+        self.peers.record_connected(now);
         self.reconcile_voters();
         self.transfer_to_server();
         self.disconnect_removed();
