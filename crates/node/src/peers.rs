@@ -432,7 +432,11 @@ impl Peers {
 
     /// Removes a boot that a relay has reported as gone. Returns the raft id if that was the last
     /// link to the active boot.
-    pub(crate) fn part(&mut self, link: LinkId, identity: &MemberIdentity) -> Option<RaftId> {
+    pub(crate) fn remove_gone_boot(
+        &mut self,
+        link: LinkId,
+        identity: &MemberIdentity,
+    ) -> Option<RaftId> {
         let peer = self.by_name.get_mut(&identity.name)?;
         peer.remove_link((identity.boot, link))
     }

@@ -173,7 +173,7 @@ impl Node {
 
     /// Handles a relay's report that a peer has disconnected.
     fn handle_gone(&mut self, link: LinkId, identity: &MemberIdentity) {
-        if let Some(id) = self.peers.part(link, identity) {
+        if let Some(id) = self.peers.remove_gone_boot(link, identity) {
             self.handle_peer_lost(id);
         }
     }
