@@ -341,7 +341,7 @@ impl Peers {
 
     /// Records the peer at the other end of a direct link. Returns the older links of the same
     /// boot.
-    pub(crate) fn holds(&mut self, link: LinkId, identity: &MemberIdentity) -> Vec<LinkId> {
+    pub(crate) fn set_remote(&mut self, link: LinkId, identity: &MemberIdentity) -> Vec<LinkId> {
         let remote = Some((identity.name.clone(), identity.boot));
         let older = |(other, held): (&LinkId, &Link)| {
             (*other != link && held.remote == remote).then_some(*other)

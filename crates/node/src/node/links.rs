@@ -112,7 +112,7 @@ impl Node {
             let reason = greeting.refusal_reason(&identity.name);
             return self.close(link, CloseCode::Foreign, reason);
         }
-        for older in self.peers.holds(link, &identity) {
+        for older in self.peers.set_remote(link, &identity) {
             let reason = "a newer connection of the same member has replaced this one".to_owned();
             self.close(older, CloseCode::Replaced, reason);
         }
