@@ -95,7 +95,7 @@ impl Node {
             || weight.bytes >= limits.flush_bytes
             || entries >= limits.flush_entries
             || store.compact_revision() > compacted
-            || self.raft.as_ref().is_some_and(RaftNode::lacks_admission)
+            || self.raft.as_ref().is_some_and(RaftNode::base_lacks_member)
     }
 
     fn purge_job(&self) -> Option<(JobKind, Job)> {

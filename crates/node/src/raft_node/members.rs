@@ -80,7 +80,7 @@ impl RaftNode {
     }
 
     /// Whether the base lacks a member that may need a snapshot.
-    pub(crate) fn lacks_admission(&self) -> bool {
+    pub(crate) fn base_lacks_member(&self) -> bool {
         let log = self.raw.store();
         log.anchor().index > 0 && self.members.iter().any(|id| !log.base_has(*id))
     }
