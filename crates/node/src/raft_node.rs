@@ -468,7 +468,7 @@ impl RaftNode {
     /// The record of a commit index that no batch has carried for one tick. It gets a batch of its
     /// own, so that after a restart without a quorum this member still serves all entries that it
     /// has applied. Nothing waits for this batch.
-    pub(crate) fn lone_commit(&mut self) -> Option<Record> {
+    pub(crate) fn take_idle_commit(&mut self) -> Option<Record> {
         match std::mem::take(&mut self.appended_since_tick) {
             true => None,
             false => self.take_hard_state(),

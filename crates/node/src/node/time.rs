@@ -58,7 +58,7 @@ impl Node {
             let refused = self.is_refused();
             if let Some(raft) = self.raft.as_mut().filter(|_| !refused) {
                 raft.tick();
-                let commit = raft.lone_commit();
+                let commit = raft.take_idle_commit();
                 self.outbox.record_raft(commit.into_iter().collect());
             }
             self.tick_parts();
