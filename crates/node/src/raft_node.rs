@@ -302,7 +302,7 @@ impl RaftNode {
     }
 
     /// The oldest unsynced batch, if this member leads.
-    pub(crate) fn syncs_as_leader(&self) -> Option<u64> {
+    pub(crate) fn oldest_unsynced_as_leader(&self) -> Option<u64> {
         self.unsynced.oldest().filter(|_| self.is_leader())
     }
 

@@ -114,7 +114,7 @@ impl Node {
     /// no more writes, and the whole cluster would wait.
     fn is_disk_stuck(&mut self) -> bool {
         let now = self.clock.now;
-        let batch = self.raft.as_ref().and_then(RaftNode::syncs_as_leader);
+        let batch = self.raft.as_ref().and_then(RaftNode::oldest_unsynced_as_leader);
         let since = match (batch, self.space.syncs) {
             (Some(batch), Some((known, since))) if batch == known => since,
             _ => now,
