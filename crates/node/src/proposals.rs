@@ -194,7 +194,7 @@ impl Proposals {
 
     /// Removes the writes that were sent, and returns their callers. A snapshot has replaced
     /// entries, perhaps also those of these writes, so their outcome is unknown.
-    pub(crate) fn skipped(&mut self) -> Vec<Caller> {
+    pub(crate) fn take_sent_callers(&mut self) -> Vec<Caller> {
         let sent = self.waiting.iter().filter(|(_, proposal)| proposal.sent_in.is_some());
         let sent: Vec<u64> = sent.map(|(&sequence, _)| sequence).collect();
         sent.into_iter().filter_map(|sequence| self.take_caller(sequence)).collect()

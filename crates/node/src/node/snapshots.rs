@@ -216,7 +216,7 @@ impl Node {
         self.space.set_store_full(false);
         let generation = self.scheduler.next_generation();
         let record = self.scheduler.name(Stored { generation, anchor: position });
-        for caller in self.state.proposals.skipped() {
+        for caller in self.state.proposals.take_sent_callers() {
             // It is unknown whether the snapshot holds these writes.
             self.answer(caller, Err(api::Error::Timeout));
         }
