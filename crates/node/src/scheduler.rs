@@ -138,7 +138,7 @@ impl StoreScheduler {
 
     /// Requests a copy of the store's file for a caller. Returns the generation for which the
     /// caller waits. A copy that has begun already does not count: it may lack later compactions.
-    pub(crate) fn want_copy(&mut self) -> u64 {
+    pub(crate) fn request_copy(&mut self) -> u64 {
         let begun = self.next != Next::None || matches!(self.in_progress, Some(JobKind::Begin(_)));
         let generation = self.next_generation() + u64::from(begun);
         self.requested_generation = self.requested_generation.max(generation);

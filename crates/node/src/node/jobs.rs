@@ -225,7 +225,7 @@ impl Node {
     /// Answers Defragment: copies the store's file, and answers when the copy has replaced it.
     pub(super) fn defragment(&mut self, caller: Caller) {
         // Without a base there is no file yet, and nothing to wait for.
-        let generation = self.state.store.base().map_or(0, |_| self.scheduler.want_copy());
+        let generation = self.state.store.base().map_or(0, |_| self.scheduler.request_copy());
         // There is no deadline: the time depends on the size of the store.
         self.wait(caller, u64::MAX, Error::Timeout, move |node| node.scheduler.copied(generation));
     }
