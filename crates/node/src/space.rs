@@ -42,7 +42,7 @@ impl Space {
     }
 
     /// Requests the alarm, even if there is space again by the time it is raised.
-    pub(crate) fn want_alarm(&mut self) {
+    pub(crate) fn request_alarm(&mut self) {
         self.alarm_wanted = true;
     }
 

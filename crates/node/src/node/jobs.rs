@@ -188,7 +188,7 @@ impl Node {
             JobKind::Begin(Source::Peer) | JobKind::Fill | JobKind::Finish(Source::Peer) => {
                 self.scheduler.next = Next::None;
                 self.snapshots.drop_incoming();
-                self.space.want_alarm();
+                self.space.request_alarm();
             }
         }
     }
