@@ -96,14 +96,14 @@ impl StoreScheduler {
     }
 
     /// The generation to which changes are flushed: the current one, or the first if there is none.
-    pub(crate) fn own_generation(&self) -> u64 {
+    pub(crate) fn flush_generation(&self) -> u64 {
         self.generation.max(1)
     }
 
     /// The number of the next generation. It is never 1, because a flush may create generation 1 at
     /// the same time.
     pub(crate) fn next_generation(&self) -> u64 {
-        self.own_generation() + 1
+        self.flush_generation() + 1
     }
 
     /// Drops the pending flush, because a snapshot has replaced the store.

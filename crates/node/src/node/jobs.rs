@@ -82,7 +82,7 @@ impl Node {
         let applied_state = AppliedState { applied, alarms, users, level, members, followed };
         let applied_state = applied_state.encode_to_vec();
         let layer = self.state.store.freeze(Bytes::from(applied_state))?;
-        Some((JobKind::Flush, Job::Flush { generation: self.scheduler.own_generation(), layer }))
+        Some((JobKind::Flush, Job::Flush { generation: self.scheduler.flush_generation(), layer }))
     }
 
     fn is_flush_due(&self) -> bool {
@@ -195,11 +195,11 @@ impl Node {
 
     fn retry_flush_job(&self) -> Option<Job> {
         let layer = self.state.store.flushing()?.clone();
-        Some(Job::Flush { generation: self.scheduler.own_generation(), layer })
+        Some(Job::Flush { generation: self.scheduler.flush_generation(), layer })
     }
 
     fn handle_flushed(&mut self, base: SharedBase) {
-        self.scheduler.generation = self.scheduler.own_generation();
+        self.scheduler.generation = self.scheduler.flush_generation();
         let applied_state = match AppliedState::of(base.summary()) {
             Ok(applied_state) => applied_state,
             Err(error) => return self.halt(error.to_string()),
