@@ -153,7 +153,7 @@ impl StoreScheduler {
 
     /// Builds the log record that points to the next generation, which is complete. The host
     /// switches to it when `batch`, which holds the record, is durable.
-    pub(crate) fn name_next(&mut self, batch: u64) -> Record {
+    pub(crate) fn record_next(&mut self, batch: u64) -> Record {
         let anchor = self.named.map(|stored| stored.anchor).unwrap_or_default();
         self.next = Next::Named { batch };
         self.name(Stored { generation: self.next_generation(), anchor })

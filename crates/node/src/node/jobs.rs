@@ -140,7 +140,7 @@ impl Node {
             (JobKind::Finish(Source::Here), Done::Finished(base)) => {
                 self.scheduler.copied_bytes = base.size();
                 self.use_base(base);
-                let record = self.scheduler.name_next(self.outbox.batch());
+                let record = self.scheduler.record_next(self.outbox.batch());
                 self.outbox.record_raft(vec![record]);
             }
             (JobKind::Finish(Source::Peer), Done::Finished(base)) => self.snapshot_arrived(base),
