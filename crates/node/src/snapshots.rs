@@ -249,7 +249,7 @@ impl Snapshots {
     }
 
     /// Whether a follower is receiving a snapshot from this member.
-    pub(crate) fn are_sent(&self, now: u64) -> bool {
+    pub(crate) fn is_sending(&self, now: u64) -> bool {
         self.outgoing.values().any(|outgoing| outgoing.is_active(now))
     }
 }

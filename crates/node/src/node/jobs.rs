@@ -106,7 +106,7 @@ impl Node {
         let needed = !self.state.alarms.is_empty() || !self.waits.is_empty();
         // Backups and archives read the history in several requests, which a purge would break.
         let is_read = self.clock.now < self.scheduler.history_until;
-        let due = idle && (needed || !is_read && !self.snapshots.are_sent(self.clock.now));
+        let due = idle && (needed || !is_read && !self.snapshots.is_sending(self.clock.now));
         let base = self.state.store.base().filter(|_| due)?;
         let awaits_archive =
             base.summary().next_purge() > self.scheduler.archived && !self.is_short_of_space();
