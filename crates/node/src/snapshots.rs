@@ -243,7 +243,7 @@ impl Snapshots {
 
     /// The index after which the log must be retained, for followers that have just received a
     /// snapshot up to it.
-    pub(crate) fn held_entry(&self, now: u64) -> Option<u64> {
+    pub(crate) fn pinned_index(&self, now: u64) -> Option<u64> {
         let active = self.outgoing.values().filter(|outgoing| outgoing.is_active(now));
         active.filter_map(|outgoing| outgoing.last).min()
     }

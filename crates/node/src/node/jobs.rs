@@ -244,7 +244,7 @@ impl Node {
             return;
         }
         let base = (self.state.flushed, &self.state.flushed_conf);
-        let pinned = self.snapshots.held_entry(self.clock.now);
+        let pinned = self.snapshots.pinned_index(self.clock.now);
         let Some(raft) = &mut self.raft else { return };
         let cut = raft.cut(base, pinned, &self.config.limits);
         let anchor = cut.unwrap_or_else(|| raft.anchor());
