@@ -292,7 +292,7 @@ impl Snapshots {
     }
 
     /// Drops the snapshot if it is no longer useful, or retries a request that has timed out.
-    pub(crate) fn ask_again(&mut self, now: u64, applied: u64) -> Option<PieceRequest> {
+    pub(crate) fn retry_request(&mut self, now: u64, applied: u64) -> Option<PieceRequest> {
         let incoming = self.incoming.as_ref()?;
         if incoming.applied < applied || incoming.received_at + ABORT_MS <= now {
             self.drop_incoming();

@@ -46,7 +46,7 @@ impl Node {
         for peer in self.snapshots.late_offers(now, raft.is_leader(), awaits) {
             self.send_offer(peer);
         }
-        let request = self.snapshots.ask_again(now, self.state.applied);
+        let request = self.snapshots.retry_request(now, self.state.applied);
         self.send_piece_request(request);
     }
 
