@@ -303,7 +303,7 @@ impl Snapshots {
     }
 
     /// Requests the next pieces, if there is space for them and they were not requested yet.
-    pub(crate) fn ask_on(&mut self, now: u64) -> Option<PieceRequest> {
+    pub(crate) fn request_more(&mut self, now: u64) -> Option<PieceRequest> {
         let incoming = self.incoming.as_ref()?;
         let has_space = incoming.requested_at.is_none() && incoming.pieces.len() < WINDOW;
         if has_space { self.ask(now, false) } else { None }
@@ -381,7 +381,7 @@ impl Snapshots {
         incoming.pieces.push_back(Bytes::copy_from_slice(piece.rows));
         (incoming.next, incoming.summary) = (piece.next, Some(summary));
         (incoming.requested_at, incoming.received_at) = (None, now);
-        Ok(self.ask_on(now))
+        Ok(self.request_more(now))
     }
 
     /// The sender of the snapshot and raft's message, if it is complete. `None` if it was dropped

@@ -123,7 +123,7 @@ impl Node {
     pub(super) fn snapshot_job(&mut self) -> Option<(JobKind, Job)> {
         let generation = self.scheduler.next_generation();
         let job = self.snapshots.job(self.scheduler.next, generation)?;
-        let request = self.snapshots.ask_on(self.clock.now);
+        let request = self.snapshots.request_more(self.clock.now);
         self.send_piece_request(request);
         Some(job)
     }
