@@ -186,7 +186,7 @@ impl EtcdCluster {
                 }) => {
                     *hashed_password = match hashed_password.is_empty() && !password.is_empty() {
                         // etcd 3.4 hashes the password when the entry is applied.
-                        true => Hashing::whole(password, salt(), bcrypt_cost),
+                        true => Hashing::hash_blocking(password, salt(), bcrypt_cost),
                         false => from_base64(hashed_password),
                     };
                     password.clear();

@@ -58,7 +58,7 @@ impl Hashing {
     }
 
     /// Hashes a password in one blocking call.
-    pub(crate) fn whole(password: &str, salt: [u8; SALT_BYTES], cost: u32) -> String {
+    pub(crate) fn hash_blocking(password: &str, salt: [u8; SALT_BYTES], cost: u32) -> String {
         let mut hashing = Self::new(0, password, salt, cost);
         while !hashing.step(u64::MAX) {}
         hashing.encode()
