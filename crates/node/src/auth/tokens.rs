@@ -55,7 +55,7 @@ impl SecretRng {
     }
 
     /// The random prefix of a token: 16 letters, as in etcd.
-    pub(crate) fn letters(&mut self) -> String {
+    pub(crate) fn token_prefix(&mut self) -> String {
         let pairs = self.next();
         let letter = |pair: &[u8; 2]| {
             let number = u16::from_le_bytes(*pair) % 52;
@@ -140,9 +140,9 @@ mod tests {
     #[test]
     fn tokens_consist_of_letters_and_differ() {
         let mut secret = SecretRng::new(7);
-        let (one, other) = (secret.letters(), secret.letters());
+        let (one, other) = (secret.token_prefix(), secret.token_prefix());
         assert!(one.len() == 16 && one.bytes().all(|byte| byte.is_ascii_alphabetic()), "{one}");
         assert_ne!(one, other);
-        assert_ne!(SecretRng::new(8).letters(), one);
+        assert_ne!(SecretRng::new(8).token_prefix(), one);
     }
 }

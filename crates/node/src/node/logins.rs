@@ -133,7 +133,7 @@ impl Node {
         let Some((waiting, result)) = self.passwords.end(hashing) else { return };
         let PasswordRequest { caller, mut request, auth } = waiting;
         if let Request::Authenticate(login) = &mut request {
-            login.simple_token = self.secret.letters();
+            login.simple_token = self.secret.token_prefix();
         }
         if let Err(error) = result.and_then(|()| self.submit_write(caller, request, auth)) {
             self.answer(caller, Err(error));
