@@ -81,7 +81,7 @@ struct Token {
 
 impl Tokens {
     /// Ignores the logins up to this log index, which are replayed after a restart.
-    pub(crate) fn void(&mut self, last: u64) {
+    pub(crate) fn ignore_up_to(&mut self, last: u64) {
         self.ignored_up_to = last;
     }
 
@@ -130,7 +130,7 @@ mod tests {
     #[test]
     fn a_login_of_an_earlier_boot_gives_no_token() {
         let mut tokens = Tokens::default();
-        tokens.void(7);
+        tokens.ignore_up_to(7);
         tokens.add(7, "t".into(), "ann", (0, 10));
         tokens.add(8, "u".into(), "ann", (0, 10));
         assert_eq!(tokens.user("t", 1, 10), None);

@@ -36,7 +36,7 @@ impl Node {
     /// not call this, because they restart often. Call it before the first input.
     pub fn void_earlier_logins(&mut self) {
         let start = self.raft_start.as_ref();
-        self.state.tokens.void(start.map_or(0, RaftStart::last_index));
+        self.state.tokens.ignore_up_to(start.map_or(0, RaftStart::last_index));
     }
 
     /// Resolves the credentials of a request to a user.
