@@ -377,7 +377,7 @@ impl Members {
     }
 
     /// Removes the invitations that end with this lease. Returns whether there were any.
-    pub(crate) fn lease_ended(&mut self, lease: i64) -> bool {
+    pub(crate) fn revoke_invitations_of_lease(&mut self, lease: i64) -> bool {
         let before = self.invitations.len();
         self.invitations.retain(|open| open.lease != lease);
         self.invitations.len() < before
@@ -526,9 +526,9 @@ mod tests {
         assert!(!join(&mut members, two, "c", false), "the invitation had two uses");
         members = Members::default();
         let one = invite(&mut members, 2, open(0, 5)).expect("invite");
-        members.lease_ended(6);
+        members.revoke_invitations_of_lease(6);
         assert!(members.expects_new_member());
-        members.lease_ended(5);
+        members.revoke_invitations_of_lease(5);
         assert!(!join(&mut members, one, "c", false), "the invitation has expired");
         let one = invite(&mut members, 3, open(1, 0)).expect("invite");
         let revoke = MemberRemoveRequest { id: one.0 }.into();

@@ -263,7 +263,7 @@ impl Node {
             return Err(damage);
         }
         if let (Some(lease), Ok(_)) = (revokes, &result)
-            && self.state.members.lease_ended(lease)
+            && self.state.members.revoke_invitations_of_lease(lease)
         {
             self.sync_membership()?;
         }
