@@ -84,7 +84,7 @@ impl Followed {
 
     /// Validates and records a part of the followed cluster's history. A cluster can start to
     /// follow only while it has no data (`is_fresh`).
-    pub(crate) fn take(&mut self, part: &FollowRequest, is_fresh: bool) -> Result<()> {
+    pub(crate) fn apply_part(&mut self, part: &FollowRequest, is_fresh: bool) -> Result<()> {
         if self.finished {
             // The sidecar stops following when it gets this code.
             return Err(Error::Other(

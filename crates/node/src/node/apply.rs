@@ -91,7 +91,7 @@ impl State {
     fn follow(&mut self, part: FollowRequest) -> Result<Response> {
         let is_fresh = self.store.revision() == Store::new().revision();
         let mut followed = self.followed;
-        followed.take(&part, is_fresh)?;
+        followed.apply_part(&part, is_fresh)?;
         self.store.follow(&part)?;
         if followed.is_incomplete() && !self.followed.is_incomplete() {
             self.watchers.interrupt(part.compact_revision);
