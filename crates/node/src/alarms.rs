@@ -12,7 +12,7 @@ pub(crate) struct Alarms(#[prost(message, repeated, tag = "1")] Vec<AlarmMember>
 
 impl Alarms {
     /// The alarms from a backup or an older format.
-    pub(crate) fn raised(mut alarms: Vec<AlarmMember>) -> Self {
+    pub(crate) fn from_list(mut alarms: Vec<AlarmMember>) -> Self {
         alarms.sort_unstable();
         Self(alarms)
     }

@@ -128,7 +128,7 @@ impl EtcdCluster {
         let learners: Vec<_> = learners.map(|member| member.name.clone()).collect();
         let applied_state = AppliedState {
             applied: state.anchor(),
-            alarms: Alarms::raised(alarms),
+            alarms: Alarms::from_list(alarms),
             users: Some(Users::restored(auth)),
             level: LEVEL,
             members: Some(Members::formed(&self.formation(), &learners)),
