@@ -1,6 +1,5 @@
-//! Clients whose requests the host forwards unchanged: in JSON with the paths of etcd's gateway, or
-//! in protobuf with those of gRPC. Each client has a session for its numbered calls and its
-//! watches.
+//! Serves clients that send etcd's own requests, which the host passes on unchanged: JSON with a
+//! gateway path, or protobuf with a gRPC path. Each client has one session, and numbers its calls.
 //!
 //! ```text
 //!  ask(session, 7, "/v3/kv/put", {"key":"Zm9v"}) ─► ClientMessage ─► node
@@ -17,30 +16,30 @@ use crate::host::Host;
 use crate::member::Member;
 use crate::recipes::{Caller, RecipeRequest, Recipes};
 
-/// The number in answers that belong to no call: events of watches, and the end of a session.
+/// The call id of answers that belong to no call: watch events, and the loss of a session.
 const NO_CALL: u64 = 0;
 
 /// The path of a watch in gRPC.
-const WATCH: &str = "/etcdserverpb.Watch/Watch";
+const WATCH_METHOD: &str = "/etcdserverpb.Watch/Watch";
 
 /// The prefix of paths in etcd's gateway. All other paths are health checks, such as `/health`.
-const GATEWAY: &str = "/v3";
+const GATEWAY_PREFIX: &str = "/v3";
 
-/// The sessions of these clients, with the formats of their answers.
+/// The clients' sessions, by number.
 #[derive(Default)]
 pub(crate) struct Callers(LiteMap<u64, Session>);
 
 #[derive(Default)]
 struct Session {
     /// The format for the events of watches and observed elections.
-    watches: Form,
-    /// The calls without an answer, with their formats.
-    calls: LiteMap<u64, Form>,
+    watch_format: Format,
+    /// The answer format of each pending call, by call id.
+    calls: LiteMap<u64, Format>,
 }
 
 /// The format of an answer.
 #[derive(Clone, Copy, Default)]
-enum Form {
+enum Format {
     #[default]
     Protobuf,
     Json(&'static gateway::Message),
@@ -48,7 +47,7 @@ enum Form {
     Text,
 }
 
-/// A request for the node, or for a recipe that sends several requests to the node.
+/// A request for the node, or for a recipe: a lock, election or health check built on the node.
 enum Dispatch {
     Node(ClientMessage),
     Recipe(RecipeRequest),
@@ -57,25 +56,25 @@ enum Dispatch {
 impl Callers {
     /// Decodes a request, and records the format for its answer. `method` is the path of the call
     /// in gRPC.
-    fn read(
+    fn decode_request(
         &mut self,
         (session, id): (u64, u64),
         method: &str,
         body: &[u8],
-        form: Form,
+        format: Format,
     ) -> Result<Dispatch, Error> {
         let session = self.0.entry(session).or_default();
-        if Recipes::have(method) {
+        if Recipes::handles(method) {
             match Recipes::is_server_streaming(method) {
-                true => session.watches = form,
-                false => drop(session.calls.insert(id, form)),
+                true => session.watch_format = format,
+                false => drop(session.calls.insert(id, format)),
             }
             return Ok(Dispatch::Recipe(RecipeRequest::Call(method.into(), body.into())));
         }
-        if method == WATCH {
+        if method == WATCH_METHOD {
             let request = WatchRequest::decode(body)
                 .map_err(|error| Error::Invalid(format!("the request cannot be read: {error}")))?;
-            session.watches = form;
+            session.watch_format = format;
             return Ok(Dispatch::Node(ClientMessage::Watch(request.into())));
         }
         let name = match method.rsplit('/').next().unwrap_or_default() {
@@ -84,17 +83,18 @@ impl Callers {
             "Hash" => "HashKV",
             name => name,
         };
-        // The node trusts all sessions of its host, but only the sidecar may bring it history.
-        let request = Request::named(name, body).filter(|it| !matches!(it, Request::Follow(_)));
-        let request = request.ok_or_else(|| unknown(method))?;
-        session.calls.insert(id, form);
+        // The node trusts all sessions of its host, but only the sidecar may send `Follow`.
+        let request =
+            Request::named(name, body).filter(|request| !matches!(request, Request::Follow(_)));
+        let request = request.ok_or_else(|| unknown_method(method))?;
+        session.calls.insert(id, format);
         Ok(Dispatch::Node(ClientMessage::Request(Call::new(id, request))))
     }
 
     /// Decodes a health check, such as `/health`, from its path.
-    fn probe(&mut self, (session, id): Caller, path: &str) -> Dispatch {
-        self.0.entry(session).or_default().calls.insert(id, Form::Text);
-        Dispatch::Recipe(RecipeRequest::Probe(path.into()))
+    fn health_check(&mut self, (session, id): Caller, path: &str) -> Dispatch {
+        self.0.entry(session).or_default().calls.insert(id, Format::Text);
+        Dispatch::Recipe(RecipeRequest::HealthCheck(path.into()))
     }
 
     /// Forgets a call whose caller no longer waits.
@@ -104,7 +104,7 @@ impl Callers {
         }
     }
 
-    /// Returns the answer to a call, or an event of a watch, to the client.
+    /// Sends the answer to a call, or a watch event, to the client.
     pub(crate) fn answer(
         &mut self,
         (number, id): Caller,
@@ -112,21 +112,20 @@ impl Callers {
         host: &Host,
     ) {
         let Some(session) = self.0.get_mut(&number) else { return };
-        let form = match id {
-            NO_CALL => session.watches,
+        let format = match id {
+            NO_CALL => session.watch_format,
             id => match session.calls.remove(&id) {
-                Some(form) => form,
+                Some(format) => format,
                 None => return,
             },
         };
         match result {
-            Ok(message) => answer(host, (number, id), form, message),
-            Err(error) => refuse(host, (number, id), &error),
+            Ok(message) => send_answer(host, (number, id), format, message),
+            Err(error) => send_error(host, (number, id), &error),
         }
     }
 
-    /// Returns a message of the node to such a client. If the message is for another client, it is
-    /// returned to the caller.
+    /// Delivers a message of the node. Returns the message if its session is not in this table.
     pub(crate) fn deliver(
         &mut self,
         number: u64,
@@ -145,7 +144,7 @@ impl Callers {
             }
             ServerMessage::Lost(error) => {
                 self.0.remove(&number);
-                refuse(host, (number, NO_CALL), &error);
+                send_error(host, (number, NO_CALL), &error);
             }
             ServerMessage::Nothing => {}
         }
@@ -158,24 +157,24 @@ fn not_found() -> Error {
     Error::Other(Code::NotFound, "Not Found".into())
 }
 
-fn unknown(method: &str) -> Error {
+fn unknown_method(method: &str) -> Error {
     Error::Unimplemented(format!("unknown method {method}"))
 }
 
-fn answer(host: &Host, (session, id): (u64, u64), form: Form, message: Vec<u8>) {
-    match form {
-        Form::Protobuf => host.answer_bytes(session as f64, id as f64, message),
-        Form::Json(table) => {
+fn send_answer(host: &Host, (session, id): (u64, u64), format: Format, message: Vec<u8>) {
+    match format {
+        Format::Protobuf => host.answer_bytes(session as f64, id as f64, message),
+        Format::Json(table) => {
             let json = table.json(&message).unwrap_or_default();
             host.answer(session as f64, id as f64, 0, &json);
         }
-        Form::Text => {
+        Format::Text => {
             host.answer(session as f64, id as f64, 0, &String::from_utf8_lossy(&message));
         }
     }
 }
 
-fn refuse(host: &Host, (session, id): (u64, u64), error: &Error) {
+fn send_error(host: &Host, (session, id): (u64, u64), error: &Error) {
     host.answer(session as f64, id as f64, error.code() as u32, error.text());
 }
 
@@ -189,8 +188,8 @@ pub fn http_status(code: i32) -> u16 {
 #[wasm_bindgen]
 impl Member {
     /// Handles a request of a client at this host: JSON with a path of etcd's gateway, or a health
-    /// check. `id` is the client's number for the call, or 0 for a request about watches. `token`
-    /// is the one from the client's login.
+    /// check. `id` is the client's number for the call, or 0 for a watch request. `token` is the
+    /// client's auth token.
     pub fn ask(
         &mut self,
         now: f64,
@@ -201,15 +200,15 @@ impl Member {
         token: Option<String>,
     ) {
         let caller = (session as u64, id as u64);
-        let wanted = match path.starts_with(GATEWAY) {
-            false => Ok(self.callers.probe(caller, path)),
+        let dispatch = match path.starts_with(GATEWAY_PREFIX) {
+            false => Ok(self.callers.health_check(caller, path)),
             true => gateway::call(path).ok_or_else(not_found).and_then(|call| {
                 let body = call.request.protobuf(json.as_bytes());
-                let body = body.map_err(|why| Error::Invalid(why.0))?;
-                self.callers.read(caller, call.method, &body, Form::Json(call.response))
+                let body = body.map_err(|error| Error::Invalid(error.0))?;
+                self.callers.decode_request(caller, call.method, &body, Format::Json(call.response))
             }),
         };
-        self.begin_call(now, caller, wanted, token);
+        self.begin_call(now, caller, dispatch, token);
     }
 
     /// Like [`ask`](Self::ask), with a protobuf message and a gRPC path.
@@ -224,8 +223,8 @@ impl Member {
         token: Option<String>,
     ) {
         let caller = (session as u64, id as u64);
-        let wanted = self.callers.read(caller, method, message, Form::Protobuf);
-        self.begin_call(now, caller, wanted, token);
+        let dispatch = self.callers.decode_request(caller, method, message, Format::Protobuf);
+        self.begin_call(now, caller, dispatch, token);
     }
 
     /// Cancels a call whose caller no longer waits. If it waits for a lock, it leaves the queue.
@@ -235,7 +234,7 @@ impl Member {
         self.recipes.end(caller.0, Some(caller.1));
     }
 
-    /// Ends the session of such a client, and its watches.
+    /// Ends a session of [`ask`](Self::ask) or [`ask_bytes`](Self::ask_bytes), and its watches.
     pub fn end(&mut self, now: f64, session: f64) {
         self.recipes.end(session as u64, None);
         if self.callers.0.remove(&(session as u64)).is_some() {
@@ -250,12 +249,12 @@ impl Member {
         &mut self,
         now: f64,
         caller: Caller,
-        wanted: Result<Dispatch, Error>,
+        dispatch: Result<Dispatch, Error>,
         token: Option<String>,
     ) {
         let credentials = token.map(Credentials::token);
-        let refusal = match wanted {
-            Ok(Dispatch::Recipe(asked)) => self.recipes.begin(caller, asked, credentials).err(),
+        let refusal = match dispatch {
+            Ok(Dispatch::Recipe(request)) => self.recipes.begin(caller, request, credentials).err(),
             Ok(Dispatch::Node(mut message)) => {
                 match &mut message {
                     ClientMessage::Request(call) => call.credentials = credentials,
@@ -269,7 +268,7 @@ impl Member {
         };
         if let Some(error) = refusal {
             self.callers.forget(caller);
-            refuse(&self.host, caller, &error);
+            send_error(&self.host, caller, &error);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The options for starting a member, and the random numbers of its run.
+//! Builds a node's configuration from the options of the JavaScript host.
 
 use api::cluster::Invitation;
 use api::identity::Incarnation;
@@ -29,7 +29,7 @@ extern "C" {
     #[wasm_bindgen(method, getter)]
     fn joins(this: &Options) -> Option<bool>;
 
-    /// The key of the invitation by which the member joins, as in links; optional.
+    /// The invitation with which the member joins, encoded as in an invitation link; optional.
     #[wasm_bindgen(method, getter)]
     fn invitation(this: &Options) -> Option<String>;
 
@@ -49,11 +49,11 @@ extern "C" {
     #[wasm_bindgen(method, getter)]
     fn key(this: &Options) -> Option<String>;
 
-    /// Whether the member runs a branch, in which no lease expires; by default false.
+    /// Whether the member runs a branch (a copy of a cluster), so no lease expires; default false.
     #[wasm_bindgen(method, getter, js_name = isBranch)]
     pub(crate) fn is_branch(this: &Options) -> Option<bool>;
 
-    /// Whether a sidecar that archives is attached later; by default false.
+    /// Whether the host will start a sidecar that writes an archive; by default false.
     #[wasm_bindgen(method, getter)]
     pub(crate) fn archives(this: &Options) -> Option<bool>;
 
@@ -77,21 +77,21 @@ extern "C" {
 
 impl Options {
     pub(crate) fn config(&self) -> Result<Config, String> {
-        let mut drawn = self.seed().map(f64::to_bits);
-        let mut random = || match &mut drawn {
+        let mut rng_state = self.seed().map(f64::to_bits);
+        let mut random = || match &mut rng_state {
             None => random(),
-            Some(seed) => Ok(next(seed)),
+            Some(seed) => Ok(splitmix64(seed)),
         };
-        let needed = |what: &str| format!("the member's options have no {what}");
+        let missing = |option: &str| format!("the member's options have no {option}");
         let quota_bytes =
             self.quota().map_or(StorageLimits::WORKER.quota_bytes, |bytes| bytes as u64);
         Ok(Config {
-            cluster: self.cluster().ok_or_else(|| needed("cluster"))?,
+            cluster: self.cluster().ok_or_else(|| missing("cluster"))?,
             token: self.token().unwrap_or_else(|| DEFAULT_TOKEN.into()),
             cluster_key: self.cluster_key(),
-            name: self.member().ok_or_else(|| needed("member"))?,
+            name: self.member().ok_or_else(|| missing("member"))?,
             shown_name: String::new(),
-            initial: self.members().ok_or_else(|| needed("members"))?,
+            initial: self.members().ok_or_else(|| missing("members"))?,
             learners: Vec::new(),
             changes: self.changes(),
             incarnation: Incarnation(u128::from(random()?) << 64 | u128::from(random()?)),
@@ -108,8 +108,8 @@ impl Options {
 
     /// The key of the private cluster, which may also be in the invitation.
     fn cluster_key(&self) -> Option<u128> {
-        let invited = self.invitation().and_then(|text| Invitation::read(&text)?.1);
-        invited.or_else(|| u128::from_str_radix(&self.key()?, 16).ok())
+        let invitation_key = self.invitation().and_then(|text| Invitation::read(&text)?.1);
+        invitation_key.or_else(|| u128::from_str_radix(&self.key()?, 16).ok())
     }
 
     fn changes(&self) -> Changes {
@@ -129,8 +129,8 @@ impl Options {
     }
 }
 
-/// The next random number of a seed, by splitmix64.
-fn next(seed: &mut u64) -> u64 {
+/// Advances the generator's state, and returns its next number.
+fn splitmix64(seed: &mut u64) -> u64 {
     *seed = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let z = (*seed ^ (*seed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -141,6 +141,6 @@ fn next(seed: &mut u64) -> u64 {
 fn random() -> Result<u64, String> {
     let mut bytes = [0; 8];
     getrandom::getrandom(&mut bytes)
-        .map_err(|error| format!("this platform gives no randomness: {error}"))?;
+        .map_err(|error| format!("cannot get random bytes: {error}"))?;
     Ok(u64::from_le_bytes(bytes))
 }

@@ -3,9 +3,8 @@
 use api::frame::Route;
 use wasm_bindgen::prelude::*;
 
-/// Returns `FROM TO KIND` for a frame between members. They are identified as in the frame: by `#`
-/// and their raft ids, or by names before their handshake. The kind is one of `api`'s
-/// `MessageKind`.
+/// Returns `FROM TO KIND` for a frame between members. `FROM` and `TO` are `#` and a raft id, or
+/// member names during the handshake. `KIND` is a variant of `api`'s `MessageKind`.
 #[wasm_bindgen]
 pub fn glance(frame: &[u8]) -> Option<String> {
     let node::FrameSummary { route, kind } = node::glance(frame)?;

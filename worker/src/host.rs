@@ -4,7 +4,7 @@ use wasm_bindgen::prelude::*;
 
 #[wasm_bindgen]
 extern "C" {
-    /// An object with these methods. None of them may call the member.
+    /// The host's callbacks. They must not call back into the member.
     pub type Host;
 
     /// Sends a frame on a link, if the link is open. Returns true if its queue is so full that the
@@ -12,8 +12,8 @@ extern "C" {
     #[wasm_bindgen(method)]
     pub(crate) fn send(this: &Host, link: u32, frame: Vec<u8>) -> bool;
 
-    /// Closes a link to a peer, with a WebSocket's close code and a reason. Then `linkDown` must be
-    /// called.
+    /// Closes a link to a peer, with a WebSocket's close code and a reason. The host must then
+    /// call `linkDown`.
     #[wasm_bindgen(method, js_name = closeLink)]
     pub(crate) fn close_link(this: &Host, link: u32, code: u16, reason: &str);
 
@@ -43,16 +43,15 @@ extern "C" {
     #[wasm_bindgen(method)]
     pub(crate) fn formed(this: &Host, cluster: u64);
 
-    /// Requests a call of `sync`, once all current events were passed to the member. Batches wait
-    /// to be written and synced.
+    /// Asks the host to call `sync` after all pending events, because log batches are queued.
     #[wasm_bindgen(method, js_name = wantSync)]
     pub(crate) fn want_sync(this: &Host);
 
-    /// Requests a call of `work`, once the host has nothing else to do.
+    /// Asks the host to call `work` when it is idle.
     #[wasm_bindgen(method, js_name = wantWork)]
     pub(crate) fn want_work(this: &Host);
 
-    /// Reports that the member has left in order.
+    /// Reports that the member has shut down gracefully.
     #[wasm_bindgen(method)]
     pub(crate) fn left(this: &Host);
 

@@ -15,15 +15,15 @@ use wasm_bindgen::prelude::*;
 use crate::callers::Callers;
 use crate::config::Options;
 use crate::host::Host;
-use crate::own_calls::OwnCalls;
+use crate::local_client::LocalClient;
 use crate::panic;
 use crate::recipes::Recipes;
 
-/// The size of a step of a job, so that no call takes longer than 50 ms.
+/// Limits on one step of a background job, so that no call takes longer than 50 ms.
 const STEP_ROWS: usize = 200;
 const JOB_STEPS: usize = 4;
 
-/// The number of rounds of a password's hash in one step. A hash has about a thousand.
+/// Password hashing rounds per step. A hash takes about a thousand rounds.
 const HASH_ROUNDS: u64 = 100;
 
 /// The result of a step of a job.
@@ -38,7 +38,7 @@ pub enum Work {
     Waiting,
 }
 
-/// A member from its start to its end. All methods take the host's time in milliseconds.
+/// A running member. All methods take the host's time in milliseconds.
 ///
 /// Most methods only record an event. Call `turn` after one or more of them. Their log entries then
 /// share a write and a message to each peer.
@@ -50,11 +50,11 @@ pub struct Member {
     pub(crate) host: Host,
     pub(crate) callers: Callers,
     pub(crate) recipes: Recipes,
-    /// Passwords that are hashed one after the other.
+    /// The queue of passwords to hash.
     hashings: VecDeque<Hashing>,
     /// The last batch that was passed to the journal, and the last one that is synced.
-    written: u64,
-    synced: u64,
+    queued_batch: u64,
+    synced_batch: u64,
     torn: Option<String>,
 }
 
@@ -63,7 +63,7 @@ impl Member {
     /// Starts the member in `options` from its disk. Throws an error with the reason if this fails.
     #[wasm_bindgen(constructor)]
     pub fn new(options: &Options, disk: &Disk, host: Host, now: f64) -> Result<Self, JsError> {
-        panic::keep_text();
+        panic::install_hook();
         let config = options.config().map_err(|error| JsError::new(&error))?;
         let log_id = config.incarnation.0 as u64 ^ config.nonce;
         let store_worker = StoreWorkerOptions {
@@ -76,8 +76,8 @@ impl Member {
         let opened = Opened::open(disk.clone(), log, store_worker, node::generation)?;
         let Opened { journal, store_worker, recovered, base } = opened;
         let mut node = Node::new(config, millis(now), &recovered, base)?;
-        let duties = SidecarTasks { follows: false, archives: options.archives() == Some(true) };
-        node.handle(millis(now), Input::Sidecar(duties.into()));
+        let tasks = SidecarTasks { follows: false, archives: options.archives() == Some(true) };
+        node.handle(millis(now), Input::Sidecar(tasks.into()));
         if options.is_branch() == Some(true) {
             node.freeze_leases();
         }
@@ -91,8 +91,8 @@ impl Member {
             callers: Callers::default(),
             recipes: Recipes::default(),
             hashings: VecDeque::new(),
-            written: last,
-            synced: last,
+            queued_batch: last,
+            synced_batch: last,
             torn,
         };
         member.drain(now);
@@ -105,8 +105,8 @@ impl Member {
         self.torn.clone()
     }
 
-    /// Reports an open link to a `peer`, or otherwise to a relay, which may be the host's `own`.
-    /// The host numbers the links.
+    /// Reports an open link, which the host has numbered. It leads to a peer if `peer` is set, and
+    /// otherwise to a relay. `own` is set if the host itself runs that relay.
     #[wasm_bindgen(js_name = linkUp)]
     pub fn link_up(&mut self, now: f64, link: LinkId, peer: bool, own: bool) {
         let kind = match (peer, own) {
@@ -134,13 +134,12 @@ impl Member {
         self.handle(now, Input::Frame { link, bytes });
     }
 
-    /// Reports a message of a client at this host. `body` is a `ClientMessage`. It must be valid,
-    /// because the client has the same build.
+    /// Handles an encoded `ClientMessage`. It is assumed valid: the client is of the same build.
     pub fn client(&mut self, now: f64, session: f64, body: &[u8]) {
         self.handle_client_message(now, session, ClientMessage::decode(body).unwrap_or_default());
     }
 
-    /// Reports a `FromSidecar` of the member's sidecar, which has the same build.
+    /// Handles an encoded `FromSidecar`. It is assumed valid: the sidecar is of the same build.
     pub fn sidecar(&mut self, now: f64, message: &[u8]) {
         self.handle(now, Input::Sidecar(FromSidecar::decode(message).unwrap_or_default()));
     }
@@ -155,22 +154,22 @@ impl Member {
         self.handle(now, Input::Tick);
     }
 
-    /// Lets the member leave in order. It then calls `left`.
+    /// Starts a graceful shutdown, which ends with a call of the host's `left`.
     pub fn leave(&mut self, now: f64) {
         self.handle(now, Input::Leave);
     }
 
-    /// Writes and syncs all batches since the last call, with one flush. Returns true if there is
-    /// too little disk space. Then call it again after a while.
+    /// Writes and syncs all batches since the last call, with one flush. Returns true if the disk
+    /// is full, in which case the host retries later.
     pub fn sync(&mut self, now: f64) -> bool {
-        if self.synced == self.written && !self.journal.waits() {
+        if self.synced_batch == self.queued_batch && !self.journal.waits() {
             return false;
         }
         match self.journal.sync() {
             Ok(number) => {
                 self.report_space(now);
-                if number > self.synced {
-                    self.synced = number;
+                if number > self.synced_batch {
+                    self.synced_batch = number;
                     self.handle(now, Input::Persisted { number });
                 }
             }
@@ -179,7 +178,7 @@ impl Member {
         self.journal.waits()
     }
 
-    /// Runs one step of the work in the background.
+    /// Runs one step of background work: a job of the store, and password hashing.
     pub fn work(&mut self, now: f64) -> Work {
         let job = self.step_job(now);
         if let Some(hashing) = self.hashings.front_mut()
@@ -233,7 +232,7 @@ impl Member {
             for (caller, result) in self.recipes.advance() {
                 self.callers.answer(caller, result, &self.host);
             }
-            let messages = self.recipes.own.messages();
+            let messages = self.recipes.client.take_messages();
             if messages.is_empty() {
                 break;
             }
@@ -241,7 +240,7 @@ impl Member {
                 self.handle(now, Input::Client { session, message });
             }
         }
-        if self.written > self.synced {
+        if self.queued_batch > self.synced_batch {
             self.host.want_sync();
         }
     }
@@ -255,7 +254,7 @@ impl Member {
                     }
                 }
                 Output::Persist(batch) => {
-                    self.written = batch.number;
+                    self.queued_batch = batch.number;
                     self.journal.push(batch);
                 }
                 Output::Job(job) => {
@@ -266,8 +265,8 @@ impl Member {
                     self.hashings.push_back(hashing);
                     self.host.want_work();
                 }
-                Output::Reply { session, message } if OwnCalls::has(session) => {
-                    self.recipes.own.deliver(session, message);
+                Output::Reply { session, message } if LocalClient::owns_session(session) => {
+                    self.recipes.client.deliver(session, message);
                 }
                 Output::Reply { session, message } => {
                     if let Some(message) = self.callers.deliver(session, message, &self.host) {
@@ -308,10 +307,10 @@ fn to_js(report: &MemberReport) -> JsValue {
     let serializer = serde_wasm_bindgen::Serializer::new()
         .serialize_large_number_types_as_bigints(true)
         .serialize_missing_as_null(true);
-    report.serialize(&serializer).expect("a report is plain data, which JavaScript can hold")
+    report.serialize(&serializer).expect("a report is serializable")
 }
 
-/// Rounds a time to milliseconds, because `performance.now()` has fractions.
+/// Truncates a time to whole milliseconds, because `performance.now()` has fractions.
 fn millis(now: f64) -> u64 {
     now as u64
 }

@@ -11,12 +11,11 @@ thread_local! {
 }
 
 /// Saves the messages of all panics from now on.
-pub(crate) fn keep_text() {
+pub(crate) fn install_hook() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         std::panic::set_hook(Box::new(|panic| {
-            // If the cell is in use, this function itself has panicked, and there is no other
-            // message.
+            // The cell is already borrowed only if the panic came from this module.
             LAST.with(|last| drop(last.try_borrow_mut().map(|mut l| *l = Some(panic.to_string()))));
         }));
     });

@@ -18,9 +18,9 @@ pub fn is_new(options: &Options, disk: &Disk) -> Result<bool, JsError> {
 }
 
 /// Writes a backup to the empty directory of the member in `options`. `backup` is a
-/// `HistoryPartResponse` with all rows. All members of the new cluster must begin with it. The
-/// first files of the log and the store must be open. Throws an error with the reason if this
-/// fails.
+/// `HistoryPartResponse` with all rows. All members of the new cluster must restore the same
+/// backup. The host must have opened the first files of the log and the store. Does nothing if the
+/// directory is already in use, and throws on failure.
 #[wasm_bindgen]
 pub fn restore(options: &Options, disk: &Disk, backup: &[u8]) -> Result<(), JsError> {
     let config = options.config().map_err(|error| JsError::new(&error))?;

@@ -33,22 +33,22 @@ extern "C" {
 }
 
 /// Opens an empty directory with this name.
-async fn empty(name: &str) -> OpfsFiles {
+async fn open_empty(name: &str) -> OpfsFiles {
     let options = FileSystemRemoveOptions::new();
     options.set_recursive(true);
     // The directory does not exist the first time.
     let _ = JsFuture::from(root().await.remove_entry_with_options(name, &options)).await;
-    again(name).await
+    open_directory(name).await
 }
 
-/// Opens a directory again.
-async fn again(name: &str) -> OpfsFiles {
+/// Opens a directory, and creates it if it is missing.
+async fn open_directory(name: &str) -> OpfsFiles {
     let options = FileSystemGetDirectoryOptions::new();
     options.set_create(true);
     let directory = root().await.get_directory_handle_with_options(name, &options);
     let directory: FileSystemDirectoryHandle = wait(JsFuture::from(directory)).await;
     let files = OpfsFiles::open(&directory).await;
-    files.expect("nobody else has it open").unchecked_into()
+    files.expect("open the directory").unchecked_into()
 }
 
 fn disk(files: &OpfsFiles) -> Disk {
@@ -61,7 +61,7 @@ async fn root() -> FileSystemDirectoryHandle {
 }
 
 async fn wait<T: JsCast>(future: JsFuture) -> T {
-    future.await.expect("OPFS is there in Chromium's Workers").unchecked_into()
+    future.await.expect("access OPFS").unchecked_into()
 }
 
 async fn pause() {
@@ -75,21 +75,21 @@ async fn pause() {
 
 #[wasm_bindgen_test]
 async fn a_log_is_recovered() {
-    let files = empty("log-test").await;
-    let (mut log, recovered) = Log::open(disk(&files), LogOptions::new(7, 1024)).expect("opens");
+    let files = open_empty("log-test").await;
+    let (mut log, recovered) = Log::open(disk(&files), LogOptions::new(7, 1024)).expect("open log");
     assert_eq!(recovered.entries, []);
     let payload = vec![9; 300_000];
     for index in 1..=5 {
         let record = Record::Append { index, payload: payload.clone().into() };
         let batch = Batch { number: recovered.next + index - 1, records: vec![record] };
-        log.append(&batch).expect("there is room");
+        log.append(&batch).expect("append a batch");
     }
-    assert_eq!(log.sync().expect("OPFS flushes"), recovered.next + 4);
+    assert_eq!(log.sync().expect("sync the log"), recovered.next + 4);
     drop(log);
     files.close();
 
-    let files = again("log-test").await;
-    let (_, recovered) = Log::open(disk(&files), LogOptions::new(8, 1024)).expect("opens again");
+    let files = open_directory("log-test").await;
+    let (_, recovered) = Log::open(disk(&files), LogOptions::new(8, 1024)).expect("reopen log");
     assert_eq!(recovered.entries.len(), 5);
     assert!(recovered.entries.iter().all(|(_, entry)| entry.as_ref() == payload));
     files.close();
@@ -97,41 +97,41 @@ async fn a_log_is_recovered() {
 
 #[wasm_bindgen_test]
 async fn a_file_reports_its_length() {
-    let files = empty("file-test").await;
-    let file = disk(&files).open(FIRST_FILE).expect("OPFS opens it").expect("at once");
-    file.write_at(10, b"abc").expect("there is room");
+    let files = open_empty("file-test").await;
+    let file = disk(&files).open(FIRST_FILE).expect("open the file").expect("already open");
+    file.write_at(10, b"abc").expect("write the file");
     assert_eq!(file.len(), Ok(13));
-    file.set_len(100).expect("there is room");
+    file.set_len(100).expect("extend the file");
     let mut bytes = [1; 20];
     assert_eq!(file.read_at(5, &mut bytes), Ok(20));
     assert_eq!(&bytes[..8], b"\0\0\0\0\0abc");
     assert_eq!(file.read_at(100, &mut bytes), Ok(0));
     files.close();
-    assert!(file.sync().is_err(), "a closed handle refuses");
+    assert!(file.sync().is_err(), "a closed handle cannot sync");
 }
 
 #[wasm_bindgen_test]
-async fn other_files_are_opened_in_time_and_removed_when_nobody_uses_them() {
-    let files = empty("names-test").await;
+async fn files_open_asynchronously_and_are_removed_after_closing() {
+    let files = open_empty("names-test").await;
     let disk = disk(&files);
     let file = loop {
-        match disk.open("store-00000001").expect("OPFS opens it") {
+        match disk.open("store-00000001").expect("open the file") {
             Some(file) => break file,
             None => pause().await,
         }
     };
-    file.write_at(0, b"abc").expect("there is room");
-    let mut names = disk.names().expect("OPFS lists them");
+    file.write_at(0, b"abc").expect("write the file");
+    let mut names = disk.names().expect("list the files");
     names.sort();
     assert_eq!(names, [FIRST_FILE, "store-00000001"]);
-    disk.remove("store-00000001").expect("OPFS removes it");
+    disk.remove("store-00000001").expect("remove the file");
     let mut bytes = [0; 3];
-    assert_eq!(file.read_at(0, &mut bytes), Ok(3), "it is still read");
+    assert_eq!(file.read_at(0, &mut bytes), Ok(3), "a removed file is readable while open");
     drop(file);
-    assert_eq!(disk.names().expect("OPFS lists them"), [FIRST_FILE]);
+    assert_eq!(disk.names().expect("list the files"), [FIRST_FILE]);
     // A file with the same name that is created immediately is another file.
     let file = loop {
-        match disk.open("store-00000001").expect("OPFS opens it") {
+        match disk.open("store-00000001").expect("open the file") {
             Some(file) => break file,
             None => pause().await,
         }
@@ -149,27 +149,27 @@ struct RecordingHost {
 
 fn host() -> RecordingHost {
     let host = Object::new();
-    let note = |name: &str, body: &str| {
+    let record = |name: &str, body: &str| {
         let list = Array::new();
         let function = js_sys::Function::new_with_args("list", body);
         let bound = function.call1(&JsValue::NULL, &list).expect("the body is a function");
-        Reflect::set(&host, &name.into(), &bound).expect("an object takes properties");
+        Reflect::set(&host, &name.into(), &bound).expect("set the callback");
         list
     };
     for name in ["send", "report", "formed", "wantSync", "wantWork", "left"] {
-        note(name, "return (value) => list.push(value)");
+        record(name, "return (value) => list.push(value)");
     }
-    let replies = note("reply", "return (session, body) => list.push(body)");
-    let halted = note("halted", "return (reason) => list.push(reason)");
+    let replies = record("reply", "return (session, body) => list.push(body)");
+    let halted = record("halted", "return (reason) => list.push(reason)");
     RecordingHost { host: host.unchecked_into(), replies, halted }
 }
 
 fn options(member: &str) -> Options {
     let text = format!(r#"{{"cluster":"default","member":"{member}","members":["1"]}}"#);
-    js_sys::JSON::parse(&text).expect("this is JSON").unchecked_into()
+    js_sys::JSON::parse(&text).expect("valid JSON").unchecked_into()
 }
 
-fn ask(member: &mut Member, now: f64, id: u64, request: Request) {
+fn send_request(member: &mut Member, now: f64, id: u64, request: Request) {
     member.client(now, 1.0, &ClientMessage::Request(Call::new(id, request)).encode_to_vec());
     member.turn(now);
 }
@@ -181,19 +181,19 @@ fn sync(member: &mut Member, now: f64) -> bool {
     waits
 }
 
-fn answer(notes: &RecordingHost, at: u32) -> Response {
-    let body = Uint8Array::new(&notes.replies.get(at)).to_vec();
+fn answer(recorder: &RecordingHost, at: u32) -> Response {
+    let body = Uint8Array::new(&recorder.replies.get(at)).to_vec();
     match ServerMessage::decode(&*body) {
         Ok(ServerMessage::Response(Answer { result: Ok(response), .. })) => response,
-        other => panic!("no answer: {other:?}; halted: {:?}", notes.halted.to_vec()),
+        other => panic!("no answer: {other:?}; halted: {:?}", recorder.halted.to_vec()),
     }
 }
 
 /// Starts a member, which forms a cluster of its own and leads it.
 fn start(disk: &Disk) -> (Member, RecordingHost, f64) {
-    let notes = host();
-    let mut member = Member::new(&options("1"), disk, notes.host.clone().unchecked_into(), 0.0)
-        .expect("it starts");
+    let recorder = host();
+    let mut member = Member::new(&options("1"), disk, recorder.host.clone().unchecked_into(), 0.0)
+        .expect("start the member");
     let mut now = 0.0;
     for _ in 0..60 {
         now += 50.0;
@@ -201,27 +201,27 @@ fn start(disk: &Disk) -> (Member, RecordingHost, f64) {
         member.tick(now);
         member.turn(now);
     }
-    (member, notes, now)
+    (member, recorder, now)
 }
 
 #[wasm_bindgen_test]
 async fn a_member_keeps_what_it_acknowledged() {
-    let files = empty("member-test").await;
-    let (mut member, notes, now) = start(&disk(&files));
+    let files = open_empty("member-test").await;
+    let (mut member, recorder, now) = start(&disk(&files));
     let put = PutRequest { key: "key1".into(), value: "value1".into(), ..PutRequest::default() };
-    ask(&mut member, now, 1, Request::Put(put));
-    assert_eq!(notes.replies.length(), 0, "nothing is acknowledged before it is synced");
-    assert!(!sync(&mut member, now), "and there is room");
-    assert!(matches!(answer(&notes, 0), Response::Put(put) if put.header.revision == 2));
+    send_request(&mut member, now, 1, Request::Put(put));
+    assert_eq!(recorder.replies.length(), 0, "nothing is acknowledged before it is synced");
+    assert!(!sync(&mut member, now), "the disk is not full");
+    assert!(matches!(answer(&recorder, 0), Response::Put(put) if put.header.revision == 2));
     drop(member);
     files.close();
 
-    let files = again("member-test").await;
-    let (mut member, notes, now) = start(&disk(&files));
+    let files = open_directory("member-test").await;
+    let (mut member, recorder, now) = start(&disk(&files));
     let get = RangeRequest { key: "key1".into(), ..RangeRequest::default() };
-    ask(&mut member, now, 1, Request::Range(get));
+    send_request(&mut member, now, 1, Request::Range(get));
     sync(&mut member, now);
-    let Response::Range(range) = answer(&notes, 0) else { panic!("not a range") };
+    let Response::Range(range) = answer(&recorder, 0) else { panic!("not a range") };
     assert_eq!(range.kvs[0].value.as_ref(), b"value1");
     assert_eq!(range.header.revision, 2);
     drop(member);
@@ -230,39 +230,44 @@ async fn a_member_keeps_what_it_acknowledged() {
 
 #[wasm_bindgen_test]
 async fn flushed_data_is_recovered() {
-    let files = empty("store-test").await;
-    let (mut member, notes, mut now) = start(&disk(&files));
+    let files = open_empty("store-test").await;
+    let (mut member, recorder, mut now) = start(&disk(&files));
     // The size of all values exceeds the limit for changes in memory.
     let value = Bytes::from(vec![7; 60_000]);
     for id in 1..=30 {
         let (key, value) = (format!("key{id:02}").into(), value.clone());
-        ask(&mut member, now, id, Request::Put(PutRequest { key, value, ..<_>::default() }));
+        send_request(
+            &mut member,
+            now,
+            id,
+            Request::Put(PutRequest { key, value, ..<_>::default() }),
+        );
         sync(&mut member, now);
     }
-    assert_eq!(notes.replies.length(), 30);
-    let mut moved = false;
+    assert_eq!(recorder.replies.length(), 30);
+    let mut flushed = false;
     for _ in 0..2000 {
         now += 1.0;
         match member.work(now) {
-            Work::More => moved = true,
+            Work::More => flushed = true,
             Work::Waiting => pause().await,
-            Work::Done if moved => break,
+            Work::Done if flushed => break,
             Work::Done => {}
         }
         sync(&mut member, now);
     }
-    let names = disk(&files).names().expect("OPFS lists them");
-    assert!(moved && names.contains(&"store-00000001".to_owned()), "{names:?}");
+    let names = disk(&files).names().expect("list the files");
+    assert!(flushed && names.contains(&"store-00000001".to_owned()), "{names:?}");
     drop(member);
     files.close();
 
-    let files = again("store-test").await;
-    let (mut member, notes, now) = start(&disk(&files));
+    let files = open_directory("store-test").await;
+    let (mut member, recorder, now) = start(&disk(&files));
     let (key, range_end) = ("key".into(), "kez".into());
     let get = RangeRequest { key, range_end, ..RangeRequest::default() };
-    ask(&mut member, now, 1, Request::Range(get));
+    send_request(&mut member, now, 1, Request::Range(get));
     sync(&mut member, now);
-    let Response::Range(range) = answer(&notes, 0) else { panic!("not a range") };
+    let Response::Range(range) = answer(&recorder, 0) else { panic!("not a range") };
     assert_eq!((range.count, range.header.revision), (30, 31));
     assert!(range.kvs.iter().all(|kv| kv.value == value));
     drop(member);
@@ -273,10 +278,10 @@ async fn flushed_data_is_recovered() {
 fn an_invalid_start_is_refused_with_a_reason() {
     let disk = Disk::in_memory();
     let refused = Member::new(&options("4"), &disk, host().host, 0.0);
-    let text = format!("{:?}", JsValue::from(refused.err().expect("member 4 is none of them")));
+    let text = format!("{:?}", JsValue::from(refused.err().expect("member 4 is refused")));
     assert!(text.contains("is not one of the initial members"), "{text}");
     let empty = Object::new().unchecked_into();
     let refused = Member::new(&empty, &disk, host().host, 0.0);
-    let text = format!("{:?}", JsValue::from(refused.err().expect("nothing is said")));
+    let text = format!("{:?}", JsValue::from(refused.err().expect("empty options are refused")));
     assert!(text.contains("have no cluster"), "{text}");
 }

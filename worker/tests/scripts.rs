@@ -10,7 +10,8 @@ fn check(scripts: &[(&str, &str)], run: fn(&str) -> String) {
     assert!(!scripts.is_empty());
     for (name, script) in scripts {
         let output = run(script);
-        let line = script.lines().zip(output.lines()).position(|(want, has)| want != has);
+        let line =
+            script.lines().zip(output.lines()).position(|(expected, actual)| expected != actual);
         assert!(output == *script, "{name} differs at line {line:?}:\n{output}");
     }
 }

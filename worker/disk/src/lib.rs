@@ -21,8 +21,8 @@ extern "C" {
     fn names(this: &Files) -> Result<Vec<String>, JsValue>;
 
     /// Opens a file, and creates it if it is missing. Returns a `FileSystemSyncAccessHandle` or an
-    /// object with the same methods. Returns nothing if the host opens files asynchronously, and
-    /// begins to open this one.
+    /// object with the same methods. A host that opens files asynchronously returns `undefined`
+    /// until the file is open.
     #[wasm_bindgen(method, catch)]
     fn open(this: &Files, name: &str) -> Result<Option<FileSystemSyncAccessHandle>, JsValue>;
 
@@ -73,7 +73,7 @@ impl Directory for Disk {
     fn names(&self) -> Result<Vec<String>, FileError> {
         match &self.0 {
             Kind::Memory(directory) => directory.names(),
-            Kind::Files(files) => files.names().map_err(|error| describe(&error)),
+            Kind::Files(files) => files.names().map_err(|error| to_file_error(&error)),
         }
     }
 
@@ -81,10 +81,10 @@ impl Directory for Disk {
         match &self.0 {
             Kind::Memory(directory) => Ok(directory.open(name)?.map(DiskFile::Memory)),
             Kind::Files(files) => {
-                let handle = files.open(name).map_err(|error| describe(&error))?;
+                let handle = files.open(name).map_err(|error| to_file_error(&error))?;
                 Ok(handle.map(|handle| {
                     let (files, name) = (files.clone(), name.to_owned());
-                    DiskFile::Handle(put(Entry { handle, files, name, removed: false }))
+                    DiskFile::Handle(insert_handle(Entry { handle, files, name, removed: false }))
                 }))
             }
         }
@@ -106,7 +106,7 @@ impl Directory for Disk {
         });
         match open {
             Some(()) => Ok(()),
-            None => files.remove(name).map_err(|error| describe(&error)),
+            None => files.remove(name).map_err(|error| to_file_error(&error)),
         }
     }
 }
@@ -120,19 +120,19 @@ struct Entry {
 }
 
 thread_local! {
-    /// The open handles of this thread. Slots of closed ones are reused.
+    /// The open handles of this thread. Free slots are reused.
     static HANDLES: RefCell<Vec<Option<Entry>>> = const { RefCell::new(Vec::new()) };
 }
 
-fn put(entry: Entry) -> Number {
+fn insert_handle(entry: Entry) -> HandleIndex {
     HANDLES.with_borrow_mut(|table| {
         let free = table.iter().position(Option::is_none);
-        let number = free.unwrap_or_else(|| {
+        let index = free.unwrap_or_else(|| {
             table.push(None);
             table.len() - 1
         });
-        table[number] = Some(entry);
-        Number(number)
+        table[index] = Some(entry);
+        HandleIndex(index)
     })
 }
 
@@ -140,29 +140,30 @@ fn put(entry: Entry) -> Number {
 #[derive(Debug)]
 pub enum DiskFile {
     /// A file of the host.
-    Handle(Number),
+    Handle(HandleIndex),
     /// A file in memory.
     Memory(MemFile),
 }
 
-/// The index of a handle. Dropping this closes the handle.
+/// An index into the thread's table of handles. Dropping it closes the handle.
 #[derive(Debug)]
-pub struct Number(usize);
+pub struct HandleIndex(usize);
 
-impl Number {
+impl HandleIndex {
     fn with<T>(
         &self,
-        work: impl FnOnce(&FileSystemSyncAccessHandle) -> Result<T, JsValue>,
+        operation: impl FnOnce(&FileSystemSyncAccessHandle) -> Result<T, JsValue>,
     ) -> Result<T, FileError> {
         let handle = HANDLES.with_borrow(|table| {
             table.get(self.0).and_then(Option::as_ref).map(|entry| entry.handle.clone())
         });
-        let handle = handle.ok_or_else(|| FileError::other("a file of another thread"))?;
-        work(&handle).map_err(|error| describe(&error))
+        let handle =
+            handle.ok_or_else(|| FileError::other("the file was opened by another thread"))?;
+        operation(&handle).map_err(|error| to_file_error(&error))
     }
 }
 
-impl Drop for Number {
+impl Drop for HandleIndex {
     fn drop(&mut self) {
         let entry = HANDLES.with_borrow_mut(|table| table.get_mut(self.0).and_then(Option::take));
         let Some(Entry { handle, files, name, removed }) = entry else { return };
@@ -178,7 +179,7 @@ impl File for DiskFile {
     fn read_at(&self, at: u64, into: &mut [u8]) -> Result<usize, FileError> {
         match self {
             Self::Memory(file) => file.read_at(at, into),
-            Self::Handle(number) => number.with(|handle| {
+            Self::Handle(index) => index.with(|handle| {
                 let bytes = handle.read_with_u8_array_and_options(into, &options(at))?;
                 Ok(bytes as usize)
             }),
@@ -186,13 +187,13 @@ impl File for DiskFile {
     }
 
     fn write_at(&self, at: u64, bytes: &[u8]) -> Result<(), FileError> {
-        let number = match self {
+        let index = match self {
             Self::Memory(file) => return file.write_at(at, bytes),
-            Self::Handle(number) => number,
+            Self::Handle(index) => index,
         };
         // The file gets a view of this module's memory, which does not grow during the call. This
         // avoids a copy.
-        let written = number.with(|handle| {
+        let written = index.with(|handle| {
             let written = handle.write_with_u8_array_and_options(bytes, &options(at))?;
             Ok(written as usize)
         })?;
@@ -209,21 +210,21 @@ impl File for DiskFile {
     fn set_len(&self, length: u64) -> Result<(), FileError> {
         match self {
             Self::Memory(file) => file.set_len(length),
-            Self::Handle(number) => number.with(|handle| handle.truncate_with_f64(length as f64)),
+            Self::Handle(index) => index.with(|handle| handle.truncate_with_f64(length as f64)),
         }
     }
 
     fn len(&self) -> Result<u64, FileError> {
         match self {
             Self::Memory(file) => file.len(),
-            Self::Handle(number) => number.with(|handle| Ok(handle.get_size()? as u64)),
+            Self::Handle(index) => index.with(|handle| Ok(handle.get_size()? as u64)),
         }
     }
 
     fn sync(&self) -> Result<(), FileError> {
         match self {
             Self::Memory(file) => file.sync(),
-            Self::Handle(number) => number.with(FileSystemSyncAccessHandle::flush),
+            Self::Handle(index) => index.with(FileSystemSyncAccessHandle::flush),
         }
     }
 }
@@ -236,19 +237,20 @@ fn options(at: u64) -> FileSystemReadWriteOptions {
 
 /// The names of browsers' errors for a full disk or quota. The second one is specific to Firefox,
 /// and neither an `Error` nor a `DOMException`.
-const FULL: [&str; 2] = ["QuotaExceededError", "NS_ERROR_FILE_NO_DEVICE_SPACE"];
+const NO_SPACE_ERRORS: [&str; 2] = ["QuotaExceededError", "NS_ERROR_FILE_NO_DEVICE_SPACE"];
 
-fn describe(thrown: &JsValue) -> FileError {
+/// Converts a JavaScript exception.
+fn to_file_error(thrown: &JsValue) -> FileError {
     let field = |name: &str| {
         let value = Reflect::get(thrown, &name.into()).ok()?;
         value.as_string().filter(|text| !text.is_empty())
     };
     let (name, message) = (field("name"), field("message"));
-    let is_full = name.as_deref().is_some_and(|name| FULL.contains(&name));
+    let is_full = name.as_deref().is_some_and(|name| NO_SPACE_ERRORS.contains(&name));
     let text = match (name, message.or_else(|| thrown.as_string())) {
         (Some(name), Some(message)) => format!("{name}: {message}"),
         (Some(text), None) | (None, Some(text)) => text,
-        (None, None) => "the file refused without a reason".into(),
+        (None, None) => "unknown file error".into(),
     };
     if is_full { FileError::no_space(text) } else { FileError::other(text) }
 }

@@ -51,20 +51,21 @@ impl sidecar::Host for JsHost {
     }
 }
 
-/// The sidecar of one run of a member. Freeing it ends its work.
+/// The sidecar of a running member. Freeing it stops its tasks.
 #[wasm_bindgen]
 pub struct Sidecar {
     follow: Option<Source>,
     archive: Option<archive::Settings>,
-    /// The moment with which a member without data begins.
+    /// The point in the archive that a member without data restores.
     restore: Option<RestorePoint>,
-    restores_age: bool,
+    /// Whether `restore` was given relative to the current time, such as `10m`.
+    restore_is_relative: bool,
     running: Option<Rc<sidecar::Sidecar>>,
 }
 
 #[wasm_bindgen]
 impl Sidecar {
-    /// Checks the options, and throws an error if one is wrong.
+    /// Parses the options, and throws if they are invalid.
     #[wasm_bindgen(constructor)]
     pub fn new(
         follow: Option<FollowOptions>,
@@ -72,39 +73,46 @@ impl Sidecar {
         memory_bytes: u32,
     ) -> Result<Self, JsError> {
         log::start();
-        let restores_age = archive.as_ref().is_some_and(ArchiveOptions::restores_age);
-        let wrong = |why: String| JsError::new(&why);
-        let follow = follow.map(|it| it.read(memory_bytes.into())).transpose().map_err(wrong)?;
-        let archive = archive.map(|it| it.read(memory_bytes.into())).transpose().map_err(wrong)?;
+        let restore_is_relative = archive.as_ref().is_some_and(ArchiveOptions::restore_is_relative);
+        let invalid = |error: String| JsError::new(&error);
+        let follow = follow
+            .map(|options| options.parse(memory_bytes.into()))
+            .transpose()
+            .map_err(invalid)?;
+        let archive = archive
+            .map(|options| options.parse(memory_bytes.into()))
+            .transpose()
+            .map_err(invalid)?;
         let (archive, restore) = archive.unzip();
-        Ok(Self { follow, archive, restore: restore.flatten(), restores_age, running: None })
+        Ok(Self { follow, archive, restore: restore.flatten(), restore_is_relative, running: None })
     }
 
-    /// Finds the data with which a member of a new cluster begins. The promise gives `[backup,
-    /// token, revision]` for the node's `restore`, or an empty array to begin with nothing.
+    /// Reads the initial data of a new cluster from the archive. Resolves to `[backup, token,
+    /// revision]` for the node's `restore`, or to an empty array if there is nothing to restore.
+    /// `is_alone` is whether the cluster has a single member.
     pub fn restore(&self, is_alone: bool) -> Promise {
-        if self.restores_age && !is_alone {
-            let text = "members must restore the same moment: name a revision or a time, no age";
+        if self.restore_is_relative && !is_alone {
+            let text = "members must restore the same point: give a revision or a time, not an age";
             return Promise::reject(&JsError::new(text).into());
         }
         let (settings, at) = (self.archive.clone(), self.restore);
         future_to_promise(async move {
             let Some(settings) = settings else { return Ok(Array::new().into()) };
             let found = restore(&settings.archive, at, is_alone).await;
-            Ok(found.map_err(|why| JsError::new(&format!("{why:#}")))?.into())
+            Ok(found.map_err(|error| JsError::new(&format!("{error:#}")))?.into())
         })
     }
 
-    /// Starts the work. Call this before the member gets any request of a client.
+    /// Starts following and archiving. Call this before the member gets any client request.
     pub fn start(&mut self, host: Host) {
         let (follow, archive) = (self.follow.take(), self.archive.take());
-        let duties = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
-        host.send(FromSidecar::from(duties).encode_to_vec());
+        let tasks = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
+        host.send(FromSidecar::from(tasks).encode_to_vec());
         let host = JsHost(SendWrapper::new(host));
         self.running = Some(Rc::new(sidecar::Sidecar::start(host, follow, archive)));
     }
 
-    /// Handles a `ToSidecar` of the member, which has the same build.
+    /// Handles an encoded `ToSidecar`. It is assumed valid: the member is of the same build.
     pub fn handle(&self, message: Vec<u8>) {
         if let Some(running) = &self.running {
             running.handle(ToSidecar::decode(Bytes::from(message)).unwrap_or_default());

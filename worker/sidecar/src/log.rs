@@ -14,7 +14,7 @@ extern "C" {
 }
 
 pub(crate) fn start() {
-    // This fails if an earlier sidecar in this module has done it.
+    // This fails if an earlier sidecar in this module has set the subscriber.
     let _ = tracing::subscriber::set_global_default(Console);
 }
 

@@ -1,4 +1,4 @@
-//! The options that a host passes. Their texts have the same form as the flags of a server.
+//! The sidecar's options. Their values have the same syntax as the flags of a server.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ extern "C" {
     #[wasm_bindgen(method, getter)]
     fn user(this: &FollowOptions) -> Option<String>;
 
-    /// Whether the transport shows a certificate.
+    /// Whether the transport presents a client certificate.
     #[wasm_bindgen(method, getter, js_name = hasCertificate)]
     fn has_certificate(this: &FollowOptions) -> Option<bool>;
 
@@ -47,7 +47,7 @@ extern "C" {
     #[wasm_bindgen(method, getter)]
     fn interval(this: &ArchiveOptions) -> Option<String>;
 
-    /// What to keep, such as `48h,14d,8w`.
+    /// The retention rules, such as `48h,14d,8w`.
     #[wasm_bindgen(method, getter)]
     fn keep(this: &ArchiveOptions) -> Option<String>;
 
@@ -55,20 +55,20 @@ extern "C" {
     #[wasm_bindgen(method, getter)]
     fn key(this: &ArchiveOptions) -> Option<Vec<u8>>;
 
-    /// The moment with which a new cluster begins, or `true` for the newest one.
+    /// The revision, time or age that a new cluster restores, or `true` for the latest revision.
     #[wasm_bindgen(method, getter)]
     fn restore(this: &ArchiveOptions) -> Option<String>;
 }
 
 impl FollowOptions {
-    pub(crate) fn read(&self, memory_bytes: u64) -> Result<Source, String> {
+    pub(crate) fn parse(&self, memory_bytes: u64) -> Result<Source, String> {
         let upstream = self.upstream();
         let settings = follow::Settings {
             urls: upstream.urls().join(","),
             prefix: self.prefix().unwrap_or_default().into(),
             user: self.user(),
             has_certificate: self.has_certificate().unwrap_or(false),
-            // `fetch` cannot send more on a request whose answer has begun.
+            // `fetch` is half-duplex: it cannot send progress requests on an open watch.
             has_progress_requests: false,
             memory_bytes,
         };
@@ -77,27 +77,28 @@ impl FollowOptions {
 }
 
 impl ArchiveOptions {
-    /// Whether the moment to restore is given by its age, such as `10m`.
-    pub(crate) fn restores_age(&self) -> bool {
-        self.restore().is_some_and(|moment| parse_duration(&moment).is_ok())
+    /// Whether the restore point is relative to the current time, such as `10m`.
+    pub(crate) fn restore_is_relative(&self) -> bool {
+        self.restore().is_some_and(|point| parse_duration(&point).is_ok())
     }
 
-    /// Returns the settings, and the moment to restore.
-    pub(crate) fn read(
+    /// Returns the settings and the restore point.
+    pub(crate) fn parse(
         &self,
         memory_bytes: u64,
     ) -> Result<(archive::Settings, Option<RestorePoint>), String> {
-        let wrong = |option: &str, why: String| format!("the archive's option {option}: {why}");
+        let invalid =
+            |option: &str, error: String| format!("the archive's option {option}: {error}");
         let key = self.key().map(|key| Key::new(&key)).transpose();
-        let key = key.map_err(|why| wrong("key", why.to_string()))?;
+        let key = key.map_err(|error| invalid("key", error.to_string()))?;
         let interval = parse_duration(self.interval().as_deref().unwrap_or("5s"));
-        let interval = interval.map_err(|why| wrong("interval", why))?;
+        let interval = interval.map_err(|error| invalid("interval", error))?;
         let keep = self.keep().as_deref().map(parse_keep).transpose();
-        let keep = keep.map_err(|why| wrong("keep", why))?;
+        let keep = keep.map_err(|error| invalid("keep", error))?;
         let restore = match self.restore().as_deref() {
             None | Some("false") => None,
             Some("true") => Some(RestorePoint::Newest),
-            Some(moment) => Some(parse_moment(moment).map_err(|why| wrong("restore", why))?),
+            Some(point) => Some(parse_moment(point).map_err(|error| invalid("restore", error))?),
         };
         let storage = Arc::new(JsStorage(SendWrapper::new(self.storage())));
         let archive = Archive { url: self.url(), storage, key, memory_bytes };

@@ -34,28 +34,28 @@ pub(crate) struct JsStorage(pub(crate) SendWrapper<Storage>);
 #[async_trait]
 impl sidecar::archive::Storage for JsStorage {
     async fn create(&self, name: &str, bytes: Vec<u8>) -> Result<bool> {
-        result(self.0.create(name, bytes), JsValue::is_truthy).await
+        resolve(self.0.create(name, bytes), JsValue::is_truthy).await
     }
 
     async fn read(&self, name: &str) -> Result<Bytes> {
-        result(self.0.read(name), |bytes| Uint8Array::new(bytes).to_vec().into()).await
+        resolve(self.0.read(name), |bytes| Uint8Array::new(bytes).to_vec().into()).await
     }
 
     async fn remove(&self, name: &str) -> Result<()> {
-        result(self.0.remove(name), |_| ()).await
+        resolve(self.0.remove(name), |_| ()).await
     }
 
     async fn list(&self, directory: &str, after: &str) -> Result<Vec<String>> {
-        result(self.0.list(directory, after), strings).await
+        resolve(self.0.list(directory, after), strings).await
     }
 
     async fn directories(&self) -> Result<Vec<String>> {
-        result(self.0.directories(), strings).await
+        resolve(self.0.directories(), strings).await
     }
 }
 
 /// Waits for a promise, and converts its value.
-fn result<T>(promise: Promise, convert: fn(&JsValue) -> T) -> impl Future<Output = Result<T>> {
+fn resolve<T>(promise: Promise, convert: fn(&JsValue) -> T) -> impl Future<Output = Result<T>> {
     SendWrapper::new(async move {
         match JsFuture::from(promise).await {
             Ok(value) => Ok(convert(&value)),

@@ -1,4 +1,4 @@
-//! Calls to the followed cluster by etcd's JSON gateway. This file converts the messages, and
+//! Calls the followed cluster through etcd's JSON gateway. This file converts the messages, and
 //! `upstream.js` sends them.
 
 use std::vec;
@@ -57,7 +57,7 @@ impl JsUpstream {
         })?;
         let exchange =
             SendWrapper::new(self.0.open(call.path, &call.request.json(message)?, token));
-        Some(Stream { call, exchange, taken: <_>::default(), taking: None })
+        Some(Stream { call, exchange, buffered: <_>::default(), pending_take: None })
     }
 }
 
@@ -66,9 +66,9 @@ impl sidecar::follow::Upstream for JsUpstream {
     async fn call(&self, request: Request, token: &str) -> Result<Response> {
         let (name, message) = request.to_named();
         let Some(mut stream) = self.open(name, &message, token) else {
-            return Err(Error::Unimplemented("kvorum: ask the followed cluster for this".into()));
+            return Err(Error::Unimplemented("kvorum: send this to the followed cluster".into()));
         };
-        let answer = stream.next_message().await?.and_then(|it| Response::named(name, it));
+        let answer = stream.next_message().await?.and_then(|bytes| Response::named(name, bytes));
         // Reading to the end lets the next call use the same connection.
         let _ = stream.next_message().await;
         answer.ok_or_else(|| unreadable("it is empty"))
@@ -89,27 +89,27 @@ struct Stream {
     call: &'static Call,
     exchange: SendWrapper<Exchange>,
     /// Answers in JSON that were not returned yet.
-    taken: vec::IntoIter<String>,
-    /// The wait for more answers. It is kept here, so that none is lost if a caller stops waiting.
-    taking: Option<SendWrapper<JsFuture>>,
+    buffered: vec::IntoIter<String>,
+    /// The pending `Exchange::take`. It is stored so that a cancelled read loses no answers.
+    pending_take: Option<SendWrapper<JsFuture>>,
 }
 
 impl Stream {
     /// The next answer in protobuf; `None` at the end.
     async fn next_message(&mut self) -> Result<Option<Bytes>> {
-        if self.taken.len() == 0 {
+        if self.buffered.len() == 0 {
             let take = || SendWrapper::new(JsFuture::from(Exchange::take(&self.exchange)));
-            let taken = self.taking.get_or_insert_with(take).await;
-            self.taking = None;
-            let taken = taken.map_err(|failure| {
+            let answers = self.pending_take.get_or_insert_with(take).await;
+            self.pending_take = None;
+            let answers = answers.map_err(|failure| {
                 let failure: Failure = failure.unchecked_into();
                 Error::of(Code::of(failure.code()), failure.message())
             })?;
-            self.taken = strings(&taken).into_iter();
+            self.buffered = strings(&answers).into_iter();
         }
-        let Some(json) = self.taken.next() else { return Ok(None) };
+        let Some(json) = self.buffered.next() else { return Ok(None) };
         let message = self.call.response.protobuf(json.as_bytes());
-        Ok(Some(message.map_err(|why| unreadable(&why.0))?.into()))
+        Ok(Some(message.map_err(|reason| unreadable(&reason.0))?.into()))
     }
 }
 
@@ -117,7 +117,11 @@ impl Stream {
 impl<T: Message + Default> Answers<T> for Stream {
     async fn next(&mut self) -> Option<Result<T>> {
         let message = self.next_message().await.transpose()?;
-        Some(message.and_then(|it| T::decode(it).map_err(|why| unreadable(&why.to_string()))))
+        Some(
+            message.and_then(|bytes| {
+                T::decode(bytes).map_err(|reason| unreadable(&reason.to_string()))
+            }),
+        )
     }
 }
 
@@ -127,6 +131,8 @@ impl Drop for Stream {
     }
 }
 
-fn unreadable(why: &str) -> Error {
-    Error::Unavailable(format!("kvorum: the answer of the followed cluster cannot be read: {why}"))
+fn unreadable(reason: &str) -> Error {
+    Error::Unavailable(format!(
+        "kvorum: the answer of the followed cluster cannot be read: {reason}"
+    ))
 }

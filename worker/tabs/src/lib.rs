@@ -13,7 +13,7 @@ use wasm_bindgen::prelude::*;
 
 #[wasm_bindgen]
 extern "C" {
-    /// An object with these methods. None of them may call [`Tabs`].
+    /// The host's callbacks. They must not call back into [`Tabs`].
     pub type Host;
 
     /// Sends a frame to a connection.
@@ -43,8 +43,8 @@ impl Tabs {
         Self { relay: Relay::new(Config { page, ..Config::default() }), host }
     }
 
-    /// Reports a connection of a page with this secret, which is 128 bits in hexadecimal. Numbers
-    /// are never reused.
+    /// Reports a new connection. `page` is the secret of its page, 128 bits in hexadecimal. The
+    /// host must not reuse connection numbers.
     pub fn opened(&mut self, conn: u32, page: &str) {
         let policy = u128::from_str_radix(page, 16).map_or(AccessPolicy::All, AccessPolicy::Page);
         self.handle(Input::Opened { conn: conn.into(), policy });
@@ -72,18 +72,13 @@ impl Tabs {
         self.relay.handle(input);
         while let Some(output) = self.relay.poll() {
             match output {
-                Output::Send { conn, frame } => self.host.send(number(conn), frame.into()),
+                Output::Send { conn, frame } => self.host.send(conn as u32, frame.into()),
                 Output::Close { conn, code, reason } => {
-                    self.host.close(number(conn), code as u16, &reason);
+                    self.host.close(conn as u32, code as u16, &reason);
                 }
                 // The members' directories contain the binding, so it need not be saved.
                 Output::SaveBinding { name, .. } => self.relay.handle(Input::Saved { name }),
             }
         }
     }
-}
-
-/// The host numbers connections with 32 bits.
-fn number(conn: u64) -> u32 {
-    conn as u32
 }

@@ -1,5 +1,5 @@
-//! The connection of recipes to the member. They send requests like any client, in their own
-//! sessions.
+//! An in-process client through which recipes (locks, elections and health checks) send requests to
+//! the node. It has its own sessions, like any other client.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -13,23 +13,23 @@ use api::watch::{WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Error, Result};
 use litemap::LiteMap;
 
-/// The session of all calls. Watches have sessions with higher numbers. The sessions of the host
-/// have lower numbers, because JavaScript must be able to represent them exactly.
-const CALLS: u64 = 1 << 53;
+/// The session that all calls share. Each watch has a session with a higher number. The host's
+/// sessions are lower, because they are safe integers in JavaScript.
+const CALL_SESSION: u64 = 1 << 53;
 
 /// The requests of recipes and their answers.
 #[derive(Clone, Default)]
-pub(crate) struct OwnCalls(Arc<Mutex<State>>);
+pub(crate) struct LocalClient(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
-    /// The highest number of a call or a watch.
-    last: u64,
+    /// The last id given to a call or a watch.
+    last_id: u64,
     /// Messages that were not passed to the node yet.
     messages: Vec<(u64, ClientMessage)>,
     calls: LiteMap<u64, Waiting<Option<Result<Response>>>>,
     watches: LiteMap<u64, Waiting<VecDeque<Result<WatchResponse>>>>,
-    /// The recipes that can continue.
+    /// The recipes that have received an answer, and need to be polled.
     woken: Vec<u64>,
     /// The answers of the current recipe for its caller.
     answers: Vec<Result<Vec<u8>>>,
@@ -40,14 +40,14 @@ struct Waiting<T> {
     answer: T,
 }
 
-impl OwnCalls {
+impl LocalClient {
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether a session belongs to recipes.
-    pub(crate) fn has(session: u64) -> bool {
-        session >= CALLS
+    pub(crate) fn owns_session(session: u64) -> bool {
+        session >= CALL_SESSION
     }
 
     /// Handles a message of the member in one of these sessions.
@@ -66,7 +66,7 @@ impl OwnCalls {
                     state.woken.push(watch.recipe);
                 }
             }
-            ServerMessage::Lost(error) if session == CALLS => {
+            ServerMessage::Lost(error) if session == CALL_SESSION => {
                 for (_, call) in state.calls.iter_mut().filter(|(_, call)| call.answer.is_none()) {
                     call.answer = Some(Err(error.clone()));
                     state.woken.push(call.recipe);
@@ -82,113 +82,113 @@ impl OwnCalls {
         }
     }
 
-    /// The next recipe that can continue.
-    pub(crate) fn woken(&self) -> Option<u64> {
+    /// Takes the next recipe that needs to be polled.
+    pub(crate) fn pop_woken(&self) -> Option<u64> {
         self.state().woken.pop()
     }
 
     /// Takes the answers of the current recipe for its caller.
-    pub(crate) fn answers(&self) -> Vec<Result<Vec<u8>>> {
+    pub(crate) fn take_answers(&self) -> Vec<Result<Vec<u8>>> {
         std::mem::take(&mut self.state().answers)
     }
 
     /// Takes the messages for the node, each with its session.
-    pub(crate) fn messages(&self) -> Vec<(u64, ClientMessage)> {
+    pub(crate) fn take_messages(&self) -> Vec<(u64, ClientMessage)> {
         std::mem::take(&mut self.state().messages)
     }
 }
 
-/// The member, as used by one recipe for its caller.
+/// The client of one recipe. It sends requests with the credentials of the recipe's caller.
 #[derive(Clone)]
-pub(crate) struct OwnMember {
-    pub(crate) calls: OwnCalls,
+pub(crate) struct RecipeClient {
+    pub(crate) client: LocalClient,
     pub(crate) recipe: u64,
     pub(crate) credentials: Option<Credentials>,
 }
 
-impl OwnMember {
+impl RecipeClient {
     /// Sends an answer to the recipe's caller.
     pub(crate) fn answer(&self, answer: Result<Vec<u8>>) {
-        self.calls.state().answers.push(answer);
+        self.client.state().answers.push(answer);
     }
 
     /// Sends a request, and returns the number of the call.
-    fn ask(&self, request: Request, waits: bool) -> u64 {
-        let state = &mut *self.calls.state();
-        state.last += 1;
-        let call = Call { id: state.last, request, credentials: self.credentials.clone() };
-        state.messages.push((CALLS, ClientMessage::Request(call)));
-        if waits {
-            state.calls.insert(state.last, Waiting { recipe: self.recipe, answer: None });
+    fn enqueue(&self, request: Request, expects_answer: bool) -> u64 {
+        let state = &mut *self.client.state();
+        state.last_id += 1;
+        let call = Call { id: state.last_id, request, credentials: self.credentials.clone() };
+        state.messages.push((CALL_SESSION, ClientMessage::Request(call)));
+        if expects_answer {
+            state.calls.insert(state.last_id, Waiting { recipe: self.recipe, answer: None });
         }
-        state.last
+        state.last_id
     }
 }
 
-impl recipes::Member for OwnMember {
-    type Events = OwnEvents;
+impl recipes::Member for RecipeClient {
+    type Events = WatchEvents;
 
     fn call(&self, request: Request) -> impl Future<Output = Result<Response>> + Send {
-        OwnAnswer { calls: self.calls.clone(), id: self.ask(request, true) }
+        AnswerFuture { client: self.client.clone(), id: self.enqueue(request, true) }
     }
 
-    fn watch(&self, create: WatchCreateRequest) -> OwnEvents {
-        let state = &mut *self.calls.state();
-        state.last += 1;
-        let session = CALLS + state.last;
+    fn watch(&self, create: WatchCreateRequest) -> WatchEvents {
+        let state = &mut *self.client.state();
+        state.last_id += 1;
+        let session = CALL_SESSION + state.last_id;
         let request = WatchRequest::Create(create);
         let call = WatchCall { request, credentials: self.credentials.clone() };
         state.messages.push((session, ClientMessage::Watch(call)));
         state.watches.insert(session, Waiting { recipe: self.recipe, answer: VecDeque::new() });
-        OwnEvents { calls: self.calls.clone(), session }
+        WatchEvents { client: self.client.clone(), session }
     }
 
     fn send(&self, request: Request) {
-        self.ask(request, false);
+        self.enqueue(request, false);
     }
 }
 
-/// The answer to a call.
-struct OwnAnswer {
-    calls: OwnCalls,
+/// A future for the answer to a call.
+struct AnswerFuture {
+    client: LocalClient,
     id: u64,
 }
 
-impl Future for OwnAnswer {
+impl Future for AnswerFuture {
     type Output = Result<Response>;
 
     fn poll(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Self::Output> {
-        match self.calls.state().calls.get_mut(&self.id) {
+        match self.client.state().calls.get_mut(&self.id) {
             Some(call) => call.answer.take().map_or(Poll::Pending, Poll::Ready),
             None => Poll::Ready(Err(Error::Stopped)),
         }
     }
 }
 
-impl Drop for OwnAnswer {
+impl Drop for AnswerFuture {
     fn drop(&mut self) {
-        self.calls.state().calls.remove(&self.id);
+        self.client.state().calls.remove(&self.id);
     }
 }
 
 /// The events of a watch. Dropping this ends the watch.
-pub(crate) struct OwnEvents {
-    calls: OwnCalls,
+pub(crate) struct WatchEvents {
+    client: LocalClient,
     session: u64,
 }
 
-impl recipes::Events for OwnEvents {
+impl recipes::Events for WatchEvents {
     fn next(&mut self) -> impl Future<Output = Result<WatchResponse>> + Send {
-        std::future::poll_fn(|_| match self.calls.state().watches.get_mut(&self.session) {
+        std::future::poll_fn(|_| match self.client.state().watches.get_mut(&self.session) {
             Some(watch) => watch.answer.pop_front().map_or(Poll::Pending, Poll::Ready),
             None => Poll::Ready(Err(Error::Stopped)),
         })
     }
 }
 
-impl Drop for OwnEvents {
+impl Drop for WatchEvents {
     fn drop(&mut self) {
-        let state = &mut *self.calls.state();
+        let state = &mut *self.client.state();
         state.watches.remove(&self.session);
         state.messages.push((self.session, ClientMessage::End(End {})));
     }
