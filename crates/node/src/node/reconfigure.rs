@@ -129,7 +129,7 @@ impl Node {
     pub(super) fn sync_membership(&mut self) -> Result<(), String> {
         let Some((_, me)) = self.me() else { return Ok(()) };
         if let Some(raft) = &mut self.raft {
-            raft.follow(&self.state.members.conf())?;
+            raft.apply_conf(&self.state.members.conf())?;
         }
         // While this member catches up with the log, the name of a replaced member may be in use
         // twice.

@@ -42,7 +42,7 @@ impl RaftNode {
     }
 
     /// Applies the difference between raft's configuration and `conf`, one member at a time.
-    pub(crate) fn follow(&mut self, conf: &ConfState) -> Result<(), String> {
+    pub(crate) fn apply_conf(&mut self, conf: &ConfState) -> Result<(), String> {
         if self.alone {
             return Ok(());
         }
