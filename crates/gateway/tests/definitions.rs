@@ -199,7 +199,8 @@ fn field_literal(field: &FieldDescriptor, all: &[FieldDescriptor]) -> String {
         all.iter().rev().fold(0_u32, |bits, other| bits << 1 | u32::from(is_conflicting(other)));
     assert!(all.len() <= 32, "more fields than bits: {}", field.full_name());
     format!(
-        "Field {{ number: {}, name: {:?}, kind: Kind::{kind}, is_list: {}, conflicts: {conflicts} }}",
+        "Field {{ number: {}, name: {:?}, kind: Kind::{kind}, is_list: {}, \
+         conflicts: {conflicts} }}",
         field.number(),
         field.name(),
         field.cardinality() == Cardinality::Repeated,

@@ -50,7 +50,7 @@ pub(crate) struct Member {
     liveness: Liveness,
 }
 
-/// Whether a member answers the frames of its peers. [`Room::check_liveness`] checks this periodically.
+/// Whether a member answers the frames of its peers: see [`Room::check_liveness`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Liveness {
     /// No peer has sent the member a frame since its last own frame.
