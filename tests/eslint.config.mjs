@@ -1,4 +1,4 @@
-// The rules for new scripts, which are the ones that ESLint recommends.
+// ESLint's recommended rules, for all scripts that are not listed in older-scripts.txt.
 
 import js from '@eslint/js';
 import globals from 'globals';

@@ -13,7 +13,7 @@ const LOG = /^log-(\d+)$/;
 // The number of files that a conversion adds: the empty file between the old and the new log, and
 // the new log.
 const NEW_FILES = 2;
-const OPEN_EVERY_MS = 10;
+const POLL_INTERVAL_MS = 10;
 // The script that wasm-bindgen has generated, relative to this file.
 const SCRIPT = './convert/kvorum_convert.js';
 const MODULE = './convert/kvorum_convert_bg.wasm';
@@ -41,10 +41,10 @@ export async function convertedInBrowser(files, directory) {
   try {
     const names = files.names();
     const last = Math.max(0, ...names.map((name) => Number(LOG.exec(name)?.[1] ?? 0)));
-    for (const name of names) open.add(name, await handle(files, name), true);
+    for (const name of names) open.add(name, await openHandle(files, name), true);
     for (let number = last + 1; number <= last + NEW_FILES; number += 1) {
       const name = `log-${`${number}`.padStart(8, '0')}`;
-      open.add(name, await handle(files, name), false);
+      open.add(name, await openHandle(files, name), false);
     }
     return await converted(open);
   } finally {
@@ -54,16 +54,16 @@ export async function convertedInBrowser(files, directory) {
 }
 
 /**
- * Opens a file, which OPFS does asynchronously.
+ * Polls until a file is open, because OPFS opens files asynchronously.
  * @param {Files} files
  * @param {string} name
  * @returns {Promise<any>} a `FileSystemSyncAccessHandle`
  */
-async function handle(files, name) {
+async function openHandle(files, name) {
   for (;;) {
     const found = files.open(name);
     if (found) return found;
-    await new Promise((resume) => setTimeout(resume, OPEN_EVERY_MS));
+    await new Promise((resume) => setTimeout(resume, POLL_INTERVAL_MS));
   }
 }
 
@@ -81,11 +81,11 @@ class OpenFiles {
   /**
    * @param {string} name
    * @param {any} file a `FileSystemSyncAccessHandle`
-   * @param {boolean} isThere whether the directory already contains the file
+   * @param {boolean} exists whether the directory already contains the file
    */
-  add(name, file, isThere) {
+  add(name, file, exists) {
     this.#handles.set(name, file);
-    if (isThere) this.#names.add(name);
+    if (exists) this.#names.add(name);
   }
 
   /** The files to remove from the directory. */

@@ -1,39 +1,39 @@
-// The archive of a page, in a folder that its user picks. The page chooses the folder, IndexedDB keeps
-// its handle for later visits and other tabs, and the Workers of the members write to it.
+// Archives a page's cluster in a local folder that the user picks. IndexedDB stores the folder's
+// handle for later visits and other tabs, and the members' Workers write to it.
 
 /// <reference lib="dom" />
 /// <reference lib="dom.asynciterable" />
 
-/** The most bytes of history that a tab restores. */
+/** The size limit of the history that a tab restores. */
 const MEMORY_BYTES = 512 * 1024 * 1024;
 const WRITE = { mode: 'readwrite' };
 
-// These three return the name of the folder from now on, or nothing if the user has cancelled.
+// `choose`, `allow` and `forget` return the new folder name, or undefined if the user cancels.
 
 /** @param {string} cluster */
 export async function choose(cluster) {
   const handle = await pick(WRITE);
-  if (handle) await stored((folders) => folders.put(handle, cluster));
+  if (handle) await withFolders((folders) => folders.put(handle, cluster));
   return handle?.name;
 }
 
-/** Asks for the permission, which a browser may forget between visits. @param {string} cluster */
+/** Requests write permission, which may expire between visits. @param {string} cluster */
 export async function allow(cluster) {
-  const handle = await stored((folders) => folders.get(cluster));
+  const handle = await withFolders((folders) => folders.get(cluster));
   return await handle?.requestPermission(WRITE) === 'granted' ? handle.name : undefined;
 }
 
 /** @param {string} cluster */
 export async function forget(cluster) {
-  await stored((folders) => folders.delete(cluster));
+  await withFolders((folders) => folders.delete(cluster));
   return '';
 }
 
-/** Reads a moment from a folder that the user picks: see `Sidecar.restore`. @param {string} at */
+/** Restores from a folder that the user picks: see `Sidecar.restore`. @param {string} at */
 export async function read(at) {
   const handle = await pick({});
   if (!handle) return undefined;
-  const sidecar = await sidecarOn(handle, at || 'true');
+  const sidecar = await createSidecar(handle, at || 'true');
   const found = await sidecar.restore(true).finally(() => sidecar.free());
   if (found.length === 0) throw new Error(`the folder “${handle.name}” has no archive`);
   return found;
@@ -41,14 +41,14 @@ export async function read(at) {
 
 /** The sidecar for a member. It does nothing if no folder is chosen. @param {string} cluster */
 export async function openSidecar(cluster) {
-  return sidecarOn(await stored((folders) => folders.get(cluster)));
+  return createSidecar(await withFolders((folders) => folders.get(cluster)));
 }
 
 /** @type {Promise<any> | undefined} */
 let loading;
 
 /** @param {FileSystemDirectoryHandle | undefined} handle @param {string} [restore] */
-async function sidecarOn(handle, restore) {
+async function createSidecar(handle, restore) {
   const path = new URL('sidecar/kvorum_sidecar', import.meta.url);
   const wasm = await import(`${path}.js?{{build}}`);
   await (loading ??= wasm.default({ module_or_path: `${path}_bg.wasm?{{build}}` }));
@@ -59,17 +59,17 @@ async function sidecarOn(handle, restore) {
 /** @param {object} options @returns {Promise<FileSystemDirectoryHandle | undefined>} */
 function pick(options) {
   const picked = /** @type {any} */ (globalThis).showDirectoryPicker({ id: 'kvorum', ...options });
-  return picked.catch(unless('AbortError'));
+  return picked.catch(ignoring('AbortError'));
 }
 
-/** Makes a handler that throws all errors but those of one name. @param {string} name */
-const unless = (name) => (/** @type {Error} */ error) => {
+/** Returns a catch handler that ignores errors with this name. @param {string} name */
+const ignoring = (name) => (/** @type {Error} */ error) => {
   if (error.name !== name) throw error;
   return undefined;
 };
 
-/** Makes a request to the stored folders. @param {(folders: IDBObjectStore) => IDBRequest} make */
-function stored(make) {
+/** Runs an IndexedDB request. @param {(folders: IDBObjectStore) => IDBRequest} make */
+function withFolders(make) {
   return new Promise((resolve, reject) => {
     const opening = indexedDB.open('kvorum-archive');
     opening.onupgradeneeded = () => opening.result.createObjectStore('folders');
@@ -85,8 +85,8 @@ function stored(make) {
 }
 
 /**
- * `Storage` in crates/sidecar/src/archive/objects.rs describes the methods. A new file is empty until
- * all of it is written, so an empty file counts as absent.
+ * Archive storage with the methods of `Storage` in crates/sidecar/src/archive/objects.rs. A new
+ * file is empty until all of it is written, so an empty file counts as absent.
  */
 class Folder {
   #root;
@@ -119,17 +119,19 @@ class Folder {
   /** @param {string} name */
   async remove(name) {
     const [directory, last] = await this.#parent(name);
-    await directory.removeEntry(last).catch(unless('NotFoundError'));
+    await directory.removeEntry(last).catch(ignoring('NotFoundError'));
   }
 
   /** @param {string} path @param {string} after @returns {Promise<string[]>} */
   async list(path, after) {
-    const [directory] = await this.#parent(`${path}/`).catch(unless('NotFoundError')) ?? [];
+    const [directory] = await this.#parent(`${path}/`).catch(ignoring('NotFoundError')) ?? [];
     const names = [];
     for await (const entry of directory?.values() ?? []) {
       const name = `${path}/${entry.name}`;
       if (!(entry instanceof FileSystemFileHandle)) names.push(...await this.list(name, after));
-      else if (name > after && (await entry.getFile().catch(unless('NotFoundError')))?.size) names.push(name);
+      else if (name > after && (await entry.getFile().catch(ignoring('NotFoundError')))?.size) {
+        names.push(name);
+      }
     }
     return names;
   }

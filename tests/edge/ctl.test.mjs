@@ -14,7 +14,7 @@ const run = promisify(execFile);
 scene('kvorum ctl manages a cluster on Cloudflare like any other', async (stage) => {
   const workerd = stage.ends(await Workerd.start({ KVORUM_TOKEN: 'secret' }));
   const flags = ['ctl', '--endpoints', workerd.url, '--auth-jwt-token', 'secret'];
-  const ctl = async (...words) => (await run(need('KVORUM_BIN'), [...flags, ...words])).stdout;
+  const ctl = async (...args) => (await run(need('KVORUM_BIN'), [...flags, ...args])).stdout;
 
   await until('the first put', async () => (await ctl('put', 'a', '1')) === 'OK\n');
   assert.equal(await ctl('put', 'ä b', 'x\ny'), 'OK\n');
@@ -24,14 +24,14 @@ scene('kvorum ctl manages a cluster on Cloudflare like any other', async (stage)
   assert.match(await ctl('endpoint', 'status', '-w', 'json'), /"isLearner"|"leader"/);
   assert.match(await ctl('lease', 'grant', '60'), /^lease [0-9a-f]+ granted with TTL\(60s\)\n$/);
   await assert.rejects(ctl('get', 'a', '--rev', '99'), /required revision is a future revision/);
-  const wrong = run(need('KVORUM_BIN'), ['ctl', '--endpoints', workerd.url, 'get', 'a']);
-  await assert.rejects(wrong, /invalid auth token/);
+  const withoutToken = run(need('KVORUM_BIN'), ['ctl', '--endpoints', workerd.url, 'get', 'a']);
+  await assert.rejects(withoutToken, /invalid auth token/);
 
   const watch = spawn(need('KVORUM_BIN'), [...flags, 'watch', 'a', '--rev', '1']);
   stage.ends({ end: () => watch.kill() });
-  let seen = '';
-  watch.stdout.on('data', (data) => (seen += data));
-  await until('what was put before', () => seen === 'PUT\na\n1\n');
+  let output = '';
+  watch.stdout.on('data', (data) => (output += data));
+  await until('the earlier put event', () => output === 'PUT\na\n1\n');
   await ctl('del', 'a');
-  await until('what is deleted', () => seen === 'PUT\na\n1\nDELETE\na\n\n');
+  await until('the delete event', () => output === 'PUT\na\n1\nDELETE\na\n\n');
 });

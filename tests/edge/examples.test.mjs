@@ -28,7 +28,7 @@ async function bundled(name) {
   return output[0].code;
 }
 
-/** The cluster, and an example at an address of its own. */
+/** Starts a cluster, and an example Worker whose URL is `workerd.beside`. */
 async function start(name) {
   const workerd = await Workerd.start({ KVORUM_TOKEN: TOKEN }, {}, await bundled(name));
   await until('the cluster to listen', async () => (await fetch(`${workerd.url}/version`)).ok);
@@ -40,7 +40,7 @@ scene('a Worker counts visits through a service binding', async (stage) => {
   const visit = async (page) => (await fetch(workerd.beside + page)).json();
   assert.deepEqual(await visit('/a'), { visits: 1 });
   const visits = await Promise.all(MEMBERS.map(() => visit('/a')));
-  assert.deepEqual(visits.map((one) => one.visits).sort(), [2, 3, 4], 'each visit counts once');
+  assert.deepEqual(visits.map((body) => body.visits).sort(), [2, 3, 4], 'each visit counts once');
   assert.deepEqual(await visit('/b'), { visits: 1 });
 });
 

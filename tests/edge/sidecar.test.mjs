@@ -11,18 +11,18 @@ import { MEMBERS, Workerd } from './workerd.mjs';
 
 const value = async (edge, member, key) => atob((await edge.serves(member, key)).kvs?.[0].value ?? '');
 
-scene('objects follow an etcd, also after each of them has ended', async (stage) => {
+scene('Durable Objects follow an etcd, also after each of them restarts', async (stage) => {
   const etcd = await startEtcd(stage);
-  const there = new Etcdctl(etcd.url);
-  await there.run('put', 'a', 'first');
+  const upstream = new Etcdctl(etcd.url);
+  await upstream.run('put', 'a', 'first');
   const edge = stage.ends(await Workerd.start({ KVORUM_FOLLOW: etcd.url }));
   assert.equal(await value(edge, '1', 'a'), 'first');
   for (const member of MEMBERS) {
     await edge.abort(member);
-    await there.run('put', 'a', member);
+    await upstream.run('put', 'a', member);
     assert.equal(await value(edge, member, 'a'), member);
     await edge.ask('/v3/kv/put', { key: btoa('b'), value: btoa(member) }, member);
-    assert.equal(await there.value('b'), member);
+    assert.equal(await upstream.value('b'), member);
   }
   assert.equal(await ctl(edge, 'diff', '--rev=3', '--to-rev=3', '--to', etcd.url), '');
   await etcd.end();
@@ -31,27 +31,30 @@ scene('objects follow an etcd, also after each of them has ended', async (stage)
 
 scene('an object follows a prefix of an etcd that is too large for it', async (stage) => {
   const etcd = await startEtcd(stage);
-  const there = new Etcdctl(etcd.url);
-  for (const key of ['config/b', 'config/a']) await there.run('put', key, '1');
-  for (let n = 0; n < 20; n += 1) await there.feed('x'.repeat(1024 * 1024), 'put', `large/${n}`);
+  const upstream = new Etcdctl(etcd.url);
+  for (const key of ['config/b', 'config/a']) await upstream.run('put', key, '1');
+  for (let n = 0; n < 20; n += 1) await upstream.feed('x'.repeat(1024 * 1024), 'put', `large/${n}`);
   const env = { KVORUM_MEMBERS: '1', KVORUM_FOLLOW: etcd.url };
-  const whole = stage.ends(await Workerd.start(env));
-  await until('the refusal', async () => /follow a prefix/.test(await (await whole.post('/v3/maintenance/status')).text()));
+  const withoutPrefix = stage.ends(await Workerd.start(env));
+  const status = async () => (await withoutPrefix.post('/v3/maintenance/status')).text();
+  await until('the refusal', async () => /follow a prefix/.test(await status()));
 
   const edge = stage.ends(await Workerd.start({ ...env, KVORUM_FOLLOW_PREFIX: 'config/' }));
   assert.equal((await edge.serves('1', 'config/a')).kvs[0].mod_revision, '3');
-  await there.run('put', 'other', 'x');
+  await upstream.run('put', 'other', 'x');
   assert.equal((await edge.serves('1', 'config/a')).header.revision, '24');
 
   // A deletion is noticed although etcd has compacted it.
   await edge.kill();
-  for (const line of ['del config/b', 'put config/c 2', 'compact 26']) await there.run(...line.split(' '));
+  for (const line of ['del config/b', 'put config/c 2', 'compact 26']) {
+    await upstream.run(...line.split(' '));
+  }
   edge.run();
   await edge.serves('1', 'config/c');
   assert.equal(await ctl(edge, 'get', '--prefix', 'config/'), 'config/a\n1\nconfig/c\n2\n');
 });
 
-scene('objects come back from a bucket, at any moment', async (stage) => {
+scene('Durable Objects restore an earlier revision from a bucket', async (stage) => {
   const env = { ...await startBucket(stage), KVORUM_ARCHIVE: 's3://bucket', KVORUM_ARCHIVE_INTERVAL: '200ms' };
   env.KVORUM_ARCHIVE_KEY = 'k'.repeat(32);
   const first = stage.ends(await Workerd.start(env));

@@ -7,6 +7,7 @@ import { scene } from '../browser/lib/scene.mjs';
 import { until } from '../browser/lib/until.mjs';
 import { Workerd } from './workerd.mjs';
 
+// Patches the limit on a client's send buffer from 16 MiB to 64 KiB.
 const LIMIT = { 'services.js': ['16 * 1024 * 1024', '64 * 1024'] };
 const CREATE = JSON.stringify({ create_request: { key: btoa('k') } });
 // More data than the sockets can buffer.
@@ -21,39 +22,41 @@ const REQUESTS = {
   ],
 };
 
-/** A short text message of WebSocket. Clients must mask messages, here with zeros. */
+/** Encodes a short WebSocket text frame. Clients must mask frames; this mask is all zeros. */
 const message = (text) => Buffer.concat([
   Buffer.from([0x81, 0x80 + text.length, 0, 0, 0, 0]), Buffer.from(text),
 ]);
 
 /** Opens a watch whose client reads nothing until `resume`. */
-async function watch(port, way) {
+async function watch(port, protocol) {
   const socket = connect(port, '127.0.0.1');
-  const method = way === 'HTTP' ? 'POST' : 'GET';
-  const head = [`${method} /v3/watch HTTP/1.1`, 'Host: localhost', ...REQUESTS[way]];
+  const method = protocol === 'HTTP' ? 'POST' : 'GET';
+  const head = [`${method} /v3/watch HTTP/1.1`, 'Host: localhost', ...REQUESTS[protocol]];
   socket.write(head.join('\r\n'));
-  const one = { socket, heard: '' };
-  socket.on('data', (bytes) => { one.heard = (one.heard + bytes.toString('latin1')).slice(-1000); });
-  if (way === 'WebSocket') {
-    await until('the socket', () => one.heard.includes('101'));
+  const client = { socket, received: '' };
+  socket.on('data', (bytes) => {
+    client.received = (client.received + bytes.toString('latin1')).slice(-1000);
+  });
+  if (protocol === 'WebSocket') {
+    await until('the socket', () => client.received.includes('101'));
     socket.write(message(CREATE));
   }
-  await until('the watch', () => one.heard.includes('"created":true'));
+  await until('the watch', () => client.received.includes('"created":true'));
   socket.pause();
-  return one;
+  return client;
 }
 
 scene('a watch that is read too slowly ends with an error', async (stage) => {
   const workerd = stage.ends(await Workerd.start({ KVORUM_MEMBERS: '1' }, LIMIT));
   await workerd.serves('1');
-  const watches = await Promise.all(Object.keys(REQUESTS).map((way) => watch(workerd.port, way)));
+  const watches = await Promise.all(Object.keys(REQUESTS).map((name) => watch(workerd.port, name)));
   for (const { socket } of watches) stage.ends({ end: () => socket.destroy() });
   for (let put = 0; put < PUTS; put += 1) {
     await workerd.ask('/v3/kv/put', { key: btoa('k'), value: VALUE });
   }
-  for (const one of watches) {
-    one.socket.resume();
-    await until('the last word', () => one.heard.includes('is read too slowly'));
+  for (const client of watches) {
+    client.socket.resume();
+    await until('the final error', () => client.received.includes('is read too slowly'));
   }
-  assert.equal((await workerd.serves('1', 'k')).kvs[0].version, `${PUTS}`, 'the cluster goes on');
+  assert.equal((await workerd.serves('1', 'k')).kvs[0].version, `${PUTS}`, 'all puts succeeded');
 });

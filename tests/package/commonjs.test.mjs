@@ -20,7 +20,7 @@ const { resolve } = createRequire(import.meta.url);
 const NODE = [process.execPath, '--no-experimental-require-module', '--no-warnings'];
 
 /** A project with CommonJS scripts. */
-async function older(stage) {
+async function commonJsProject(stage) {
   const project = await Project.create(stage.dir);
   await project.write('package.json', '{ "type": "commonjs" }');
   return project;
@@ -31,7 +31,7 @@ const packageOf = (name) => dirname(resolve(`${name}/package.json`));
 const link = (project, name) => symlink(packageOf(name), join(project.dir, 'node_modules', name));
 
 scene('a script can require the package, with members on threads and without', async (stage) => {
-  const project = await older(stage);
+  const project = await commonJsProject(stage);
   for (const options of ['', '{ dir: "data", members: 3 }']) {
     assert.equal(await project.run(`
       const { open } = require('kvorum');
@@ -54,7 +54,7 @@ scene('a script can require the package, with members on threads and without', a
 });
 
 scene('members continue to run while a test has replaced all timers', async (stage) => {
-  const project = await older(stage);
+  const project = await commonJsProject(stage);
   assert.equal(await project.run(`
     for (const name of ['setTimeout', 'setImmediate', 'queueMicrotask']) globalThis[name] = () => {};
     const { open } = require('kvorum');
@@ -63,7 +63,7 @@ scene('members continue to run while a test has replaced all timers', async (sta
 });
 
 scene('a strict TypeScript program in CommonJS has the right types', async (stage) => {
-  const project = await older(stage);
+  const project = await commonJsProject(stage);
   await link(project, 'vue');
   await project.write('program.ts', `
     import { open, EtcdError, type Client } from 'kvorum';

@@ -8,7 +8,7 @@ import { need } from '../browser/lib/env.mjs';
 import { freePorts } from '../browser/lib/server.mjs';
 import { until } from '../browser/lib/until.mjs';
 
-/** Starts a member. `flags` follow its own flags; `protocol` is for its clients. */
+/** Starts etcd with these extra flags. `protocol` is the scheme of its client URL. */
 export async function startEtcd(stage, { flags = [], protocol = 'http' } = {}) {
   const [client, peer] = await freePorts(2);
   const etcd = new Etcd(join(stage.dir, `etcd-${client}`), client, peer, protocol, flags);
@@ -38,7 +38,7 @@ class Etcd {
     const { port } = new URL(this.url);
     await until('etcd to listen', async () => {
       if (child.exitCode !== null) throw new Error(`etcd has ended with ${child.exitCode}`);
-      // A server with TLS closes connections in clear text, which shows that it is running.
+      // A TLS server closes a plaintext connection instead of refusing it.
       const answer = await fetch(`http://127.0.0.1:${port}/health`).catch(({ cause }) => cause);
       return answer.ok || (this.url.startsWith('https') && answer.code !== 'ECONNREFUSED');
     });
@@ -54,7 +54,7 @@ class Etcd {
   }
 }
 
-/** Creates the users root and ann. ann may use the keys below `team/`. */
+/** Script that enables auth through the client `etcd`, with users root and ann (for `team/`). */
 export const USERS = `
   const ask = (path, request) => etcd.call('auth/' + path, request);
   const base64 = (text) => Buffer.from(text).toString('base64');

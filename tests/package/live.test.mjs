@@ -1,4 +1,4 @@
-// Live keys, which return the current pairs even if connections are lost.
+// Tests `etcd.live`, which keeps the pairs of a range current, even across lost connections.
 
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
@@ -12,7 +12,7 @@ import { startEtcd } from './etcd.mjs';
 const connected = ({ url }) => `
   import { connect } from 'kvorum';
   const etcd = connect('${url}');
-  const shown = (kvs) => kvs.map(({ key, value }) => key + '=' + value).join(' ') || 'none';
+  const format = (kvs) => kvs.map(({ key, value }) => key + '=' + value).join(' ') || 'none';
 `;
 
 scene('each value is complete, sorted by key, and the same object until a key changes', async (stage) => {
@@ -25,7 +25,7 @@ scene('each value is complete, sorted by key, and the same object until a key ch
     console.log(live.value);
     const seen = [];
     for await (const kvs of live) {
-      console.log(shown(kvs), kvs === live.value);
+      console.log(format(kvs), kvs === live.value);
       seen.push(kvs);
       if (seen.length === 1) await etcd.put('config/a', '1');
       if (seen.length === 2) await etcd.put('config/c', '1');
@@ -36,7 +36,7 @@ scene('each value is complete, sorted by key, and the same object until a key ch
     }
     console.log(seen.every((kvs) => kvs.find(({ key }) => key === 'config/b') === seen[0][0]));
     const stop = live.subscribe((kvs) => {
-      console.log(shown(kvs), kvs === seen[3]);
+      console.log(format(kvs), kvs === seen[3]);
       stop();
     });
   `), `undefined
@@ -81,7 +81,7 @@ scene('a live value survives a lost connection and a compaction meanwhile', asyn
     // A proxy whose connections can be cut.
     const sockets = new Set();
     let isCut = false;
-    const wire = createServer((near) => {
+    const proxy = createServer((near) => {
       const far = dial(${new URL(url).port}, '127.0.0.1');
       for (const [one, other] of [[near, far], [far, near]]) {
         sockets.add(one);
@@ -90,10 +90,10 @@ scene('a live value survives a lost connection and a compaction meanwhile', asyn
       }
       if (isCut) near.destroy();
     }).listen(0, '127.0.0.1');
-    await once(wire, 'listening');
+    await once(proxy, 'listening');
 
     const direct = connect('${url}');
-    const etcd = connect('http://127.0.0.1:' + wire.address().port);
+    const etcd = connect('http://127.0.0.1:' + proxy.address().port);
     await direct.put('config/old', '1');
     await direct.put('config/same', '1');
     const seen = [];
@@ -115,7 +115,7 @@ scene('a live value survives a lost connection and a compaction meanwhile', asyn
     console.log(new Set(seen).size);
     await etcd.close();
     await direct.close();
-    wire.close();
+    proxy.close();
   `), `config/old=1 config/same=1
 config/new=1 config/same=1
 config/new=2 config/same=1
@@ -131,7 +131,7 @@ scene('a live value is read again after the cluster was replaced', async (stage)
     await etcd.put('key1', 'old');
     for (let n = 0; n < 20; n += 1) await etcd.put('ready', 'yes');
     for await (const kvs of etcd.live('key1')) {
-      console.log(shown(kvs));
+      console.log(format(kvs));
       if (kvs[0]?.value === 'new') break;
     }
   `);
@@ -179,21 +179,21 @@ scene('a live value ends without an error when its client closes, and otherwise 
       etcd.live('count', { as: number }).subscribe(() => {}, fail);
     });
     console.log(message);
-    const given = new AbortController();
+    const controller = new AbortController();
     try {
-      for await (const kvs of etcd.live('count', { signal: given.signal })) {
-        console.log(shown(kvs));
-        setTimeout(() => given.abort(), 100);
+      for await (const kvs of etcd.live('count', { signal: controller.signal })) {
+        console.log(format(kvs));
+        setTimeout(() => controller.abort(), 100);
       }
     } catch ({ name }) {
       console.log(name);
     }
     for await (const kvs of etcd.live('count')) {
-      console.log(shown(kvs));
+      console.log(format(kvs));
       setTimeout(() => etcd.close(), 100);
     }
     console.log('closed');
-  `), `the value of count is of another type: "many" is no number
+  `), `the value of count is of another type: "many" is not a number
 count=many
 AbortError
 count=many

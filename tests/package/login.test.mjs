@@ -9,7 +9,7 @@ import { Project } from '../browser/lib/package.mjs';
 import { scene } from '../browser/lib/scene.mjs';
 import { USERS, startEtcd } from './etcd.mjs';
 
-/** Runs lines with `etcd`, a client that `connect` returns for these arguments. */
+/** Runs a script in which `etcd` is the client from `connect(...args)`. */
 const run = (project, args, lines) => project.run(`
   import { connect } from 'kvorum';
   const etcd = connect(${args.map((arg) => JSON.stringify(arg)).join()});
@@ -85,10 +85,10 @@ scene('a proxy receives its token and headers, and etcd receives the user\'s tok
   `), 'value1\n');
 });
 
-scene('a custom fetch function receives the tokens and headers', async (stage) => {
+scene('a custom fetch function is used for calls and watches', async (stage) => {
   const project = await Project.create(stage.dir);
   const { url } = await startEtcd(stage);
-  // The binding of a Worker also provides a `fetch`, and no server has this address.
+  // This imitates the service binding of a Cloudflare Worker, which ignores the host name.
   assert.equal(await project.run(`
     import { connect } from 'kvorum';
     const binding = {

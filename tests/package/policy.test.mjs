@@ -16,17 +16,17 @@ const POLICY = `default-src 'none'; ${/^Content-Security-Policy: (.*)$/m.exec(PA
 /** A cluster in memory, and one with files, whose members run in threads. */
 const SCRIPT = `
   import { open } from './node_modules/kvorum/browser/index.js';
-  const say = (text) => document.querySelector('pre').append(text);
+  const print = (text) => document.querySelector('pre').append(text);
   try {
     for (const options of [{}, { dir: 'data', members: 3 }]) {
       const etcd = await open(options);
       await etcd.put('key1', 'value1');
-      say((await etcd.get('key1')).kvs[0].value + ' ');
+      print((await etcd.get('key1')).kvs[0].value + ' ');
       await etcd.close();
     }
-    say('closed.');
+    print('closed.');
   } catch (error) {
-    say(error + '.');
+    print(error + '.');
   }
 `;
 

@@ -1,5 +1,5 @@
-// The package in other tools, by the recipes in the manual. `cargo xtask test --long package` also
-// tests the tools that must be installed first.
+// Tests the package with bundlers, test runners and frameworks, following docs/recipes.md. Tests
+// that install a tool from npm run only with `cargo xtask test --long package`.
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -75,20 +75,20 @@ scene('Next.js, built and in development', async (stage) => {
   await withPackages(project, ['next', 'react', 'react-dom']);
   await follow(project, 'Next.js');
   await run(project, 'next build');
-  for (const [place, command] of ['start', 'dev'].entries()) {
+  for (const [index, command] of ['start', 'dev'].entries()) {
     const [port] = await freePorts(1);
     const args = ['node_modules/next/dist/bin/next', command, '-H', '127.0.0.1', '-p', port];
     const options = { ...shellOf(project), detached: true, stdio: 'ignore' };
     const server = spawn(process.execPath, args, options);
-    const runs = () => server.exitCode === null && server.signalCode === null;
-    const end = () => runs() && process.kill(-server.pid, 'SIGKILL');
+    const isRunning = () => server.exitCode === null && server.signalCode === null;
+    const end = () => isRunning() && process.kill(-server.pid, 'SIGKILL');
     stage.ends({ end });
     const answer = await until('Next.js to answer', async () => {
-      assert.ok(runs(), 'Next.js runs');
+      assert.ok(isRunning(), 'Next.js runs');
       return (await fetch(`http://127.0.0.1:${port}/visits`)).json();
     });
     // The members of the second server use the files of the first.
-    assert.deepEqual(answer, { visits: place + 1 });
+    assert.deepEqual(answer, { visits: index + 1 });
     end();
     await once(server, 'exit');
   }

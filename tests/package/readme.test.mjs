@@ -17,13 +17,13 @@ scene('examples print the output in their comments', async (stage) => {
     const { url } = await startEtcd(stage);
     const [section] = readme.split(`\n## ${heading}\n`)[1].split('\n## ');
     const lines = [...section.matchAll(/^```js\n(.*?)^```/gms)].map(([, code]) => code).join('');
-    const said = [...lines.matchAll(/console\.log\(.*\); +\/\/ (.*)/g)]
+    const expected = [...lines.matchAll(/console\.log\(.*\); +\/\/ (.*)/g)]
       .flatMap(([, text]) => text.split(', then '));
     const printed = await project.run(`
       import { connect } from 'kvorum';
       const etcd = connect('${url}');
       ${lines}
     `);
-    assert.deepEqual(new Set(printed.trimEnd().split('\n')), new Set(said), heading);
+    assert.deepEqual(new Set(printed.trimEnd().split('\n')), new Set(expected), heading);
   }
 });

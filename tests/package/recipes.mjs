@@ -15,7 +15,7 @@ export const SAYS = 'value1';
 /** The time limit for installing and building, on two busy cores. */
 export const BUILD_MS = 900_000;
 
-/** Writes the files of a recipe, whose first lines contain their names. Returns its commands. */
+/** Writes a recipe's files, each named in its first line. Returns the recipe's shell commands. */
 export async function follow(project, heading) {
   const [recipe] = PAGE.split(`\n## ${heading}\n`)[1].split('\n## ');
   for (const [text, name] of recipe.matchAll(/(?<=^```\w+\n)(?:\/\/|<!--) (\S+)(?: -->)?\n.*?(?=^```)/gms)) {

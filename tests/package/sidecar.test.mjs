@@ -17,7 +17,7 @@ import { scene } from '../browser/lib/scene.mjs';
 import { until } from '../browser/lib/until.mjs';
 import { USERS, startEtcd } from './etcd.mjs';
 
-/** Starts `npx kvorum`. Throws what it has printed if it ends instead of serving. */
+/** Starts `npx kvorum`. Fails with its stderr if it exits before it is ready. */
 async function serve(stage, { dir }, flags, env) {
   const args = ['--listen-client-urls', 'http://127.0.0.1:0', ...flags];
   const child = spawn(join(dir, 'node_modules/.bin/kvorum'), args, { cwd: dir, env: { ...process.env, ...env } });
@@ -35,40 +35,43 @@ async function hash({ url }) {
   return [HashKV.hash, HashKV.header.revision, HashKV.compact_revision].join();
 }
 
-scene('a replica in Node has the history of etcd, and takes its place', async (stage) => {
+scene('a replica in Node copies the history of etcd, and can replace it', async (stage) => {
   const [project, etcd] = [await Project.create(stage.dir), await startEtcd(stage)];
-  const [there, link] = [new Etcdctl(etcd.url), await startLink(stage, etcd.url)];
-  for (const line of ['put a 1', 'put a 2', 'put b 1', 'compact 3']) await there.run(...line.split(' '));
+  const [upstream, link] = [new Etcdctl(etcd.url), await startLink(stage, etcd.url)];
+  for (const line of ['put a 1', 'put a 2', 'put b 1', 'compact 3']) {
+    await upstream.run(...line.split(' '));
+  }
   let replica = await serve(stage, project, ['--follow', link.url]);
-  const same = () => until('equal hashes', async () => await hash(replica) === await hash(etcd), 60_000);
+  const untilHashesMatch = () => (
+    until('equal hashes', async () => await hash(replica) === await hash(etcd), 60_000));
   assert.equal(await replica.etcdctl.value('a', '--rev=3'), '2');
   await replica.etcdctl.run('put', 'from', 'the replica');
-  assert.equal(await there.value('from'), 'the replica');
+  assert.equal(await upstream.value('from'), 'the replica');
   assert.equal(await replica.etcdctl.run('lock', 'name', 'echo', 'locked'), 'locked\n');
   assert.match(await replica.etcdctl.run('endpoint', 'status'), /follows http.*revisions behind/);
 
-  // The links are cut under load, and then die silently.
+  // The connections are closed under load, and then blackholed.
   const cutting = setInterval(link.cut, 700);
   const load = ['bench', 'put', '--endpoints', etcd.url, '--total=1500', '--rate=500', '--clients=8'];
   await promisify(execFile)(need('KVORUM_BIN'), load).finally(() => clearInterval(cutting));
-  await same();
+  await untilHashesMatch();
   link.silence();
-  await there.run('put', 'after', 'the silence');
-  await same();
+  await upstream.run('put', 'after', 'the silence');
+  await untilHashesMatch();
 
-  // The replica starts without etcd, and reads what it has.
+  // The replica starts without etcd, and serves its local data.
   await Promise.all([replica.kill(), etcd.end()]);
   replica = await serve(stage, project, ['--follow', link.url]);
   assert.equal(await replica.etcdctl.value('a', '--consistency=s'), '2');
   await etcd.start();
-  await there.run('del', 'b');
+  await upstream.run('del', 'b');
   assert.match(await ctl(replica, 'follow', 'finish'), /takes writes from now on/);
   await etcd.end();
   await replica.etcdctl.run('put', 'moved', 'yes');
   assert.equal(await replica.etcdctl.value('b'), undefined);
 });
 
-scene('a replica in the own process follows a prefix, and etcd checks its users', async (stage) => {
+scene('an in-process replica follows a prefix, and etcd checks its users', async (stage) => {
   const [project, { url }] = [await Project.create(stage.dir), await startEtcd(stage)];
   const printed = await project.run(`
     import { connect, open } from 'kvorum';
@@ -98,7 +101,7 @@ scene('no client can make a member in Node follow', async (stage) => {
   assert.equal(await server.etcdctl.run('put', 'a', '1'), 'OK\n');
 });
 
-scene('a cluster in Node comes back from a bucket', async (stage) => {
+scene('a cluster in Node is restored from a bucket', async (stage) => {
   const [project, env] = [await Project.create(stage.dir), await startBucket(stage)];
   const url = 's3://bucket/a b&c';
   // This key is not UTF-8, like one from `head -c 32 /dev/urandom`.
@@ -119,10 +122,10 @@ scene('a cluster in Node comes back from a bucket', async (stage) => {
   assert.equal(await second.etcdctl.value('a'), '1');
   await archived(second);
   const { stdout } = await promisify(execFile)(need('KVORUM_BIN'), ['ctl', 'archive', 'list', url, ...key], { env });
-  assert.deepEqual(stdout.match(/\d+ to \d+/g), ['1 to 2', '2 to 2'], 'the program reads both lineages');
+  assert.deepEqual(stdout.match(/\d+ to \d+/g), ['1 to 2', '2 to 2'], 'ctl lists both clusters');
 });
 
-scene('open restores any moment from an encrypted directory', async (stage) => {
+scene('open restores any revision from an encrypted directory', async (stage) => {
   const printed = await (await Project.create(stage.dir)).run(`
     import { open } from 'kvorum';
     const archive = { url: 'archive', interval: '1h', key: 'k'.repeat(32) };

@@ -1,4 +1,4 @@
-// Connects to etcd with TLS, a custom authority and a client certificate.
+// Connects to etcd with TLS, a custom CA and a client certificate.
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

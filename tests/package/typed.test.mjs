@@ -43,9 +43,9 @@ point
 2.5
 { x: 2 }
 [["put",{"x":1}],["put",{"x":2}],["put",1.5],["delete",null]]
-TypeError "x" is no number
-TypeError JSON has nothing for a value of type undefined
-TypeError the value of text is of another type: "no json" is no number
+TypeError "x" is not a number
+TypeError JSON cannot encode the type undefined
+TypeError the value of text is of another type: "no json" is not a number
 `);
 });
 

@@ -36,14 +36,14 @@ export async function plain(etcd: Client) {
   for await (const event of etcd.watch('a')) is<typeof event, WatchEvent>(true);
   const { prevKv } = await etcd.put('a', 'b', { prevKv: true });
   is<typeof prevKv, KeyValue | undefined>(true);
-  // @ts-expect-error a number is no text
+  // @ts-expect-error a number is not a string
   await etcd.put('a', 1);
   return [bytes, pair, ['http://a', 'http://b'].map(connect)];
 }
 
 export async function typed(etcd: Client) {
   await etcd.put('a', { x: 1 }, { as: point });
-  // @ts-expect-error it has no y
+  // @ts-expect-error Point has no y
   await etcd.put('a', { y: 1 }, { as: point });
   const { kvs: [{ key, value }] } = await etcd.get('a', { as: point });
   is<typeof key, string>(true);
@@ -57,7 +57,7 @@ export async function typed(etcd: Client) {
     const count = await tx.get('count', { as: number });
     is<typeof count, number | undefined>(true);
     tx.put('count', (count ?? 0) + 1, { as: number });
-    // @ts-expect-error it needs a type
+    // @ts-expect-error a number needs the option as
     tx.put('count', 1);
     return count ?? 0;
   });
@@ -70,7 +70,7 @@ export async function typed(etcd: Client) {
 export const clients = () => [
   connect('https://a', { user: 'ann', password: 'pw', headers: { 'X-Tenant': 'one' }, ca: 'PEM' }),
   connect('https://a', { token: 'T', fetch: (...args) => fetch(...args) }),
-  // @ts-expect-error it is user
+  // @ts-expect-error the option is called user
   connect('https://a', { username: 'ann' }),
   open({ user: 'root', password: 'secret' }),
   open({ wasm, thread: './thread.js' }),

@@ -1,4 +1,4 @@
-// A cluster in this process with users, for its own client and others.
+// Tests authentication in an in-process cluster, for the client from `open` and for remote clients.
 
 import assert from 'node:assert/strict';
 
@@ -16,18 +16,19 @@ scene('the client that creates users can log in as one of them, also after a res
     await etcd.close();
   `);
   const root = { user: 'root', password: 'secret' };
-  const heard = `
+  const watch = `
     for await (const { value } of etcd.watch('key1', { revision: 1 })) {
       console.log(value);
       break;
     }
   `;
-  assert.equal(await run(root, `await etcd.put('key1', 'value1'); ${USERS} ${heard}`), 'value1\n');
-  assert.equal(await run(root, heard), 'value1\n');
-  const ask = 'await etcd.get(\'key1\').catch(({ message }) => console.log(message));';
-  assert.equal(await run({ user: 'ann', password: 'p@ss' }, ask), 'etcdserver: permission denied\n');
-  assert.equal(await run({}, ask), 'etcdserver: user name is empty\n');
-  assert.equal(await run({ token: 'old.1' }, ask), 'etcdserver: invalid auth token\n');
+  assert.equal(await run(root, `await etcd.put('key1', 'value1'); ${USERS} ${watch}`), 'value1\n');
+  assert.equal(await run(root, watch), 'value1\n');
+  const get = 'await etcd.get(\'key1\').catch(({ message }) => console.log(message));';
+  assert.equal(await run({ user: 'ann', password: 'p@ss' }, get),
+    'etcdserver: permission denied\n');
+  assert.equal(await run({}, get), 'etcdserver: user name is empty\n');
+  assert.equal(await run({ token: 'old.1' }, get), 'etcdserver: invalid auth token\n');
   await assert.rejects(run({ headers: {} }, ''), /open has no option headers/);
 });
 

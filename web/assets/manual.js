@@ -4,7 +4,7 @@
 // A line with a single command. The terminal does not support pipes and other shell operators.
 const COMMAND = /^(?:kvorum ctl|etcdctl|etcdutl) [^|<>&;$\\]+$/;
 const COMMENT = /\s+#.*$/;
-const LOOK_EVERY_MS = 50;
+const POLL_INTERVAL_MS = 50;
 
 /** @type {HTMLIFrameElement | undefined} */
 let frame;
@@ -22,7 +22,7 @@ async function terminal() {
     const element = frame.contentDocument?.querySelector('kvorum-terminal');
     // The element is ready once it has an input field.
     if (element?.querySelector('input, textarea')) return element;
-    await new Promise((resume) => setTimeout(resume, LOOK_EVERY_MS));
+    await new Promise((resume) => setTimeout(resume, POLL_INTERVAL_MS));
   }
 }
 

@@ -1,5 +1,5 @@
-// An archive in a bucket of R2, by its binding. `Storage` in crates/sidecar/src/archive/objects.rs
-// describes the methods.
+// Archive storage in a Cloudflare R2 bucket, accessed through its Worker binding. The methods are
+// those of `Storage` in crates/sidecar/src/archive/objects.rs.
 
 /**
  * @typedef {{ objects: { key: string }[], delimitedPrefixes: string[], cursor?: string }} Listing

@@ -1,8 +1,8 @@
-// Makes the sidecar of a Durable Object from the variables FOLLOW… and ARCHIVE….
+// Creates the sidecar of a Durable Object from the environment variables FOLLOW* and ARCHIVE*.
 
 import { R2 } from './r2.js';
 
-/** The most bytes of a backup or of a restored moment. Several objects may share 128 MB of memory. */
+/** The size limit of a backup or a restore. Several Durable Objects may share 128 MB of memory. */
 const MEMORY_BYTES = 16 * 1024 * 1024;
 
 /**
@@ -14,7 +14,7 @@ const MEMORY_BYTES = 16 * 1024 * 1024;
  */
 
 /**
- * Returns the sidecar; nothing if the variables need none.
+ * Returns the sidecar, or undefined if neither FOLLOW nor ARCHIVE is set.
  *
  * @param {Record<string, any>} env
  * @param {Parts} parts
@@ -24,7 +24,9 @@ export async function openSidecar(env, { load, S3, Upstream }) {
   const text = (name) => String(env[name] ?? '') || undefined;
   const [urls, url, binding] = [text('FOLLOW'), text('ARCHIVE'), env.FOLLOW_BINDING];
   if (!urls && !url) return undefined;
-  if (url && !/^(r2|s3):\/\//.test(url)) throw new Error('ARCHIVE is r2://BINDING/PREFIX or s3://BUCKET/PREFIX');
+  if (url && !/^(r2|s3):\/\//.test(url)) {
+    throw new Error('ARCHIVE must be r2://BINDING/PREFIX or s3://BUCKET/PREFIX');
+  }
   const follow = urls ? {
     upstream: new Upstream(urls.split(','), binding?.fetch.bind(binding)),
     prefix: text('FOLLOW_PREFIX'),

@@ -4,15 +4,16 @@
 import { resolve } from 'node:path';
 
 /**
- * The parts of a member, which have different paths in the site and the package.
+ * The modules that a member needs. The caller imports them, because their paths differ between
+ * the site and the package.
  * @typedef {object} Parts
  * @property {any} wasm the exports of the module
  * @property {any} Host the class in `host.js`
  * @property {(link: string) => object} invited the function in `host.js`
  * @property {any} NodeFiles the class in `files.mjs`
  * @property {object} [sidecar] follows another cluster, or writes an archive
- * @property {(files: any) => Promise<boolean>} [converted] converts a directory of an early version,
- *   and says whether it was one
+ * @property {(files: any) => Promise<boolean>} [converted] converts a data directory of an early
+ *   version, and returns whether it did
  */
 
 /**
@@ -56,11 +57,11 @@ function optionsOf({ invited }, { relay, join: link, member, members, cluster, t
 }
 
 /**
- * Converts 64-bit numbers, which JSON does not support.
+ * A replacer for `JSON.stringify`, which does not support BigInt.
  * @param {string} _
  * @param {unknown} value
  */
-const plain = (_, value) => (typeof value === 'bigint' ? value.toString() : value);
+const bigIntToString = (_, value) => (typeof value === 'bigint' ? value.toString() : value);
 
 /**
  * Runs a member, and ends the process with it.
@@ -81,7 +82,7 @@ export async function runMember(parts, args) {
   }
 
   const host = new Host(wasm, options, (/** @type {{ type: string }} */ message) => {
-    process.stdout.write(`${JSON.stringify(message, plain)}\n`);
+    process.stdout.write(`${JSON.stringify(message, bigIntToString)}\n`);
     if (message.type === 'left') end(0);
     else if (['halted', 'failed'].includes(message.type)) end(1);
   });
@@ -94,9 +95,9 @@ export async function runMember(parts, args) {
     try {
       if (!await converted?.(files)) throw error;
       await run();
-    } catch (why) {
+    } catch (finalError) {
       files.close();
-      fail(reason(why));
+      fail(reason(finalError));
     }
   }
 }

@@ -11,17 +11,17 @@ const OPTIONS = ['user', 'password', 'token', 'headers', 'fetch', 'ca', 'cert', 
 
 /**
  * @param {string | string[]} urls
- * @param {ConnectOptions | number} given
+ * @param {ConnectOptions | number} optionsOrIndex
  * @param {Secured} [secured] creates a `fetch` with certificates, on platforms that support this
  */
-export function accessTo(urls, given, secured) {
+export function accessTo(urls, optionsOrIndex, secured) {
   // `urls.map(connect)` passes the index as the second argument.
-  const options = typeof given === 'number' ? {} : given;
+  const options = typeof optionsOrIndex === 'number' ? {} : optionsOrIndex;
   checkOptions('connect', options, OPTIONS);
   const addresses = [urls].flat().map((url) => new URL(url));
   const { token, headers } = options;
   if (token !== undefined && new Headers(headers).has('Authorization')) {
-    throw new TypeError('a token is the header Authorization: give one of the two');
+    throw new TypeError('give either a token or an Authorization header, not both');
   }
   return {
     servers: addresses.map(withoutLogin),
@@ -39,28 +39,25 @@ function withoutLogin(address) {
 }
 
 /**
- * Returns the login, which may also be in the addresses.
+ * Returns the credentials from the options or the URLs. Throws if they conflict.
  *
  * @param {URL[]} addresses
  * @param {ConnectOptions} options
  */
 function loginOf(addresses, { user, password }) {
-  const named = addresses.filter(({ username, password: word }) => username || word)
-    .map(({ username, password: word }) => ({
-      user: plain(username) || undefined,
-      password: plain(word),
-    }));
-  const logins = [...named, ...(user === undefined && password === undefined
+  const fromUrls = addresses.filter((url) => url.username || url.password).map((url) => (
+    { user: percentDecode(url.username) || undefined, password: percentDecode(url.password) }));
+  const logins = [...fromUrls, ...(user === undefined && password === undefined
     ? [] : [{ user, password }])];
   const [login, ...others] = logins;
   if (others.some((other) => other.user !== login.user || other.password !== login.password)) {
-    throw new TypeError('a client is one user, and these addresses and options name several');
+    throw new TypeError('the addresses and options contain conflicting credentials');
   }
   return checkLogin(login ?? {});
 }
 
-/** @param {string} part of an address, which may contain escapes */
-function plain(part) {
+/** @param {string} part a percent-encoded component of a URL */
+function percentDecode(part) {
   try {
     return decodeURIComponent(part);
   } catch {
@@ -70,13 +67,13 @@ function plain(part) {
 }
 
 /**
- * Checks a login, which may be missing.
+ * Validates credentials. Returns undefined if there are none.
  *
  * @param {{ user?: string, password?: string }} login
  */
 export function checkLogin({ user, password }) {
   if (user === undefined && password === undefined) return undefined;
-  if (typeof user !== 'string') throw new TypeError('there is a password, and no user');
+  if (typeof user !== 'string') throw new TypeError('a password was given without a user');
   if (typeof password !== 'string' || password === '') throw new TypeError(`the password of user ${user} is missing`);
   return { user, password };
 }
@@ -88,20 +85,20 @@ export function checkLogin({ user, password }) {
  */
 function fetchOf(addresses, { fetch, ca, cert, key }, secured) {
   if (fetch !== undefined && typeof fetch !== 'function') {
-    throw new TypeError('fetch is a function: (...args) => BINDING.fetch(...args)');
+    throw new TypeError('fetch must be a function, such as (...args) => BINDING.fetch(...args)');
   }
   if (ca === undefined && cert === undefined && key === undefined) return fetch;
-  if (!secured) throw new TypeError('ca, cert and key are for Node: a browser has its own');
-  if (fetch) throw new TypeError('ca, cert and key are for the fetch of Node, and not for yours');
+  if (!secured) throw new TypeError('ca, cert and key are not supported in browsers');
+  if (fetch) throw new TypeError('ca, cert and key cannot be combined with a custom fetch');
   if ((cert === undefined) !== (key === undefined)) {
-    throw new TypeError('a certificate needs its key: cert and key go together');
+    throw new TypeError('cert and key must be given together');
   }
   if (addresses.some(({ protocol }) => protocol !== 'https:')) {
-    throw new TypeError('ca, cert and key are for addresses that begin with https://');
+    throw new TypeError('ca, cert and key require https:// addresses');
   }
   for (const [name, pem] of Object.entries({ ca, cert, key })) {
     if (typeof pem === 'string' && !pem.includes('-----BEGIN')) {
-      throw new TypeError(`${name} is what is in the file, and not its name: readFileSync(${
+      throw new TypeError(`${name} must be PEM data, not a path: use readFileSync(${
         JSON.stringify(pem)})`);
     }
   }

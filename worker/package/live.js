@@ -1,4 +1,4 @@
-// Keeps the current pairs of a range: reads them once, and then updates them by a watch.
+// Caches the key-value pairs of a range: reads them once, and then keeps them current with a watch.
 //
 //   first listener ──► read ──► watch from the next revision ──► … ──► the last listener stops
 //                       ▲                   │
@@ -25,15 +25,15 @@ import { typed } from './values.js';
 
 /**
  * @typedef {object} Listener
- * @property {(kvs: readonly Pair[]) => void} hear
+ * @property {(kvs: readonly Pair[]) => void} onValue
  * @property {(error: unknown) => void} fail
  * @property {() => void} end
- * @property {readonly Pair[]} [told] the last value that it has received
+ * @property {readonly Pair[]} [delivered] the last value delivered to this listener
  */
 
 // Temporary errors, after which the keys are read again.
 /** @type {Set<unknown>} */
-const PASSING = new Set([
+const RETRYABLE = new Set([
   Code.Canceled, Code.DeadlineExceeded, Code.ResourceExhausted, Code.OutOfRange, Code.Unavailable,
 ]);
 
@@ -44,7 +44,7 @@ export class Live {
   #options;
   /** @type {Set<Listener>} */
   #listeners = new Set();
-  /** @type {AbortController | undefined} While it follows the keys. */
+  /** @type {AbortController | undefined} Set while the keys are being read or watched. */
   #following;
   #isCurrent = false;
   /** @type {Entry[]} In the order of keys. */
@@ -67,33 +67,33 @@ export class Live {
   }
 
   /**
-   * @param {(kvs: readonly Pair[]) => void} hear
+   * @param {(kvs: readonly Pair[]) => void} onValue
    * @param {(error: unknown) => void} [fail]
    */
-  subscribe(hear, fail = (error) => { throw error; }) {
-    return this.#listen({ hear, fail, end() {} });
+  subscribe(onValue, fail = (error) => { throw error; }) {
+    return this.#listen({ onValue, fail, end() {} });
   }
 
   /** Returns each value. If several arrive during one iteration, only the newest is returned. */
   async* [Symbol.asyncIterator]() {
     /** @type {readonly Pair[] | undefined} */
-    let news;
+    let latest;
     /** @type {{ error?: unknown } | undefined} */
-    let over;
+    let outcome;
     let wake = () => {};
     const stop = this.#listen({
-      hear: (kvs) => { news = kvs; wake(); },
-      fail: (error) => { over = { error }; wake(); },
-      end: () => { over = {}; wake(); },
+      onValue: (kvs) => { latest = kvs; wake(); },
+      fail: (error) => { outcome = { error }; wake(); },
+      end: () => { outcome = {}; wake(); },
     });
     try {
       for (;;) {
-        if (news) {
-          const kvs = news;
-          news = undefined;
+        if (latest) {
+          const kvs = latest;
+          latest = undefined;
           yield kvs;
-        } else if (over) {
-          if ('error' in over) throw over.error;
+        } else if (outcome) {
+          if ('error' in outcome) throw outcome.error;
           return;
         } else {
           await new Promise((resolve) => { wake = () => resolve(undefined); });
@@ -107,18 +107,18 @@ export class Live {
   /** @param {Listener} listener */
   #listen(listener) {
     this.#listeners.add(listener);
-    this.#soon();
-    if (this.#isCurrent) this.#tell(listener);
+    this.#startOrStop();
+    if (this.#isCurrent) this.#notify(listener);
     return () => {
       this.#listeners.delete(listener);
-      this.#soon();
+      this.#startOrStop();
     };
   }
 
   // The watch begins with the first listener, and ends after the last one. It does not end at once,
   // because frameworks may replace a listener, or remove it immediately when they render a page on
   // a server.
-  #soon() {
+  #startOrStop() {
     queueMicrotask(() => {
       if (this.#listeners.size === 0) {
         this.#isCurrent = false;
@@ -131,11 +131,11 @@ export class Live {
     });
   }
 
-  /** @param {AbortController} mine */
-  async #follow(mine) {
+  /** @param {AbortController} controller */
+  async #follow(controller) {
     const { closed } = this.#source;
-    const { signal: given } = this.#options;
-    const signal = AbortSignal.any([mine.signal, closed, ...given ? [given] : []]);
+    const { signal: userSignal } = this.#options;
+    const signal = AbortSignal.any([controller.signal, closed, ...userSignal ? [userSignal] : []]);
     const pause = pauses();
     for (;;) {
       try {
@@ -146,8 +146,8 @@ export class Live {
         pause.reset();
         for await (const events of this.#source.watch(revision + 1, signal)) this.#apply(events);
       } catch (error) {
-        if (signal.aborted || !PASSING.has(/** @type {any} */ (error)?.code)) {
-          this.#end(mine, given?.aborted ? given.reason : error);
+        if (signal.aborted || !RETRYABLE.has(/** @type {any} */ (error)?.code)) {
+          this.#end(controller, userSignal?.aborted ? userSignal.reason : error);
           return;
         }
       }
@@ -156,12 +156,12 @@ export class Live {
   }
 
   /**
-   * @param {AbortController} mine
+   * @param {AbortController} controller
    * @param {unknown} error
    */
-  #end(mine, error) {
+  #end(controller, error) {
     // This watch was stopped because there were no listeners. Another one may run now.
-    if (this.#following !== mine) return;
+    if (this.#following !== controller) return;
     this.#following = undefined;
     this.#isCurrent = false;
     const listeners = [...this.#listeners];
@@ -174,55 +174,55 @@ export class Live {
   #replace(kvs) {
     // Unchanged pairs remain the same objects.
     const { as } = this.#options;
-    const known = new Map((this.#value ?? []).map((kv) => [nameOf(kv, as), kv]));
+    const known = new Map((this.#value ?? []).map((kv) => [fingerprint(kv, as), kv]));
     this.#entries = kvs.map((kv) => {
-      const shown = this.#shown(kv);
-      return { key: kv.key, kv: known.get(nameOf(shown, as)) ?? shown };
+      const decoded = this.#decode(kv);
+      return { key: kv.key, kv: known.get(fingerprint(decoded, as)) ?? decoded };
     });
-    this.#changed();
+    this.#publish();
   }
 
   /** @param {RawEvent[]} events */
   #apply(events) {
     for (const { type, ...kv } of events) {
-      const place = placeOf(this.#entries, kv.key);
-      const isThere = this.#entries[place] && compare(this.#entries[place].key, kv.key) === 0;
-      const put = type === 'put' ? [{ key: kv.key, kv: this.#shown(kv) }] : [];
-      this.#entries.splice(place, isThere ? 1 : 0, ...put);
+      const index = lowerBound(this.#entries, kv.key);
+      const exists = this.#entries[index] && compare(this.#entries[index].key, kv.key) === 0;
+      const put = type === 'put' ? [{ key: kv.key, kv: this.#decode(kv) }] : [];
+      this.#entries.splice(index, exists ? 1 : 0, ...put);
     }
-    this.#changed();
+    this.#publish();
   }
 
-  #changed() {
+  #publish() {
     const before = this.#value;
     const isSame = before?.length === this.#entries.length
-      && this.#entries.every(({ kv }, place) => kv === before[place]);
+      && this.#entries.every(({ kv }, index) => kv === before[index]);
     if (!isSame) this.#value = Object.freeze(this.#entries.map(({ kv }) => kv));
     this.#isCurrent = true;
-    for (const listener of this.#listeners) this.#tell(listener);
+    for (const listener of this.#listeners) this.#notify(listener);
   }
 
   /**
-   * Calls a listener separately, so that its errors do not affect others.
+   * Calls a listener in its own microtask, so that its errors do not affect others.
    *
    * @param {Listener} listener
    */
-  #tell(listener) {
+  #notify(listener) {
     queueMicrotask(() => {
       const value = this.#value;
-      if (!value || listener.told === value || !this.#listeners.has(listener)) return;
-      listener.told = value;
-      listener.hear(value);
+      if (!value || listener.delivered === value || !this.#listeners.has(listener)) return;
+      listener.delivered = value;
+      listener.onValue(value);
     });
   }
 
   /**
-   * Converts a pair to the form for the caller. Keys are compared by their bytes, because two keys
-   * that are not UTF-8 may have the same text.
+   * Decodes a pair for the caller. An `Entry` also keeps the raw key, because two keys that are not
+   * valid UTF-8 may decode to the same string.
    *
    * @param {Raw} kv
    */
-  #shown(kv) {
+  #decode(kv) {
     const { bytes, as } = this.#options;
     if (bytes) return kv;
     return typed({ ...kv, key: decoder.decode(kv.key), value: decoder.decode(kv.value) }, as);
@@ -230,13 +230,13 @@ export class Live {
 }
 
 /**
- * A text that is equal for two pairs if nothing has changed. It contains the value, because a new
+ * A string that identifies a version of a pair. It includes the value, because a recreated
  * cluster starts with revision 1 again.
  *
  * @param {Pair} kv
  * @param {import('./index.js').ValueType<any> | undefined} as
  */
-const nameOf = ({ key, value, modRevision, version }, as) => (
+const fingerprint = ({ key, value, modRevision, version }, as) => (
   `${modRevision} ${version} ${key} ${as ? as.encode(value) : value}`);
 
 /**
@@ -245,7 +245,7 @@ const nameOf = ({ key, value, modRevision, version }, as) => (
  * @param {Entry[]} entries
  * @param {Uint8Array} key
  */
-function placeOf(entries, key) {
+function lowerBound(entries, key) {
   let [from, to] = [0, entries.length];
   while (from < to) {
     const middle = (from + to) >> 1;
@@ -258,13 +258,13 @@ function placeOf(entries, key) {
 /**
  * Compares keys by their bytes, as etcd does.
  *
- * @param {Uint8Array} one
- * @param {Uint8Array} other
+ * @param {Uint8Array} a
+ * @param {Uint8Array} b
  */
-function compare(one, other) {
-  const length = Math.min(one.length, other.length);
-  for (let place = 0; place < length; place += 1) {
-    if (one[place] !== other[place]) return one[place] - other[place];
+function compare(a, b) {
+  const length = Math.min(a.length, b.length);
+  for (let index = 0; index < length; index += 1) {
+    if (a[index] !== b[index]) return a[index] - b[index];
   }
-  return one.length - other.length;
+  return a.length - b.length;
 }

@@ -1,5 +1,5 @@
-// A transport that adds the user's token to each call. Clusters without users need no token, so it
-// logs in only when a call is refused for lack of a valid one.
+// Wraps a transport (the type `Way`) and adds the user's token to each call. Clusters without users
+// need no token, so it logs in only when a call is refused for lack of a valid token.
 //
 //   call ──► send it ──► refused ──► log in ──► send the same call again
 //
@@ -16,65 +16,65 @@ const REFUSED = [
   'etcdserver: revision of auth store is old',
 ];
 
-/** @param {string | undefined} words */
-const isRefused = (words) => REFUSED.some((refused) => words?.includes(refused));
+/** @param {string | undefined} message */
+const isRefused = (message) => REFUSED.some((refused) => message?.includes(refused));
 
 /**
  * Adds a login or a token to a transport. Without either, returns the transport unchanged.
  *
- * @param {Way} way
+ * @param {Way} transport
  * @param {{ user: string, password: string } | undefined} user
  * @param {string} [token]
  * @returns {Way}
  */
-export const loggedIn = (way, user, token) => (
-  user || token !== undefined ? new Login(way, user, token) : way);
+export const loggedIn = (transport, user, token) => (
+  user || token !== undefined ? new Login(transport, user, token) : transport);
 
 /** @implements {Way} */
 class Login {
-  #way;
+  #transport;
   #user;
   /** @type {string | undefined} */
   #token;
-  /** @type {Promise<void> | undefined} While it logs in. */
-  #going;
+  /** @type {Promise<void> | undefined} The login in flight. */
+  #pendingLogin;
 
   /**
-   * @param {Way} way
+   * @param {Way} transport
    * @param {{ user: string, password: string } | undefined} user
-   * @param {string | undefined} token the first token
+   * @param {string | undefined} token the initial token
    */
-  constructor(way, user, token) {
-    this.#way = way;
+  constructor(transport, user, token) {
+    this.#transport = transport;
     this.#user = user;
     this.#token = token;
   }
 
   get url() {
-    return this.#way.url;
+    return this.#transport.url;
   }
 
   /** @type {Way['call']} */
   async call(path, request, signal) {
     const token = this.#token;
     try {
-      return await this.#way.call(path, request, signal, token);
+      return await this.#transport.call(path, request, signal, token);
     } catch (error) {
       if (!this.#user || !(error instanceof Error) || !isRefused(error.message)) throw error;
     }
     await this.#logIn(token);
-    return this.#way.call(path, request, signal, this.#token);
+    return this.#transport.call(path, request, signal, this.#token);
   }
 
   /** @type {Way['stream']} */
   stream(path, request, { hear, lost }) {
     const token = this.#token;
-    // A watch whose stream was lost opens another one, with the new token.
+    // Reporting the stream as lost makes the watch reopen it, with the new token.
     const refused = () => this.#logIn(token).then(
       () => lost(new EtcdError(Code.Unavailable, 'the user had to log in')),
       lost,
     );
-    return this.#way.stream(path, request, {
+    return this.#transport.stream(path, request, {
       hear: (response) => {
         if (this.#user && response.canceled && isRefused(response.cancel_reason)) refused();
         else hear(response);
@@ -86,32 +86,32 @@ class Login {
     }, token);
   }
 
-  /** @param {number} more */
-  hold(more) {
-    this.#way.hold(more);
+  /** @param {number} delta */
+  hold(delta) {
+    this.#transport.hold(delta);
   }
 
   close() {
-    return this.#way.close();
+    return this.#transport.close();
   }
 
   /**
    * Gets a new token, unless the old one was already replaced.
    *
-   * @param {string | undefined} old
+   * @param {string | undefined} staleToken
    */
-  async #logIn(old) {
-    if (this.#token !== old) return;
-    this.#going ??= this.#ask().finally(() => {
-      this.#going = undefined;
+  async #logIn(staleToken) {
+    if (this.#token !== staleToken) return;
+    this.#pendingLogin ??= this.#authenticate().finally(() => {
+      this.#pendingLogin = undefined;
     });
-    await this.#going;
+    await this.#pendingLogin;
   }
 
-  async #ask() {
+  async #authenticate() {
     const { user: name, password } = this.#user ?? {};
     try {
-      const { token } = await this.#way.call('/v3/auth/authenticate', { name, password });
+      const { token } = await this.#transport.call('/v3/auth/authenticate', { name, password });
       this.#token = token;
     } catch (error) {
       if (!(error instanceof EtcdError) || error.code !== Code.Unavailable) throw error;

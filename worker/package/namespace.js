@@ -1,5 +1,5 @@
-// A transport for the keys with a prefix. As in etcd's own client, the prefix is added to the keys
-// in requests, and removed from those in answers.
+// Wraps a transport (the type `Way`) and confines it to a key prefix. As in etcd's own client, the
+// prefix is added to the keys in requests, and removed from the keys in answers.
 //
 //   put color ──► put app/color          color = red ◄── app/color = red
 
@@ -10,45 +10,47 @@ import { endOfPrefix, fromBase64, toBase64, toBytes } from './bytes.js';
 // The calls whose messages contain keys. Leases belong to the whole cluster.
 const HAS_KEYS = /^\/v3\/(kv\/(range|put|deleterange|txn)|watch)$/;
 // The byte 0 in base64. As the end of a range, it means that the range has no end.
-const ALL = 'AA==';
+const NO_END = 'AA==';
 
 /** @implements {Way} */
 export class Namespace {
-  #way;
+  #transport;
   #prefix;
 
   /**
-   * @param {Way} way
+   * @param {Way} transport
    * @param {import('./index.js').Data} prefix
    */
-  constructor(way, prefix) {
-    this.#way = way;
+  constructor(transport, prefix) {
+    this.#transport = transport;
     this.#prefix = toBytes(prefix);
   }
 
   get url() {
-    return this.#way.url;
+    return this.#transport.url;
   }
 
   /** @type {Way['call']} */
-  async call(path, request, ...more) {
-    if (!HAS_KEYS.test(path)) return this.#way.call(path, request, ...more);
-    return this.#without(await this.#way.call(path, this.#within(request), ...more));
+  async call(path, request, ...args) {
+    if (!HAS_KEYS.test(path)) return this.#transport.call(path, request, ...args);
+    const answer = await this.#transport.call(path, this.#addPrefixes(request), ...args);
+    return this.#stripPrefixes(answer);
   }
 
   /** @type {Way['stream']} */
-  stream(path, request, { hear, lost }, ...more) {
-    if (!HAS_KEYS.test(path)) return this.#way.stream(path, request, { hear, lost }, ...more);
-    const heard = { hear: (/** @type {object} */ answer) => hear(this.#without(answer)), lost };
-    return this.#way.stream(path, this.#within(request), heard, ...more);
+  stream(path, request, { hear, lost }, ...args) {
+    if (!HAS_KEYS.test(path)) return this.#transport.stream(path, request, { hear, lost }, ...args);
+    const onAnswer = (/** @type {object} */ answer) => hear(this.#stripPrefixes(answer));
+    const prefixed = this.#addPrefixes(request);
+    return this.#transport.stream(path, prefixed, { hear: onAnswer, lost }, ...args);
   }
 
-  /** @param {number} more */
-  hold(more) {
-    this.#way.hold(more);
+  /** @param {number} delta */
+  hold(delta) {
+    this.#transport.hold(delta);
   }
 
-  // Other clients may also use the underlying transport.
+  // The underlying transport stays open, because other clients may share it.
   async close() {}
 
   /**
@@ -57,11 +59,11 @@ export class Namespace {
    * @param {any} part
    * @returns {any}
    */
-  #within(part) {
-    return changed(part, (name, text) => {
-      if (name === 'key') return this.#add(text);
+  #addPrefixes(part) {
+    return mapStrings(part, (name, text) => {
+      if (name === 'key') return this.#prefixed(text);
       if (name !== 'range_end' && name !== 'rangeEnd') return text;
-      return text === ALL ? toBase64(endOfPrefix(this.#prefix)) : this.#add(text);
+      return text === NO_END ? toBase64(endOfPrefix(this.#prefix)) : this.#prefixed(text);
     });
   }
 
@@ -71,33 +73,33 @@ export class Namespace {
    * @param {any} part
    * @returns {any}
    */
-  #without(part) {
-    return changed(part, (name, text) => (
+  #stripPrefixes(part) {
+    return mapStrings(part, (name, text) => (
       name === 'key' ? toBase64(fromBase64(text).subarray(this.#prefix.length)) : text));
   }
 
   /** @param {string} key */
-  #add(key) {
+  #prefixed(key) {
     // An empty key is not changed, so that etcd refuses it.
     if (key === '') return key;
     const rest = fromBase64(key);
-    const whole = new Uint8Array(this.#prefix.length + rest.length);
-    whole.set(this.#prefix);
-    whole.set(rest, this.#prefix.length);
-    return toBase64(whole);
+    const joined = new Uint8Array(this.#prefix.length + rest.length);
+    joined.set(this.#prefix);
+    joined.set(rest, this.#prefix.length);
+    return toBase64(joined);
   }
 }
 
 /**
- * Copies a JSON message, and changes its texts depending on their names.
+ * Deep-copies a JSON message, passing each string field through `change`.
  *
  * @param {any} part
  * @param {(name: string, text: string) => string} change
  * @returns {any}
  */
-function changed(part, change) {
-  if (Array.isArray(part)) return part.map((one) => changed(one, change));
+function mapStrings(part, change) {
+  if (Array.isArray(part)) return part.map((item) => mapStrings(item, change));
   if (part === null || typeof part !== 'object') return part;
   return Object.fromEntries(Object.entries(part).map(([name, value]) => (
-    [name, typeof value === 'string' ? change(name, value) : changed(value, change)])));
+    [name, typeof value === 'string' ? change(name, value) : mapStrings(value, change)])));
 }

@@ -9,7 +9,8 @@
  */
 export function checkOptions(caller, options, known) {
   if (options === null || typeof options !== 'object') {
-    throw new TypeError(`the options of ${caller} are an object, and not ${JSON.stringify(options)}`);
+    const actual = JSON.stringify(options);
+    throw new TypeError(`the options of ${caller} must be an object, not ${actual}`);
   }
   const unknown = Object.keys(options).find((name) => !known.includes(name));
   if (unknown === undefined) return;
@@ -19,7 +20,7 @@ export function checkOptions(caller, options, known) {
 }
 
 /**
- * The edit distance of two names. If one name contains the other, they count as close, regardless
+ * The edit distance of two names. If one is a prefix of the other, they count as close, regardless
  * of their lengths: `username` suggests `user`.
  *
  * @param {string} one
@@ -28,7 +29,7 @@ export function checkOptions(caller, options, known) {
 function distance(one, other) {
   const [a, b] = [one.toLowerCase(), other.toLowerCase()];
   if (a.startsWith(b) || b.startsWith(a)) return a === b ? 0 : 1;
-  let row = Array.from({ length: b.length + 1 }, (_, place) => place);
+  let row = Array.from({ length: b.length + 1 }, (_, index) => index);
   for (let i = 1; i <= a.length; i += 1) {
     const next = [i];
     for (let j = 1; j <= b.length; j += 1) {

@@ -1,4 +1,4 @@
-// Live keys in React.
+// A React hook that returns the current pairs of a key or range: see live.js.
 
 'use client';
 

@@ -1,8 +1,7 @@
-// An archive in a bucket that speaks S3. It needs only `fetch` and Web Crypto, so Node and
-// Cloudflare share it. `Storage` in crates/sidecar/src/archive/objects.rs describes the methods.
+// Archive storage in an S3 bucket. It needs only `fetch` and Web Crypto, so Node and Cloudflare
+// share it. The methods are those of `Storage` in crates/sidecar/src/archive/objects.rs.
 
-/** The longest time for a request and its answer. */
-const REQUEST_MS = 120_000;
+const REQUEST_TIMEOUT_MS = 120_000;
 
 /** @param {string} text */
 const utf8 = (text) => new TextEncoder().encode(text);
@@ -21,7 +20,7 @@ async function hmac(secret, text) {
 
 /** Escapes all characters that RFC 3986 reserves, as signatures require. @param {string} text */
 const escaped = (text) => encodeURIComponent(text)
-  .replace(/[!'()*]/g, (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`);
+  .replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);
 
 /** @type {Record<string, string>} */
 const ENTITIES = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
@@ -39,7 +38,7 @@ export class S3 {
 
   /**
    * @param {string} url `s3://BUCKET/PREFIX`
-   * @param {Record<string, string | undefined>} env the usual variables of AWS
+   * @param {Record<string, string | undefined>} env the standard AWS_* environment variables
    */
   constructor(url, env) {
     if (url.includes('@') || !env.AWS_ACCESS_KEY_ID || !env.AWS_SECRET_ACCESS_KEY) {
@@ -100,7 +99,7 @@ export class S3 {
   }
 
   /**
-   * Returns the body of the answer; nothing if an object to create exists already.
+   * Returns the body of the response, or undefined if a PUT finds that the object exists.
    *
    * @param {string} method
    * @param {string} target the path in the bucket, or a query
@@ -109,7 +108,7 @@ export class S3 {
   async #request(method, target, body) {
     const url = new URL(this.#bucket + target);
     const headers = await this.#signedHeaders(method, url, body);
-    const signal = AbortSignal.timeout(REQUEST_MS);
+    const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
     const response = await fetch(url, { method, headers, body, signal }).catch((error) => {
       throw new Error(`${url.origin}: ${error.cause?.message || error.message}`, { cause: error });
     });
@@ -122,7 +121,7 @@ export class S3 {
   }
 
   /**
-   * The headers of a request, with AWS's signature of version 4.
+   * The headers of a request, signed with AWS Signature Version 4.
    *
    * @param {string} method
    * @param {URL} url

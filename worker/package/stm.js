@@ -20,14 +20,14 @@ const decoder = new TextDecoder();
 class Attempt {
   #etcd;
   #signal;
-  /** @type {Promise<number> | undefined} The revision of all reads, which the first one finds out. */
+  /** @type {Promise<number> | undefined} The revision of all reads, set by the first read. */
   #revision;
   /** @type {Map<string, Promise<KeyValue | undefined>>} */
   #read = new Map();
   /** @type {Map<string, { operation: Operation, value?: import('./index.js').Data }>} */
   #written = new Map();
   /** Whether the revision of the first read was compacted before the other reads. */
-  isTooOld = false;
+  isCompacted = false;
 
   /**
    * @param {Client} etcd
@@ -50,7 +50,7 @@ class Attempt {
       return as ? as.decode(value) : value;
     }
     if (written) return undefined;
-    if (!this.#read.has(key)) this.#read.set(key, this.#ask(key));
+    if (!this.#read.has(key)) this.#read.set(key, this.#fetch(key));
     const kv = await this.#read.get(key);
     return kv && typed(kv, as).value;
   }
@@ -82,12 +82,12 @@ class Attempt {
   }
 
   /** @param {string} key */
-  async #ask(key) {
+  async #fetch(key) {
     const signal = this.#signal;
     if (this.#revision) {
       const revision = await this.#revision;
       const { kvs } = await this.#etcd.get(key, { revision, signal }).catch((error) => {
-        this.isTooOld = error.code === Code.OutOfRange;
+        this.isCompacted = error.code === Code.OutOfRange;
         throw error;
       });
       return kvs[0];
@@ -115,7 +115,7 @@ export async function stm(etcd, work, { signal } = {}) {
       const result = await work(attempt);
       if (await attempt.commit()) return result;
     } catch (error) {
-      if (!attempt.isTooOld) throw error;
+      if (!attempt.isCompacted) throw error;
     }
     await sleep(pause.next());
     signal?.throwIfAborted();

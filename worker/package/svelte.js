@@ -1,4 +1,4 @@
-// Live keys in Svelte: a store, which components read as `$name`.
+// A Svelte store with the current pairs of a key or range: see live.js.
 
 /**
  * @param {import('./index.js').Client | null | undefined} etcd
@@ -10,8 +10,8 @@ export function live(etcd, key, options = {}) {
   return {
     /** @param {(kvs: any) => void} run */
     subscribe(run) {
-      // Stores call new subscribers at once. On a server there is no other call, because the page
-      // is complete before a read.
+      // A store must call a new subscriber synchronously. In server-side rendering this is the only
+      // call, because rendering ends before the first read.
       run(keys ? keys.value : options.initial);
       return keys ? keys.subscribe(run) : () => {};
     },

@@ -2,8 +2,8 @@
 
 /** gRPC's code for a server that cannot be reached. */
 const UNAVAILABLE = 14;
-/** Reading pauses while answers of this many characters wait for the replica. */
-const WAITING_MAX = 2 * 1024 * 1024;
+/** Reading pauses while more than this many characters are buffered. */
+const BUFFER_CHARS = 2 * 1024 * 1024;
 
 /** An error with a code of gRPC. */
 class Failure extends Error {
@@ -24,23 +24,23 @@ export class Upstream {
    * @param {typeof fetch} [send]
    */
   constructor(urls, send = (...args) => fetch(...args)) {
-    this.urls = urls.map((given) => {
-      if (given.includes('@')) {
-        throw new TypeError('the address of the followed cluster is shown in logs: give the user apart from it');
+    this.urls = urls.map((address) => {
+      if (address.includes('@')) {
+        throw new TypeError('the URL to follow is logged, so pass the credentials separately');
       }
-      const url = given.trim().replace(/\/+$/, '');
+      const url = address.trim().replace(/\/+$/, '');
       if (/^https?:\/\/./.test(url)) return url;
-      throw new TypeError(`the address of the followed cluster must begin with http:// or https://: ${given}`);
+      throw new TypeError(`the URL to follow must begin with http:// or https://: ${address}`);
     });
     this.#fetch = send;
   }
 
   /**
-   * Sends a request. If the member does not answer, the next request goes to the next one.
+   * Sends a request. If the member does not answer, the next request tries the next URL.
    *
    * @param {string} path
    * @param {string} body
-   * @param {string} token the token of a user, or an empty text
+   * @param {string} token an auth token, or an empty string
    */
   open(path, body, token) {
     const index = this.#current;
@@ -60,12 +60,12 @@ class Exchange {
   #abort = new AbortController();
   /** @type {string[]} */
   #answers = [];
-  #waiting = 0;
+  #bufferedChars = 0;
   #isAnswered = false;
   #hasEnded = false;
   /** @type {Failure | undefined} */
   #failure;
-  /** Wakes whichever waits: `take` for answers, or `#read` for room. */
+  /** Wakes `take` when it waits for answers, or `#read` when it waits for buffer space. */
   #wake = () => {};
 
   /**
@@ -75,9 +75,9 @@ class Exchange {
    */
   constructor(url, send, onUnavailable) {
     this.#read(send).catch((error) => {
-      const why = error.cause?.message || error.cause?.code || error.message;
-      this.#failure = error instanceof Failure ? error
-        : new Failure(UNAVAILABLE, `kvorum: the followed cluster at ${url} does not answer: ${why}`);
+      const reason = error.cause?.message || error.cause?.code || error.message;
+      const message = `kvorum: the followed cluster at ${url} does not answer: ${reason}`;
+      this.#failure = error instanceof Failure ? error : new Failure(UNAVAILABLE, message);
       const isDone = this.#abort.signal.aborted && this.#isAnswered;
       if (this.#failure.code === UNAVAILABLE && !isDone) onUnavailable();
     }).finally(() => {
@@ -86,11 +86,11 @@ class Exchange {
     });
   }
 
-  /** Returns all answers that have come, in JSON; none at the end. Throws a `Failure`. */
+  /** Returns the buffered answers as JSON, or [] at the end. Throws a `Failure`. */
   async take() {
     while (this.#answers.length === 0 && !this.#hasEnded) await this.#sleep();
     if (this.#answers.length === 0 && this.#failure) throw this.#failure;
-    this.#waiting = 0;
+    this.#bufferedChars = 0;
     this.#wake();
     return this.#answers.splice(0);
   }
@@ -116,7 +116,7 @@ class Exchange {
       lines[0] = rest + lines[0];
       rest = lines.pop() ?? '';
       for (const line of lines) this.#add(line, response);
-      if (this.#waiting > WAITING_MAX) await this.#sleep();
+      if (this.#bufferedChars > BUFFER_CHARS) await this.#sleep();
     }
     this.#add(rest, response);
   }
@@ -132,7 +132,7 @@ class Exchange {
       throw new Failure(code ?? grpcCode ?? UNAVAILABLE, String(message ?? `HTTP ${status}`));
     }
     this.#answers.push(answer.result ? JSON.stringify(answer.result) : line);
-    this.#waiting += line.length;
+    this.#bufferedChars += line.length;
     this.#wake();
   }
 }

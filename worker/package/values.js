@@ -7,7 +7,7 @@
 export const json = {
   encode(value) {
     const text = JSON.stringify(value);
-    if (text === undefined) throw new TypeError(`JSON has nothing for a value of type ${typeof value}`);
+    if (text === undefined) throw new TypeError(`JSON cannot encode the type ${typeof value}`);
     return text;
   },
   decode: (text) => JSON.parse(text),
@@ -16,13 +16,13 @@ export const json = {
 /** @type {import('./index.js').ValueType<number>} */
 export const number = {
   encode(value) {
-    if (!Number.isFinite(value)) throw new TypeError(`${JSON.stringify(value)} is no number`);
+    if (!Number.isFinite(value)) throw new TypeError(`${JSON.stringify(value)} is not a number`);
     return String(value);
   },
   decode(text) {
     const value = Number(text);
     if (text.trim() === '' || Number.isNaN(value)) {
-      throw new TypeError(`${JSON.stringify(text)} is no number`);
+      throw new TypeError(`${JSON.stringify(text)} is not a number`);
     }
     return value;
   },
@@ -39,8 +39,8 @@ export function typed(kv, as) {
   try {
     return { ...kv, value: as.decode(kv.value) };
   } catch (error) {
-    const why = error instanceof Error ? error.message : error;
-    throw new TypeError(`the value of ${kv.key} is of another type: ${why}`, { cause: error });
+    const reason = error instanceof Error ? error.message : error;
+    throw new TypeError(`the value of ${kv.key} is of another type: ${reason}`, { cause: error });
   }
 }
 
@@ -64,7 +64,7 @@ export function typedAnswer(answer, as) {
 }
 
 /**
- * Converts the values in the events of a watch to this type. After a deletion there is none.
+ * Converts the values in the events of a watch to this type. Delete events have no value.
  *
  * @param {import('./index.js').Watch<any>} watch
  * @param {ValueType | undefined} as

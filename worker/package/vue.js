@@ -1,4 +1,4 @@
-// Live keys in Vue.
+// A Vue composable that returns a ref with the current pairs of a key or range: see live.js.
 
 // @ts-ignore The application provides Vue.
 import { shallowRef, toRaw, toValue, watchPostEffect } from 'vue';
@@ -14,10 +14,10 @@ export function useLive(etcd, key, options = {}) {
   const kvs = shallowRef(options.initial);
   // The effect runs after the page is mounted, and therefore never on a server. It ends with its
   // scope.
-  watchPostEffect((/** @type {(end: () => void) => void} */ ends) => {
+  watchPostEffect((/** @type {(end: () => void) => void} */ onCleanup) => {
     // A client in reactive state is behind a proxy, which cannot access private fields.
     const live = toRaw(toValue(etcd))?.live(toValue(key), options);
-    if (live) ends(live.subscribe((/** @type {any} */ news) => { kvs.value = news; }));
+    if (live) onCleanup(live.subscribe((/** @type {any} */ latest) => { kvs.value = latest; }));
   });
   return kvs;
 }

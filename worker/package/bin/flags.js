@@ -29,7 +29,7 @@ export const SIDECAR_FLAGS = {
 };
 
 /**
- * The options `follow` and `archive` of `open`, from the flags or their variables.
+ * The options `follow` and `archive` of `open`, from flags or environment variables.
  *
  * @param {Record<string, string | undefined>} values
  */

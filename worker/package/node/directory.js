@@ -1,4 +1,4 @@
-// An archive in a directory. `Storage` in crates/sidecar/src/archive/objects.rs describes the methods.
+// Archive storage in a directory: see `Storage` in crates/sidecar/src/archive/objects.rs.
 
 /// <reference types="node" />
 

@@ -1,5 +1,4 @@
-// A `fetch` with a client certificate and custom authorities, which Node's own `fetch` does not
-// support.
+// A `fetch` with a client certificate and custom CAs, which Node's own `fetch` does not support.
 
 /// <reference types="node" />
 

@@ -11,11 +11,11 @@ import { Directory } from './directory.js';
 import { secured } from './https.js';
 import { sidecarModule } from './parts.js';
 
-/** The most bytes of a backup or of a restored moment. A wasm module has at most 4 GiB of memory. */
+/** The size limit of a backup or a restore. A wasm module has at most 4 GiB of memory. */
 const MEMORY_BYTES = 1024 ** 3;
 
 /**
- * Returns the sidecar; nothing if the options need none.
+ * Returns the sidecar, or undefined if neither option is set.
  *
  * @param {import('../index.js').OpenOptions} options
  */
@@ -23,18 +23,18 @@ export async function openSidecar({ follow, archive }) {
   if (!follow && !archive) return undefined;
   const { Sidecar } = await instantiate(await sidecarModule());
   return new Sidecar(
-    follow ? following(typeof follow === 'string' ? { url: follow } : follow) : undefined,
-    archive ? archiving(typeof archive === 'string' ? { url: archive } : archive) : undefined,
+    follow ? followOptions(typeof follow === 'string' ? { url: follow } : follow) : undefined,
+    archive ? archiveOptions(typeof archive === 'string' ? { url: archive } : archive) : undefined,
     MEMORY_BYTES,
   );
 }
 
 /** @param {import('../index.js').FollowOptions} options */
-function following(options) {
+function followOptions(options) {
   checkOptions('follow', options, ['url', 'prefix', 'user', 'password', 'ca', 'cert', 'key']);
   const { url, prefix, ...access } = options;
   const urls = [url].flat().flatMap((list) => String(list).split(','));
-  if (urls.length === 0 || !urls.every((one) => URL.canParse(one))) {
+  if (urls.length === 0 || !urls.every((address) => URL.canParse(address))) {
     throw new TypeError('follow needs the url of the cluster, such as http://127.0.0.1:2379');
   }
   const { servers, login, means } = accessTo(urls, access, secured);
@@ -47,22 +47,22 @@ function following(options) {
 }
 
 /** @param {import('../index.js').ArchiveOptions} options */
-function archiving(options) {
+function archiveOptions(options) {
   checkOptions('archive', options, ['url', 'interval', 'keep', 'key', 'restore']);
   const { url, key } = options;
   const scheme = /^(\w+):\/\//.exec(url)?.[1] ?? 'file';
   if (typeof url !== 'string' || !['s3', 'file'].includes(scheme)) {
-    throw new TypeError('the url of an archive is s3://BUCKET/PREFIX or a directory');
+    throw new TypeError('the url of an archive must be s3://BUCKET/PREFIX or a directory');
   }
   if (!(key === undefined || typeof key === 'string' || ArrayBuffer.isView(key))) {
-    throw new TypeError('the key of an archive is a string or a Uint8Array');
+    throw new TypeError('the key of an archive must be a string or a Uint8Array');
   }
   const storage = scheme === 's3' ? new S3(url, process.env) : new Directory(url.replace('file://', ''));
   const texts = Object.entries(options).map(([name, value]) => [name, textOf(value)]);
   return { ...Object.fromEntries(texts), storage, key: typeof key === 'string' ? new TextEncoder().encode(key) : key };
 }
 
-/** An option in the form of a flag. @param {unknown} value */
+/** Formats an option like the value of a command-line flag. @param {unknown} value */
 function textOf(value) {
   if (value instanceof Date) return value.toISOString();
   return value?.toString();

@@ -8,8 +8,8 @@ import { connect } from 'kvorum';
 
 /** @typedef {{ KVORUM: { fetch: typeof fetch }, TOKEN?: string }} Env */
 
-// The interval at which the cluster is read, however many pages send requests.
-const KEPT_MS = 5000;
+// How long the configuration is cached. This bounds the load on the cluster.
+const CACHE_MS = 5000;
 const HEADERS = {
   'Content-Type': 'application/json',
   // Pages of all sites may read it, and cache it for this many seconds.
@@ -17,8 +17,7 @@ const HEADERS = {
   'Cache-Control': 'public, max-age=5',
 };
 
-/** The last answer of the cluster, and its time. */
-let known = { text: '', at: -Infinity };
+let cached = { text: '', at: -Infinity };
 
 /** @param {Env} env */
 async function read(env) {
@@ -37,7 +36,7 @@ export default {
    * @param {Env} env
    */
   async fetch(_request, env) {
-    if (Date.now() - known.at > KEPT_MS) known = { text: await read(env), at: Date.now() };
-    return new Response(known.text, { headers: HEADERS });
+    if (Date.now() - cached.at > CACHE_MS) cached = { text: await read(env), at: Date.now() };
+    return new Response(cached.text, { headers: HEADERS });
   },
 };

@@ -18,7 +18,7 @@ export default {
       fetch: (/** @type {Parameters<typeof fetch>} */ ...args) => env.KVORUM.fetch(...args),
     });
     const key = `visits${new URL(request.url).pathname}`;
-    // Two visits at the same time count as two, because the second transaction is repeated.
+    // Concurrent visits are all counted, because `stm` retries a conflicting transaction.
     const visits = await etcd.stm(async (/** @type {any} */ tx) => {
       const count = (await tx.get(key, { as: number }) ?? 0) + 1;
       tx.put(key, count, { as: number });
