@@ -452,7 +452,7 @@ impl Greeting<'_> {
         if let Some(active) = peer.active.as_mut().filter(|_| accepted) {
             active.accepts_us |= handshake.accepts_us;
             // The active boot may use another link by now.
-            peer.follow(link);
+            peer.prefer_link(link);
         }
         if answered && !accepted {
             if let Err(reason) = self.verify_proof(hello) {

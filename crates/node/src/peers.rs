@@ -125,7 +125,7 @@ impl Peer {
 
     /// Switches to the link on which the active boot's frames arrive, unless that would replace a
     /// direct link by a relay. If both sides use the same link, no relay closes it as idle.
-    pub(crate) fn follow(&mut self, link: LinkId) {
+    pub(crate) fn prefer_link(&mut self, link: LinkId) {
         let Some(active) = self.active.as_mut().filter(|active| active.link != link) else {
             return;
         };
@@ -517,7 +517,7 @@ impl Peers {
         active.accepts_us = true;
         let new = peer.counters.entry(boot).or_default().received.accept(counter);
         if new {
-            peer.follow(link);
+            peer.prefer_link(link);
         }
         new
     }
