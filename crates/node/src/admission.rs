@@ -139,7 +139,7 @@ impl Admission {
     /// Records that this member now leads in a term. Its log holds `bytes` of earlier entries up to
     /// `last` that are not committed.
     pub(crate) fn lead(&mut self, term: u64, last: u64, bytes: usize) {
-        self.follow();
+        self.stop_leading();
         self.term = term;
         self.record_append(last, bytes, true);
     }
@@ -154,7 +154,7 @@ impl Admission {
 
     /// Records that this member does not lead. It drops the forwarded writes: their senders propose
     /// them again when they apply an entry of a later term.
-    pub(crate) fn follow(&mut self) {
+    pub(crate) fn stop_leading(&mut self) {
         self.term = 0;
         self.uncommitted.clear();
         self.forwarded.iter_mut().for_each(VecDeque::clear);

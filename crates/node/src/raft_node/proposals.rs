@@ -14,7 +14,7 @@ impl RaftNode {
     /// Updates the admission control at the beginning of a turn in which commands are proposed.
     pub(crate) fn begin_admission_turn(&mut self) {
         if !self.is_leader() {
-            return self.admission.follow();
+            return self.admission.stop_leading();
         }
         let (term, commit) = (self.term(), self.commit());
         if !self.admission.leads_in(term) {
