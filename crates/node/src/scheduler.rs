@@ -38,7 +38,7 @@ pub(crate) enum Next {
     /// The next generation is a complete copy of the current one.
     Copied,
     /// The next generation is complete, and this batch of the log makes it the current one.
-    Named { batch: u64 },
+    Recorded { batch: u64 },
 }
 
 /// The delay before a job that ran out of disk space is retried.
@@ -53,7 +53,7 @@ pub(crate) struct StoreScheduler {
     /// The current generation, or 0 before there is a file.
     pub(crate) generation: u64,
     /// The current generation and the beginning of the log, as last recorded in the log.
-    pub(crate) named: Option<Stored>,
+    pub(crate) recorded: Option<Stored>,
     pub(crate) next: Next,
     /// A flush that ran out of disk space, and is to be retried.
     pub(crate) again: Option<Job>,
@@ -81,7 +81,7 @@ impl StoreScheduler {
         Self {
             in_progress: None,
             generation: stored.map_or(0, |stored| stored.generation),
-            named: stored,
+            recorded: stored,
             next: Next::None,
             again: None,
             purges: 0,
@@ -146,17 +146,17 @@ impl StoreScheduler {
     }
 
     /// Builds the log record of the current generation and the beginning of the log.
-    pub(crate) fn name(&mut self, stored: Stored) -> Record {
-        self.named = Some(stored);
+    pub(crate) fn record(&mut self, stored: Stored) -> Record {
+        self.recorded = Some(stored);
         slot::record(slot::STORED, stored.encode_to_vec())
     }
 
     /// Builds the log record that points to the next generation, which is complete. The host
     /// switches to it when `batch`, which holds the record, is durable.
     pub(crate) fn record_next(&mut self, batch: u64) -> Record {
-        let anchor = self.named.map(|stored| stored.anchor).unwrap_or_default();
-        self.next = Next::Named { batch };
-        self.name(Stored { generation: self.next_generation(), anchor })
+        let anchor = self.recorded.map(|stored| stored.anchor).unwrap_or_default();
+        self.next = Next::Recorded { batch };
+        self.record(Stored { generation: self.next_generation(), anchor })
     }
 
     /// Records that a copy has failed. Callers that wait for it get the reason, and the next copy

@@ -44,11 +44,11 @@ impl Node {
 
     fn choose_job(&mut self) -> Option<(JobKind, Job)> {
         match self.scheduler.next {
-            Next::Named { batch } if batch <= self.outbox.durable() => {
+            Next::Recorded { batch } if batch <= self.outbox.durable() => {
                 return Some((JobKind::Switch, Job::Switch));
             }
             // A flush writes to the old generation, so the new one would lack its changes.
-            Next::Named { .. } => return None,
+            Next::Recorded { .. } => return None,
             Next::Copied => {
                 return Some((JobKind::Finish(Source::Here), Job::Finish { summary: None }));
             }
@@ -240,7 +240,7 @@ impl Node {
     /// generation.
     pub(super) fn cut_log(&mut self) {
         // The log already points to the next generation, so it is truncated after the switch.
-        if matches!(self.scheduler.next, Next::Named { .. }) {
+        if matches!(self.scheduler.next, Next::Recorded { .. }) {
             return;
         }
         let base = (self.state.flushed, &self.state.flushed_conf);
@@ -249,9 +249,9 @@ impl Node {
         let cut = raft.cut(base, pinned, &self.config.limits);
         let anchor = cut.unwrap_or_else(|| raft.anchor());
         let stored = Stored { generation: self.scheduler.generation, anchor };
-        if cut.is_some() || self.scheduler.named != Some(stored) {
+        if cut.is_some() || self.scheduler.recorded != Some(stored) {
             let cut = cut.map(|cut| Record::Cut { index: cut.index + 1 });
-            let records = [self.scheduler.name(stored)].into_iter().chain(cut);
+            let records = [self.scheduler.record(stored)].into_iter().chain(cut);
             self.outbox.record_raft(records.collect());
         }
     }

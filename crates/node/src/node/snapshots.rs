@@ -211,11 +211,11 @@ impl Node {
         // The snapshot holds the changes of these entries.
         self.state.committed = Committed::default();
         self.sync_membership()?;
-        self.scheduler.next = Next::Named { batch: self.outbox.batch() };
+        self.scheduler.next = Next::Recorded { batch: self.outbox.batch() };
         self.scheduler.forget_store();
         self.space.set_store_full(false);
         let generation = self.scheduler.next_generation();
-        let record = self.scheduler.name(Stored { generation, anchor: position });
+        let record = self.scheduler.record(Stored { generation, anchor: position });
         for caller in self.state.proposals.take_sent_callers() {
             // It is unknown whether the snapshot holds these writes.
             self.answer(caller, Err(api::Error::Timeout));
