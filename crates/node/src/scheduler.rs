@@ -56,7 +56,7 @@ pub(crate) struct StoreScheduler {
     pub(crate) recorded: Option<Stored>,
     pub(crate) next: Next,
     /// A flush that ran out of disk space, and is to be retried.
-    pub(crate) again: Option<Job>,
+    pub(crate) pending_flush: Option<Job>,
     /// The number of purges in this boot.
     pub(crate) purges: u64,
     /// The time until which purges are postponed, because a client reads the history.
@@ -83,7 +83,7 @@ impl StoreScheduler {
             generation: stored.map_or(0, |stored| stored.generation),
             recorded: stored,
             next: Next::None,
-            again: None,
+            pending_flush: None,
             purges: 0,
             history_until: 0,
             archived: i64::MAX,
@@ -108,7 +108,7 @@ impl StoreScheduler {
 
     /// Drops the pending flush, because a snapshot has replaced the store.
     pub(crate) fn forget_store(&mut self) {
-        (self.again, self.copied_bytes) = (None, 0);
+        (self.pending_flush, self.copied_bytes) = (None, 0);
     }
 
     /// The job that copies the store's file to a new one. It is due if the file is mostly free

@@ -64,9 +64,9 @@ impl Node {
     }
 
     fn flush_job(&mut self) -> Option<(JobKind, Job)> {
-        if self.scheduler.again.is_some() {
+        if self.scheduler.pending_flush.is_some() {
             let due = self.clock.now >= self.scheduler.space_retry_at;
-            let job = self.scheduler.again.take_if(|_| due)?;
+            let job = self.scheduler.pending_flush.take_if(|_| due)?;
             return Some((JobKind::Flush, job));
         }
         if !self.is_flush_due() {
@@ -175,7 +175,7 @@ impl Node {
         match kind {
             // The changes stay in memory until the flush succeeds.
             JobKind::Flush => {
-                self.scheduler.again = self.retry_flush_job();
+                self.scheduler.pending_flush = self.retry_flush_job();
                 self.space.set_store_full(true);
             }
             JobKind::Purge => self.space.set_store_full(true),
