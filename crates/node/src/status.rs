@@ -17,7 +17,7 @@ pub(crate) struct Reporter {
 
 impl Reporter {
     /// Forces the next report, for a newly connected receiver.
-    pub(crate) fn again(&mut self) {
+    pub(crate) fn force(&mut self) {
         self.last = None;
     }
 

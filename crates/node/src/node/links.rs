@@ -130,7 +130,7 @@ impl Node {
         match frame {
             Frame::Attached(_) => {
                 self.peers.attached(link);
-                self.reporter.again();
+                self.reporter.force();
             }
             Frame::Present(identity) => self.handle_present(link, identity),
             Frame::Gone(identity) => self.handle_gone(link, &identity),
