@@ -167,7 +167,7 @@ impl StoreScheduler {
     }
 
     /// The answer to a Defragment that waits for this generation; `None` while it has to wait.
-    pub(crate) fn copied(&self, generation: u64) -> Option<Result<Response>> {
+    pub(crate) fn defragment_result(&self, generation: u64) -> Option<Result<Response>> {
         if self.generation >= generation {
             return Some(Ok(Response::Defragment(DefragmentResponse::default())));
         }

@@ -227,7 +227,9 @@ impl Node {
         // Without a base there is no file yet, and nothing to wait for.
         let generation = self.state.store.base().map_or(0, |_| self.scheduler.request_copy());
         // There is no deadline: the time depends on the size of the store.
-        self.wait(caller, u64::MAX, Error::Timeout, move |node| node.scheduler.copied(generation));
+        self.wait(caller, u64::MAX, Error::Timeout, move |node| {
+            node.scheduler.defragment_result(generation)
+        });
     }
 
     /// Whether the revisions that a compaction at `revision` drops are all purged.
