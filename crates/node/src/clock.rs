@@ -22,14 +22,14 @@ pub(crate) struct Clock {
     /// The time of the last progress notifications to watches.
     pub(crate) progress_sent_at: u64,
     /// Whether watches may have more events than one turn sends.
-    pub(crate) watches_wait: bool,
+    pub(crate) watches_pending: bool,
     /// Whether more entries are committed than one turn applies.
-    pub(crate) entries_wait: bool,
+    pub(crate) entries_pending: bool,
     /// Whether more writes wait than one turn proposes.
-    pub(crate) proposals_wait: bool,
+    pub(crate) proposals_pending: bool,
     /// Whether the last turn has left work for the next one. [`Node::poll`](crate::Node::poll) then
     /// returns `None` between the turns, so that the host can handle other events.
-    pub(crate) rests: bool,
+    pub(crate) must_yield: bool,
 }
 
 impl Clock {
@@ -44,10 +44,10 @@ impl Clock {
             campaign_pause: 0,
             transferred_at: None,
             progress_sent_at: now,
-            watches_wait: false,
-            entries_wait: false,
-            proposals_wait: false,
-            rests: false,
+            watches_pending: false,
+            entries_pending: false,
+            proposals_pending: false,
+            must_yield: false,
         }
     }
 

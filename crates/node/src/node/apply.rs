@@ -119,7 +119,7 @@ impl Node {
             return self.halt(reason);
         }
         let ready = self.raft.as_ref().is_some_and(RaftNode::has_ready);
-        self.clock.entries_wait = ready || !self.state.committed.is_empty();
+        self.clock.entries_pending = ready || !self.state.committed.is_empty();
     }
 
     fn run_raft_within(&mut self, budget: &mut Budget) -> Result<(), String> {
@@ -270,7 +270,7 @@ impl Node {
         self.state.leases.applied(self.clock.now, revokes, &result);
         let events = self.state.watchers.changed(&self.state.store);
         budget.spend_keys(events.map_err(|error| error.to_string())?);
-        self.clock.watches_wait |= !self.state.watchers.is_empty();
+        self.clock.watches_pending |= !self.state.watchers.is_empty();
         let caller = self.caller_of(id);
         self.mark_applied(position);
         let Some(caller) = caller else { return Ok(()) };

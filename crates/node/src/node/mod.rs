@@ -208,7 +208,7 @@ impl Node {
         self.advance_time(now);
         // A host may send these inputs while it carries out the outputs of a turn. They do not
         // begin a new turn.
-        self.clock.rests &= matches!(input, Input::LinkFull { .. } | Input::FreeSpace { .. });
+        self.clock.must_yield &= matches!(input, Input::LinkFull { .. } | Input::FreeSpace { .. });
         match input {
             Input::Tick => {}
             Input::LinkUp { link, kind } => self.link_up(link, kind),
@@ -232,12 +232,13 @@ impl Node {
     /// blocked for long. [`Self::wake_at`] returns when to continue.
     #[must_use]
     pub fn poll(&mut self) -> Option<Output> {
-        if self.outbox.is_empty() && !self.is_over() && !std::mem::take(&mut self.clock.rests) {
+        if self.outbox.is_empty() && !self.is_over() && !std::mem::take(&mut self.clock.must_yield)
+        {
             self.turn();
-            self.clock.rests = self.has_pending_work();
+            self.clock.must_yield = self.has_pending_work();
         }
         let next = self.state_for_sidecar().or_else(|| self.outbox.pop().map(sidecar::redirect));
-        self.clock.rests &= next.is_some();
+        self.clock.must_yield &= next.is_some();
         next
     }
 
@@ -287,7 +288,7 @@ impl Node {
         for session in self.state.sessions.hold(link, full) {
             self.state.watchers.hold(session, full);
         }
-        self.clock.watches_wait = true;
+        self.clock.watches_pending = true;
     }
 
     /// Runs every part once.
@@ -371,7 +372,7 @@ impl Node {
     }
 
     fn step_watches(&mut self) {
-        if !std::mem::take(&mut self.clock.watches_wait) {
+        if !std::mem::take(&mut self.clock.watches_pending) {
             return;
         }
         let fields = self.header_fields();
@@ -379,7 +380,7 @@ impl Node {
             Ok(step) => step,
             Err(error) => return self.halt(error.to_string()),
         };
-        self.clock.watches_wait |= step.more;
+        self.clock.watches_pending |= step.more;
         for (session, mut response) in step.messages {
             fields.fill(&mut response.header);
             let message = ServerMessage::Watch(response);

@@ -22,7 +22,7 @@ impl Node {
     /// Proposes waiting writes, if this member leads. Writes of its own clients and writes that
     /// peers have forwarded take turns. Those that need no space, such as deletions, come first.
     pub(super) fn propose_waiting(&mut self) {
-        self.clock.proposals_wait = false;
+        self.clock.proposals_pending = false;
         self.update_admission();
         let Some(raft) = &mut self.raft else { return };
         raft.begin_admission_turn();
@@ -34,7 +34,7 @@ impl Node {
         for needs_space in [false, true] {
             loop {
                 if bytes >= limits::RAFT_BATCH_BYTES || steps >= self.config.limits.apply_entries {
-                    self.clock.proposals_wait = true;
+                    self.clock.proposals_pending = true;
                     return;
                 }
                 let Some(proposed) = self.propose_alternating(needs_space) else { break };

@@ -233,7 +233,7 @@ impl Node {
         if let Err(error) = watchers.request(store, session, request) {
             return self.halt(error.to_string());
         }
-        self.clock.watches_wait = true;
+        self.clock.watches_pending = true;
     }
 
     /// The response for a watch that is refused, as etcd's clients expect it.

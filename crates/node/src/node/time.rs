@@ -30,9 +30,9 @@ impl Node {
     /// Whether the next turn has work to do without any new input.
     pub(super) fn has_pending_work(&self) -> bool {
         let Self { clock, state, .. } = self;
-        let pending = clock.watches_wait
-            || clock.entries_wait
-            || clock.proposals_wait
+        let pending = clock.watches_pending
+            || clock.entries_pending
+            || clock.proposals_pending
             || self.may_ask_leader()
             || state.store.is_shedding()
             || state.store.wants_count()
@@ -117,7 +117,7 @@ impl Node {
             return;
         }
         self.clock.progress_sent_at = now;
-        self.clock.watches_wait = true;
+        self.clock.watches_pending = true;
         if let Err(error) = self.state.watchers.notify_progress(&self.state.store) {
             self.halt(error.to_string());
         }
