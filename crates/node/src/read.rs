@@ -33,7 +33,7 @@ pub(crate) enum ReadRequest {
 /// A waiting request, and its caller.
 pub(crate) struct Read {
     pub(crate) caller: Caller,
-    pub(crate) asked: ReadRequest,
+    pub(crate) request: ReadRequest,
     pub(crate) credentials: Option<Credentials>,
     /// The request's size.
     pub(crate) bytes: usize,
@@ -212,7 +212,7 @@ mod tests {
         let caller = Caller { session: 1, id };
         Read {
             caller,
-            asked: ReadRequest::Call(Request::Status(api::maintenance::StatusRequest {})),
+            request: ReadRequest::Call(Request::Status(api::maintenance::StatusRequest {})),
             credentials: None,
             bytes,
             deadline,

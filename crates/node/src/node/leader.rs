@@ -99,9 +99,9 @@ impl Node {
         }
         let Some(session) = self.state.sessions.number(Origin::Member(from), 0) else { return };
         let deadline = self.clock.now + self.config.timing.request_ms();
-        let (bytes, asked) = (request.encoded_len(), ReadRequest::Call(request));
+        let (bytes, read_request) = (request.encoded_len(), ReadRequest::Call(request));
         let caller = Caller { session, id };
-        let read = Read { caller, asked, credentials: None, bytes, deadline };
+        let read = Read { caller, request: read_request, credentials: None, bytes, deadline };
         let _ = self.state.reads.add(read);
     }
 

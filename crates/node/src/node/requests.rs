@@ -169,7 +169,8 @@ impl Node {
         }
         let deadline = self.clock.now + self.config.timing.request_ms();
         let bytes = check::request_bytes(&request);
-        let read = Read { caller, asked: ReadRequest::Call(request), credentials, bytes, deadline };
+        let read =
+            Read { caller, request: ReadRequest::Call(request), credentials, bytes, deadline };
         match (local, self.state.sessions.origin(caller.session)) {
             (true, Some(origin)) => self.state.reads.add_ready(origin, read),
             _ => self.state.reads.add(read),
@@ -222,7 +223,8 @@ impl Node {
         }
         let (caller, bytes) = (Caller::watch(session), create.encoded_len());
         let deadline = self.clock.now + self.config.timing.request_ms();
-        let read = Read { caller, asked: ReadRequest::Watch(create), credentials, bytes, deadline };
+        let read =
+            Read { caller, request: ReadRequest::Watch(create), credentials, bytes, deadline };
         if let Err(error) = self.state.reads.add(read) {
             self.answer(caller, Err(error));
         }
@@ -349,9 +351,9 @@ impl Node {
     /// Answers a read. This member has caught up with the leader, so a failed authorization is now
     /// final.
     fn answer_read(&mut self, read: Read, budget: &mut Budget) {
-        let Read { caller, asked, credentials, .. } = read;
+        let Read { caller, request: read_request, credentials, .. } = read;
         let (session, credentials) = (caller.session, credentials.as_ref());
-        let result = match asked {
+        let result = match read_request {
             ReadRequest::Watch(create) => self
                 .authorize_watch(session, credentials, &create)
                 .map(|()| self.request_watch(session, &create.into())),
