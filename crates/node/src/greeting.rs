@@ -113,8 +113,8 @@ impl Greeting<'_> {
 
     /// Sends a hello to one boot of a peer, by one link.
     pub(crate) fn greet(&mut self, name: &str, (boot, link): Path) -> Option<Action> {
-        let answer = |asked: Option<(u64, u64)>, identity: &Identity| {
-            asked
+        let answer = |peer_challenge: Option<(u64, u64)>, identity: &Identity| {
+            peer_challenge
                 .map(|(challenge, counter)| Answer { challenge, proof: identity.nonce_of(counter) })
         };
         let joins = self.is_joining();
@@ -125,14 +125,14 @@ impl Greeting<'_> {
         let handshake = peer.handshakes.get_mut(&(boot, link))?;
         handshake.greeted_at = self.now;
         let seen = self.identity.known_boot(name, handshake.identity.formed.map(|(_, id)| id)).boot;
-        let (asked, incarnation) = (handshake.asked, self.identity.incarnation());
+        let (peer_challenge, incarnation) = (handshake.peer_challenge, self.identity.incarnation());
         let invitation_proof = |key: u128| {
             let proof = |(challenge, _)| {
                 Invitation::proof(&key.to_be_bytes(), challenge, incarnation).to_vec()
             };
             // Before the peer has sent a challenge there is no proof. A zero byte only signals that
             // this member has an invitation.
-            asked.map_or_else(|| vec![0], proof)
+            peer_challenge.map_or_else(|| vec![0], proof)
         };
         let hello = Hello {
             cluster_name: self.cluster.to_string(),
@@ -148,7 +148,7 @@ impl Greeting<'_> {
             last_index: self.last_index,
             challenge: handshake.challenge,
             seen_counter: seen.counter,
-            answer: answer(handshake.asked, self.identity),
+            answer: answer(handshake.peer_challenge, self.identity),
             accepted,
             // The handshake on this link must be complete, too.
             sure: accepts_us && handshake.answered,
@@ -414,8 +414,8 @@ impl Greeting<'_> {
         let peer = self.peers.by_name.get_mut(&hello.me.name)?;
         let handshake = peer.handshakes.get_mut(&path)?;
         let answered = hello.answer.is_some_and(|answer| answer.challenge == handshake.challenge);
-        let is_new = handshake.asked != Some((hello.challenge, hello.seen_counter));
-        handshake.asked = Some((hello.challenge, hello.seen_counter));
+        let is_new = handshake.peer_challenge != Some((hello.challenge, hello.seen_counter));
+        handshake.peer_challenge = Some((hello.challenge, hello.seen_counter));
         handshake.answered |= answered;
         handshake.unformed = unformed && answered && !hello.joins;
         handshake.level = hello.level;
@@ -443,8 +443,8 @@ impl Greeting<'_> {
         let accepted = peer.active.as_ref().is_some_and(|active| active.boot == boot);
         let Some(handshake) = peer.handshakes.get_mut(&(boot, link)) else { return Vec::new() };
         let answered = hello.answer.is_some_and(|answer| answer.challenge == handshake.challenge);
-        let is_new = handshake.asked != Some((hello.challenge, hello.seen_counter));
-        handshake.asked = Some((hello.challenge, hello.seen_counter));
+        let is_new = handshake.peer_challenge != Some((hello.challenge, hello.seen_counter));
+        handshake.peer_challenge = Some((hello.challenge, hello.seen_counter));
         let accepts_us = hello.accepted == Some(self.identity.boot());
         handshake.answered |= answered;
         handshake.accepts_us |= accepts_us && answered;

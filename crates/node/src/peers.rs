@@ -48,7 +48,7 @@ pub(crate) struct Handshake {
     /// Whether the peer has answered the challenge by this link.
     pub(crate) answered: bool,
     /// The challenge and `seen_counter` in the peer's last hello, kept to resend a lost answer.
-    pub(crate) asked: Option<(u64, u64)>,
+    pub(crate) peer_challenge: Option<(u64, u64)>,
     /// Whether the peer has answered the challenge and belongs to no cluster yet.
     pub(crate) unformed: bool,
     /// Whether the peer has answered the challenge and accepts this boot of this member.
@@ -403,7 +403,7 @@ impl Peers {
             identity,
             challenge,
             answered: false,
-            asked: None,
+            peer_challenge: None,
             unformed: false,
             accepts_us: false,
             level: 0,
@@ -533,7 +533,7 @@ impl Peers {
         for (_, handshake) in handshakes {
             handshake.challenge = challenge;
             handshake.answered = false;
-            handshake.asked = None;
+            handshake.peer_challenge = None;
             handshake.accepts_us = false;
         }
     }
