@@ -79,7 +79,7 @@ struct Outgoing {
 
 impl Outgoing {
     /// Handles a request of the follower, which has all rows before revision `at`.
-    fn asked(&mut self, now: u64, at: Revision, anew: bool) {
+    fn handle_request(&mut self, now: u64, at: Revision, anew: bool) {
         (self.contact_at, self.requested_at) = (now, Some(now));
         if anew {
             self.sent.clear();
@@ -214,7 +214,7 @@ impl Snapshots {
 
     /// Handles a follower's request for pieces. Returns false if this snapshot was not offered to
     /// it.
-    pub(crate) fn asked(
+    pub(crate) fn handle_request(
         &mut self,
         from: RaftId,
         id: u64,
@@ -222,7 +222,7 @@ impl Snapshots {
         now: u64,
     ) -> bool {
         let outgoing = self.outgoing.get_mut(&from.0).filter(|outgoing| outgoing.id == id);
-        outgoing.map(|outgoing| outgoing.asked(now, at, anew)).is_some()
+        outgoing.map(|outgoing| outgoing.handle_request(now, at, anew)).is_some()
     }
 
     /// The id of a follower's snapshot, and the revision at which its next piece begins, if there
@@ -262,7 +262,7 @@ impl Snapshots {
     }
 
     /// Handles the offer of a snapshot that this member needs. `applied` is its last applied entry.
-    pub(crate) fn offered(
+    pub(crate) fn handle_offer(
         &mut self,
         from: RaftId,
         (id, message): (u64, Message),
@@ -288,7 +288,7 @@ impl Snapshots {
         let same = (incoming.from, incoming.id) == (from, id);
         (incoming.from, incoming.id, incoming.message) = (from, id, message);
         // A new leader resumes the transfer where the old one stopped.
-        if same { None } else { self.ask(now, true) }
+        if same { None } else { self.request_pieces(now, true) }
     }
 
     /// Drops the snapshot if it is no longer useful, or retries a request that has timed out.
@@ -299,17 +299,17 @@ impl Snapshots {
             return None;
         }
         let late = incoming.requested_at.is_some_and(|at| at + incoming.timeout <= now);
-        if late { self.ask(now, true) } else { None }
+        if late { self.request_pieces(now, true) } else { None }
     }
 
     /// Requests the next pieces, if there is space for them and they were not requested yet.
     pub(crate) fn request_more(&mut self, now: u64) -> Option<PieceRequest> {
         let incoming = self.incoming.as_ref()?;
         let has_space = incoming.requested_at.is_none() && incoming.pieces.len() < WINDOW;
-        if has_space { self.ask(now, false) } else { None }
+        if has_space { self.request_pieces(now, false) } else { None }
     }
 
-    fn ask(&mut self, now: u64, anew: bool) -> Option<PieceRequest> {
+    fn request_pieces(&mut self, now: u64, anew: bool) -> Option<PieceRequest> {
         let incoming = self.incoming.as_mut()?;
         let from = incoming.next.filter(|_| matches!(incoming.stage, Stage::Filling))?;
         incoming.requested_at = Some(now);
@@ -348,11 +348,11 @@ impl Snapshots {
             return None;
         }
         incoming.stage = Stage::Filling;
-        self.ask(now, true)
+        self.request_pieces(now, true)
     }
 
     /// Handles a piece, and fails if it is invalid. Returns the next request, if there is one.
-    pub(crate) fn take_piece(
+    pub(crate) fn handle_piece(
         &mut self,
         sender: RaftId,
         piece: &Piece<'_>,
@@ -406,7 +406,7 @@ impl Snapshots {
     pub(crate) fn resume(&mut self, end: Revision, now: u64) -> Option<PieceRequest> {
         let incoming = self.incoming.as_mut()?;
         (incoming.stage, incoming.next) = (Stage::Filling, Some(end));
-        self.ask(now, true)
+        self.request_pieces(now, true)
     }
 
     /// Returns the store of the complete snapshot, which raft has accepted.

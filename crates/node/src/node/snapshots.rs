@@ -59,7 +59,7 @@ impl Node {
         anew: bool,
     ) {
         let at = Revision { main, sub };
-        if self.snapshots.asked(from, id, (at, anew), self.clock.now) {
+        if self.snapshots.handle_request(from, id, (at, anew), self.clock.now) {
             for _ in 0..PIECES_PER_REQUEST {
                 self.send_piece(from);
             }
@@ -114,7 +114,7 @@ impl Node {
             return Ok(());
         }
         let (applied, now) = (self.state.applied, self.clock.now);
-        let request = self.snapshots.offered(from, (id, message), applied, now);
+        let request = self.snapshots.handle_offer(from, (id, message), applied, now);
         self.send_piece_request(request);
         Ok(())
     }
@@ -152,7 +152,7 @@ impl Node {
     ) -> Result<(), String> {
         let revision = |(main, sub)| Revision { main, sub };
         let piece = Piece { id, from: revision(from), next: next.map(revision), rows, summary };
-        let request = self.snapshots.take_piece(sender, &piece, self.clock.now)?;
+        let request = self.snapshots.handle_piece(sender, &piece, self.clock.now)?;
         self.send_piece_request(request);
         Ok(())
     }
