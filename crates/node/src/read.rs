@@ -104,7 +104,7 @@ impl Reads {
 
     /// Returns the context for a new ReadIndex request, if one is needed: reads wait and no request
     /// is in flight, or the newest request is older than `timeout`, or was sent in another term.
-    pub(crate) fn ask(
+    pub(crate) fn next_context(
         &mut self,
         me: (RaftId, u64),
         now: u64,
@@ -246,12 +246,12 @@ mod tests {
     fn a_missing_index_delays_no_later_read() {
         let mut reads = Reads::default();
         reads.add(read(1, 1, 10)).expect("add a read");
-        let context = reads.ask(ME, 0, 500, 1).expect("a read waits");
+        let context = reads.next_context(ME, 0, 500, 1).expect("a read waits");
         reads.confirm(&context, u64::MAX);
         assert_eq!(ready(&mut reads, 5), 0);
         assert_eq!(reads.expire(10).len(), 1);
         reads.add(read(2, 1, 20)).expect("add a read");
-        let context = reads.ask(ME, 11, 500, 1).expect("a read waits");
+        let context = reads.next_context(ME, 11, 500, 1).expect("a read waits");
         reads.confirm(&context, 5);
         assert_eq!(ready(&mut reads, 5), 1);
     }
@@ -259,7 +259,7 @@ mod tests {
     #[test]
     fn a_late_answer_confirms_the_reads_before_its_request() {
         let mut reads = Reads::default();
-        let ask = |reads: &mut Reads, now, term| reads.ask(ME, now, 500, term);
+        let ask = |reads: &mut Reads, now, term| reads.next_context(ME, now, 500, term);
         assert_eq!(ask(&mut reads, 0, 1), None, "no read waits");
         reads.add(read(1, 1, 9000)).expect("add a read");
         let first = ask(&mut reads, 0, 1).expect("a read waits");

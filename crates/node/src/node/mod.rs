@@ -328,7 +328,9 @@ impl Node {
             return;
         }
         let (term, timeout) = (raft.term(), self.config.timing.read_retry_ms());
-        if let Some(context) = self.state.reads.ask((me, nonce), self.clock.now, timeout, term) {
+        if let Some(context) =
+            self.state.reads.next_context((me, nonce), self.clock.now, timeout, term)
+        {
             raft.read_index(context);
         }
     }
