@@ -92,7 +92,7 @@ pub(crate) struct Greeting<'a> {
 impl Greeting<'_> {
     /// Starts a handshake with a peer that has become reachable by this link. A refused member
     /// starts none.
-    pub(crate) fn present(
+    pub(crate) fn handle_present(
         &mut self,
         link: LinkId,
         identity: MemberIdentity,
@@ -179,7 +179,7 @@ impl Greeting<'_> {
     }
 
     /// Handles a peer's hello.
-    pub(crate) fn hello(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
+    pub(crate) fn handle_hello(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
         if self.was_removed(&hello.me) {
             return vec![self.notify_removed(link, &hello.me)];
         }
@@ -317,7 +317,7 @@ impl Greeting<'_> {
     }
 
     /// Handles the list of members that a formed peer has sent.
-    pub(crate) fn formation(&self, formation: &Formation) -> Option<Action> {
+    pub(crate) fn handle_formation(&self, formation: &Formation) -> Option<Action> {
         if self.identity.formation().is_some() || formation.token != self.token || self.joins {
             return None;
         }

@@ -167,7 +167,7 @@ impl Node {
             self.phase = Phase::Forming;
         }
         let is_refused = self.is_refused();
-        let action = self.greeting().present(link, identity, is_refused);
+        let action = self.greeting().handle_present(link, identity, is_refused);
         self.run_actions(action);
     }
 
@@ -225,14 +225,14 @@ impl Node {
     fn handle_named_frame(&mut self, link: LinkId, from: &str, body: PeerBody<'_>) {
         match body {
             PeerBody::Hello(hello) if hello.me.name == from => {
-                let actions = self.greeting().hello(link, &hello);
+                let actions = self.greeting().handle_hello(link, &hello);
                 self.run_actions(actions);
                 self.bootstrap_if_due();
             }
             PeerBody::Proposal(proposal) => self.vote_on(link, from, &proposal),
             PeerBody::Vote(vote) => self.count_vote(from, vote),
             PeerBody::Formation(list) => {
-                let action = self.greeting().formation(&list);
+                let action = self.greeting().handle_formation(&list);
                 self.run_actions(action);
             }
             PeerBody::Admitted { member, formation } if self.me().is_none() => {
