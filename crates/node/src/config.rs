@@ -289,7 +289,7 @@ impl Timing {
 
     /// A random delay before a campaign, between `low` and `high` thousandths of the election
     /// timeout. It scales with the timeout, because a long timeout means that votes are slow.
-    pub(crate) fn pause(&self, rng: &mut Rng, low: u64, high: u64) -> u64 {
+    pub(crate) fn campaign_delay(&self, rng: &mut Rng, low: u64, high: u64) -> u64 {
         let part = |thousandths: u64| thousandths * self.election_ms / 1000;
         rng.between(part(low), part(high))
     }

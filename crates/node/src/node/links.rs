@@ -183,7 +183,7 @@ impl Node {
     fn handle_peer_lost(&mut self, id: RaftId) {
         let Some(raft) = self.raft.as_mut().filter(|raft| raft.leader() == id.0) else { return };
         raft.forget_leader();
-        let pause = self.config.timing.pause(&mut self.rng, 10, 150);
+        let pause = self.config.timing.campaign_delay(&mut self.rng, 10, 150);
         self.clock.campaign_at = Some(self.clock.now + pause);
     }
 
@@ -417,7 +417,7 @@ impl Node {
         // The leader of a new cluster is known in advance: the member that decided the list stands
         // for election at once, and the others wait for it.
         let timing = self.config.timing;
-        let wait = if decided { 0 } else { timing.pause(&mut self.rng, 300, 600) };
+        let wait = if decided { 0 } else { timing.campaign_delay(&mut self.rng, 300, 600) };
         self.clock.campaign_at = Some(self.clock.now + wait);
     }
 
@@ -477,7 +477,7 @@ impl Node {
         // time.
         let backoff = self.clock.campaigns.min(CAMPAIGN_BACKOFF_STEPS);
         let timing = self.config.timing;
-        let mut pause = |low, high| timing.pause(&mut self.rng, low, high);
+        let mut pause = |low, high| timing.campaign_delay(&mut self.rng, low, high);
         let (low, high) = (100 << backoff, 300 << backoff);
         let term_before = std::mem::replace(&mut self.clock.campaign_term, raft.term());
         let new_term = term_before != raft.term();
