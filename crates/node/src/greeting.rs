@@ -25,7 +25,7 @@ use wal::Record;
 use crate::bootstrap;
 use crate::config::{LinkId, Urls};
 use crate::identity::Identity;
-use crate::membership::{Claim, ClusterMember, Members, Rules, full, relay_url};
+use crate::membership::{Claim, ClusterMember, Members, Rules, full_message, relay_url};
 use crate::peers::{Handshake, Path, Peer, Peers};
 
 /// The delay before an unanswered hello is retried.
@@ -274,7 +274,7 @@ impl Greeting<'_> {
             Some(_) if self.members.iter().count() >= limits::MEMBERS => {
                 match self.longest_disconnected() {
                     Some(guest) => return Some(Action::RemoveGuest(guest)),
-                    None => full(),
+                    None => full_message(),
                 }
             }
             Some(invitation) => {
@@ -541,7 +541,7 @@ impl Greeting<'_> {
     /// Notifies a peer that it was removed from the cluster.
     pub(crate) fn notify_removed(&self, link: LinkId, peer: &MemberIdentity) -> Action {
         let cluster = self.identity.formed().map_or(ClusterId(0), |(cluster, _)| cluster);
-        self.reject(link, peer, removed(cluster), true)
+        self.reject(link, peer, removed_message(cluster), true)
     }
 
     fn reject(&self, link: LinkId, peer: &MemberIdentity, reason: String, removed: bool) -> Action {
@@ -559,7 +559,7 @@ impl Greeting<'_> {
 }
 
 /// The message for a removed member.
-pub(crate) fn removed(cluster: ClusterId) -> String {
+pub(crate) fn removed_message(cluster: ClusterId) -> String {
     format!(
         "the member has been permanently removed from cluster {cluster}. To come back it needs an \
          empty data directory, and to be added anew: etcdctl member add"

@@ -396,7 +396,7 @@ impl Members {
             return Err(Error::TooManyLearners);
         }
         if self.list.len() >= limits::MEMBERS {
-            return Err(Error::Invalid(format!("kvorum: {}", full())));
+            return Err(Error::Invalid(format!("kvorum: {}", full_message())));
         }
         if !add.is_learner && self.voters(rules) >= limits::VOTERS {
             let max = limits::VOTERS;
@@ -449,7 +449,7 @@ impl Members {
 }
 
 /// The reason why no further member can be added.
-pub(crate) fn full() -> String {
+pub(crate) fn full_message() -> String {
     format!("a cluster has at most {} members", limits::MEMBERS)
 }
 

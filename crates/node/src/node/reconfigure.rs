@@ -20,7 +20,7 @@ use crate::applied_state::AppliedState;
 use crate::auth::AuthInfo;
 use crate::command::Command;
 use crate::config::Urls;
-use crate::greeting::removed;
+use crate::greeting::removed_message;
 use crate::io::Output;
 use crate::membership::{Claim, ClusterMember, Members, StatusChange, is_relay_url};
 use crate::phase::Phase;
@@ -232,7 +232,7 @@ impl Node {
             // A guest that leaves has requested its own removal.
             return match self.phase {
                 Phase::Leaving { .. } => {}
-                _ => self.halt(removed(cluster)),
+                _ => self.halt(removed_message(cluster)),
             };
         }
         let peers = self.peers.by_name.values().filter_map(|peer| peer.raft);
