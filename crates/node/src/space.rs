@@ -33,7 +33,7 @@ pub(crate) struct Space {
     /// The time at which leadership was last transferred because this disk is nearly full or stuck.
     pub(crate) transferred_at: Option<u64>,
     /// The batch that this leader is syncing, and since when. This reveals a stuck disk.
-    pub(crate) syncs: Option<(u64, u64)>,
+    pub(crate) syncing: Option<(u64, u64)>,
 }
 
 impl Space {

@@ -115,11 +115,11 @@ impl Node {
     fn is_disk_stuck(&mut self) -> bool {
         let now = self.clock.now;
         let batch = self.raft.as_ref().and_then(RaftNode::oldest_unsynced_as_leader);
-        let since = match (batch, self.space.syncs) {
+        let since = match (batch, self.space.syncing) {
             (Some(batch), Some((known, since))) if batch == known => since,
             _ => now,
         };
-        self.space.syncs = batch.map(|batch| (batch, since));
+        self.space.syncing = batch.map(|batch| (batch, since));
         now - since >= STUCK_ELECTION_TIMEOUTS * self.config.timing.election_ms
     }
 
