@@ -7,7 +7,7 @@ use api::lease::{LeaseTimeToLiveRequest, LeaseTimeToLiveResponse};
 use api::session::{Answer, Call, Request, Response};
 use api::{Error, Message, Result};
 
-use super::{Node, State, by_size};
+use super::{Node, State, split_into_frames};
 use crate::caller::{Caller, Origin};
 use crate::leader_requests::is_leader_request;
 use crate::raft_node::RaftNode;
@@ -65,7 +65,7 @@ impl Node {
             return calls.into_iter().for_each(|call| self.queue_member_request(leader, call));
         }
         let calls: Vec<Vec<u8>> = calls.iter().map(Message::encode_to_vec).collect();
-        for calls in by_size(&calls) {
+        for calls in split_into_frames(&calls) {
             self.send_to(leader, &PeerBody::LeaderRequests { calls });
         }
     }

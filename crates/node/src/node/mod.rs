@@ -355,7 +355,7 @@ impl Node {
             .partition(|message| message.msg_type() == MessageType::MsgSnapshot);
         for group in messages.chunk_by(|a, b| a.to == b.to) {
             let encoded: Vec<Vec<u8>> = group.iter().map(prost::Message::encode_to_vec).collect();
-            for bodies in by_size(&encoded) {
+            for bodies in split_into_frames(&encoded) {
                 self.send_to(RaftId(group[0].to), &PeerBody::Raft(bodies));
             }
         }
@@ -393,7 +393,7 @@ impl Node {
 
 /// Groups messages so that no frame is too large. A single message always fits: a raft append holds
 /// at most a batch and one request.
-fn by_size(messages: &[Vec<u8>]) -> Vec<Vec<&[u8]>> {
+fn split_into_frames(messages: &[Vec<u8>]) -> Vec<Vec<&[u8]>> {
     let mut groups: Vec<Vec<&[u8]>> = Vec::new();
     let mut left = 0usize;
     for message in messages {

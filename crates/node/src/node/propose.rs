@@ -10,7 +10,7 @@ use api::session::Request;
 use api::{Error, Message, limits};
 use mvcc::check;
 
-use super::{Node, State, by_size};
+use super::{Node, State, split_into_frames};
 use crate::admission::{Admit, Forwarded};
 use crate::alarms::needs_space;
 use crate::auth::AuthInfo;
@@ -232,7 +232,7 @@ impl Node {
                 proposals.sent(sequence, term, self.clock.now);
             }
         }
-        for commands in by_size(&commands) {
+        for commands in split_into_frames(&commands) {
             self.send_to(RaftId(leader), &PeerBody::Forward { term, commands });
         }
     }
