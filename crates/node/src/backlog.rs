@@ -75,7 +75,7 @@ impl Backlog {
             queue.is_some_and(|queue| queue.iter().any(|(other, _)| *other == session));
         if body.len() <= PIECE_BYTES && !session_has_queue {
             self.count(Origin::Link(link), body.len());
-            return vec![Output::Send { link, frame: server(session, &body) }];
+            return vec![Output::Send { link, frame: server_frame(session, &body) }];
         }
         let frames = frames(session, &body).map(|frame| (session, frame));
         self.waiting.entry(link).or_default().extend(frames);
@@ -132,7 +132,7 @@ impl Backlog {
 }
 
 /// Encodes a message for a client as one frame.
-pub(crate) fn server(session: u64, body: &[u8]) -> Vec<u8> {
+pub(crate) fn server_frame(session: u64, body: &[u8]) -> Vec<u8> {
     Frame::Server { session, body }.encode()
 }
 
@@ -140,7 +140,7 @@ pub(crate) fn server(session: u64, body: &[u8]) -> Vec<u8> {
 fn frames(session: u64, body: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     let (count, fits) = (body.len().div_ceil(PIECE_BYTES), body.len() <= PIECE_BYTES);
     body.chunks(PIECE_BYTES).enumerate().map(move |(at, piece)| match fits {
-        true => server(session, piece),
+        true => server_frame(session, piece),
         false => Frame::Piece { session, last: at + 1 == count, body: piece }.encode(),
     })
 }

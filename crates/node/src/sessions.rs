@@ -6,7 +6,7 @@ use api::kv::{ResponseOp, TxnResponse};
 use api::session::{Answer, Response, ServerMessage};
 use api::{Error, Message, limits};
 
-use crate::backlog::{Backlog, server};
+use crate::backlog::{Backlog, server_frame};
 use crate::caller::Origin;
 use crate::config::LinkId;
 use crate::io::Output;
@@ -149,7 +149,7 @@ pub(crate) fn lost(origin: Origin, session: u64, error: Error) -> Output {
         // Members have no session that could end.
         Origin::Host | Origin::Member(_) => Output::Reply { session, message },
         Origin::Link(link) => {
-            Output::Send { link, frame: server(session, &message.encode_to_vec()) }
+            Output::Send { link, frame: server_frame(session, &message.encode_to_vec()) }
         }
     }
 }
