@@ -4,13 +4,13 @@
 const TERMS: &[(&str, &str)] = &[
     (
         "applied",
-        "A committed entry is applied when a member has changed its store by it. Reads see what is \
-         applied.",
+        "A member applies a committed entry by making its change to the store. Reads see only \
+         applied entries.",
     ),
     (
         "candidate",
-        "A member that has not heard from a leader for too long. It asks the others for their \
-        votes.",
+        "A member whose election timeout has expired without a message from a leader. It asks the \
+         others for their votes.",
     ),
     (
         "committed",
@@ -19,7 +19,7 @@ const TERMS: &[(&str, &str)] = &[
     ),
     (
         "compaction",
-        "Drops old versions of keys up to a revision. What is newer stays, and so does the newest \
+        "Drops old versions of keys up to a revision. Later versions stay, and so does the newest \
          version of each key.",
     ),
     (
@@ -28,27 +28,27 @@ const TERMS: &[(&str, &str)] = &[
         votes once in a term, so a majority can choose only one.",
     ),
     ("entry", "One command in the log, with its index and the term in which a leader wrote it."),
-    ("follower", "A member that takes entries from the leader and passes writes on to it."),
+    ("follower", "A member that receives entries from the leader and forwards writes to it."),
     (
         "heartbeat",
-        "A short message by which the leader says that it is alive. Followers that miss it for too \
-         long start an election.",
+        "A short message that shows followers that the leader is alive. Followers that get none \
+         for too long start an election.",
     ),
     (
         "index",
-        "The place of an entry in the log, counted from 1. The same index holds the same entry on \
-         every member, once it is committed.",
+        "The position of an entry in the log, counted from 1. Once an entry is committed, it has \
+         the same index on every member.",
     ),
     ("leader", "The one member that may add entries to the log. There is at most one in a term."),
     (
         "lease",
-        "A time to live that keys can hang on. Unless its owner renews it, it ends, and its keys \
-        are deleted.",
+        "A time to live that keys can be attached to. Unless its owner renews it, it expires, and \
+         its keys are deleted.",
     ),
     (
         "linearizable",
-        "Such a read sees every write that was confirmed before it began. The member that answers \
-         asks the leader first, so it needs a quorum.",
+        "A linearizable read sees every write that was confirmed before it began. The member that \
+         answers asks the leader first, so it needs a quorum.",
     ),
     (
         "log",
@@ -59,8 +59,8 @@ const TERMS: &[(&str, &str)] = &[
     ("member", "One of the processes that hold the data together. Here each is a Worker in a tab."),
     (
         "quorum",
-        "The members that must agree before anything counts: a majority. 3 members can lose 1, 5 \
-        can lose 2.",
+        "The members that must agree on a write or a leader: a majority. 3 members can lose 1, 5 \
+         can lose 2.",
     ),
     (
         "revision",
@@ -68,29 +68,32 @@ const TERMS: &[(&str, &str)] = &[
     ),
     (
         "serializable",
-        "Such a read is answered by one member from what it has. It is quick and works without a \
-         quorum, and may be behind.",
+        "A serializable read is answered from one member's own copy. It is fast and works without \
+         a quorum, but may be stale.",
     ),
     (
         "synced",
-        "An entry is synced when it is on disk for certain. A crash loses only what is not.",
+        "An entry is synced when the disk has confirmed that it is stored. A crash loses only \
+         unsynced entries.",
     ),
     (
         "term",
-        "Raft's count of elections. Whoever meets a higher term knows that its own leader is out \
-        of date.",
+        "Raft's count of elections. A member that sees a higher term knows that its own leader is \
+         out of date.",
     ),
     (
         "transaction",
-        "Compares, then does one of two lists of things, all at one revision. Nobody sees half of \
-        it.",
+        "Compares keys, then runs one of two lists of operations, atomically and at one revision.",
     ),
     ("version", "Counts the changes of one key since it was created. A deleted key has none."),
-    ("vote", "A member gives it to one candidate in each term, and syncs that before it answers."),
+    (
+        "vote",
+        "A member votes for at most one candidate in each term, and syncs its vote before it \
+         answers.",
+    ),
     (
         "watch",
-        "Tells every change of some keys in order, from a revision on, even if the connection is \
-        lost in between.",
+        "Reports every change of some keys in order, from a revision on, even across reconnects.",
     ),
 ];
 
