@@ -96,6 +96,6 @@ impl Disarm {
             }
         }
         self.page.refresh_alarms().await;
-        Ok("Disarmed; where room still lacks the alarm is raised again.".into())
+        Ok("Disarmed. Members that still lack space raise the alarm again.".into())
     }
 }

@@ -185,11 +185,11 @@ impl Branch {
             let cluster =
                 untrack(|| self.origin.cluster_id()).ok_or("The server is not reachable.")?;
             if cluster.0 != self.record.get_untracked().cluster {
-                return Err("Nothing was sent: the server has another cluster by now.".into());
+                return Err("Nothing was sent: the server now runs another cluster.".into());
             }
             let answer = self.origin.request(&txn.clone().into()).await.result;
             let Response::Txn(answer) = answer.map_err(|error| send_error_text(&error))? else {
-                return Err("The answer is of another kind than the request.".into());
+                return Err("The response has an unexpected type.".into());
             };
             if !answer.succeeded {
                 let keys = changes::conflicts(&txn, &answer);

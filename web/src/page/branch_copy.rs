@@ -79,7 +79,7 @@ impl KeyCopy {
             let answer =
                 self.origin.request_with_timeouts(&request, ARCHIVE_TIMEOUTS).await.result?;
             let Response::ArchiveRange(page) = answer else {
-                return Err(Error::Unavailable("the answer is of another kind".into()));
+                return Err(Error::Unavailable("the response has an unexpected type".into()));
             };
             (self.cluster, self.revision) = (page.header.cluster_id, page.header.revision);
             self.add(page.kvs)?;

@@ -83,7 +83,7 @@ impl BulkUndo {
             self.change.set(None);
             Ok(describe_counts(count))
         };
-        spawn_local(progress::run(self.progress, "Reading what was there…", Box::pin(action)));
+        spawn_local(progress::run(self.progress, "Reading the old values…", Box::pin(action)));
     }
 
     async fn revert(self, change: &BulkChange) -> Result<Counts, Error> {
@@ -162,7 +162,7 @@ impl BulkUndo {
     async fn txn(self, txn: TxnRequest) -> Result<(bool, Vec<ResponseOp>), Error> {
         match self.page.request(&Request::Txn(txn)).await.result? {
             Response::Txn(txn) => Ok((txn.succeeded, txn.responses)),
-            _ => Err(Error::Unavailable("the answer is of another kind".into())),
+            _ => Err(Error::Unavailable("the response has an unexpected type".into())),
         }
     }
 }
@@ -171,7 +171,7 @@ fn describe_counts(Counts { restored, skipped }: Counts) -> String {
     let skipped = match skipped {
         0 => String::new(),
         skipped => {
-            format!(" {} changed since, or of an ended lease: left alone.", text::keys(skipped))
+            format!(" {} skipped: changed since, or with an expired lease.", text::keys(skipped))
         }
     };
     format!("{} as before.{skipped}", text::sentence(&text::keys(restored)))

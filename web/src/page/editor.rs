@@ -120,7 +120,7 @@ impl Editor {
                 let absent = || basis::absent(key, header.revision);
                 Ok((kvs.pop().unwrap_or_else(absent), header.revision))
             }
-            _ => Err(Error::Unavailable("the answer is of another kind".into())),
+            _ => Err(Error::Unavailable("the response has an unexpected type".into())),
         }
     }
 

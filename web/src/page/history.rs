@@ -70,9 +70,9 @@ impl History {
         let range = RangeRequest { key, revision, ..RangeRequest::default() };
         match self.page.request(&Request::Range(range)).await.result {
             Ok(Response::Range(mut found)) => {
-                found.kvs.pop().ok_or("It was not there then.".into())
+                found.kvs.pop().ok_or("The key did not exist then.".into())
             }
-            Ok(_) => Err("The answer is of another kind.".into()),
+            Ok(_) => Err("The response has an unexpected type.".into()),
             Err(Error::Compacted) => Err("Older versions were compacted.".into()),
             Err(error) => Err(format!("Older versions: {}", error.text())),
         }

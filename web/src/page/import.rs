@@ -50,7 +50,7 @@ impl Import {
 
     /// Puts the file's keys, if the cluster is new or may be changed.
     pub(crate) fn start(self, file: File) {
-        spawn_local(progress::run(self.progress, "Looking at the file…", Box::pin(self.run(file))));
+        spawn_local(progress::run(self.progress, "Checking the file…", Box::pin(self.run(file))));
     }
 
     async fn run(self, file: File) -> Result<String, String> {
@@ -126,7 +126,7 @@ impl Import {
                 self.undo.remember_puts(&answer);
                 Ok(())
             }
-            _ => Err("The answer is of another kind than the request.".into()),
+            _ => Err("The response has an unexpected type.".into()),
         }
     }
 

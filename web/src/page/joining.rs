@@ -137,5 +137,5 @@ impl Page {
 }
 
 fn unexpected_answer() -> String {
-    "The member gave the answer to another question. Load the page again.".into()
+    "The response has an unexpected type. Load the page again.".into()
 }

@@ -56,7 +56,7 @@ impl Page {
                 self.login.required.set(false);
                 Ok(())
             }
-            Ok(_) => Err("The member gave the answer to another question.".into()),
+            Ok(_) => Err("The response has an unexpected type.".into()),
             Err(error) => Err(error.text().to_string()),
         }
     }

@@ -27,7 +27,9 @@ impl Pages {
         let read = loop {
             match self.page.request(&Request::Range(range.clone())).await.result {
                 Ok(Response::Range(read)) => break read,
-                Ok(_) => return Err(Error::Unavailable("the answer is of another kind".into())),
+                Ok(_) => {
+                    return Err(Error::Unavailable("the response has an unexpected type".into()));
+                }
                 // The response exceeds the size limit of a link.
                 Err(Error::Invalid(_)) if range.limit > 1 => range.limit = (range.limit / 4).max(1),
                 Err(error) => return Err(error),

@@ -101,6 +101,6 @@ impl Page {
             }
             time::sleep(REMOVE_RETRY_INTERVAL_MS).await;
         }
-        last.map_err(|why| format!("The old data could not be removed: {why}. Load the page anew."))
+        last.map_err(|why| format!("The old data could not be removed: {why}. Reload the page."))
     }
 }

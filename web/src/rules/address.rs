@@ -160,7 +160,7 @@ fn validate_name(kind: &str, name: &str) -> Result<String, String> {
 }
 
 fn validate_invitation(key: &str) -> Result<String, String> {
-    let error = "This invitation is not whole: copy all of the link.";
+    let error = "This invitation is incomplete: copy the whole link.";
     Invitation::read(key).map(|_| key.to_owned()).ok_or_else(|| error.to_owned())
 }
 

@@ -33,12 +33,11 @@ pub fn txn(
 
 fn guard(fields: &[String]) -> Result<Compare, String> {
     let [key, target, result, operand] = fields else {
-        return Err("A comparison lacks words.".into());
+        return Err("A comparison lacks fields.".into());
     };
     let number = || {
-        let not_a_number = |_| {
-            format!("“{}” is not a number, which “{target}” is held against.", text::short(operand))
-        };
+        let not_a_number =
+            |_| format!("“{}” is not a number, but “{target}” needs one.", text::short(operand));
         match operand.trim() {
             "" => Ok(0),
             number => number.parse::<i64>().map_err(not_a_number),
@@ -60,7 +59,7 @@ fn guard(fields: &[String]) -> Result<Compare, String> {
 }
 
 fn operation(fields: &[String]) -> Result<RequestOp, String> {
-    let [verb, key, value] = fields else { return Err("An operation lacks words.".into()) };
+    let [verb, key, value] = fields else { return Err("An operation lacks fields.".into()) };
     let key = parse_key(key)?;
     Ok(match verb.as_str() {
         "get" => RequestOp::Range(RangeRequest { key, ..RangeRequest::default() }),

@@ -172,7 +172,7 @@ fn hosted_state(lifecycle: &Lifecycle, report: Option<&MemberReport>) -> StateTe
         Phase::Leaving => state_text(State::Waiting, "stopping", None),
         Phase::Stopped => state_text(State::Stopped, "stopped", None),
         Phase::Killed => {
-            let note = "Its Worker was ended. What it had synced is in this browser’s files.";
+            let note = "Its Worker was killed. Its synced data is in this browser’s files.";
             state_text(State::Stopped, "crashed", Some(note.into()))
         }
         Phase::Paused => {
@@ -224,7 +224,11 @@ fn unhosted_state(facts: &Facts) -> StateText {
     }
     if facts.lock_elsewhere {
         return if facts.binding == Binding::Unknown {
-            state_text(State::Stopped, "unknown", Some("The hub would know more.".into()))
+            state_text(
+                State::Stopped,
+                "unknown",
+                Some("Its state is unknown without the hub.".into()),
+            )
         } else {
             state_text(State::Stopped, "stopped", None)
         };

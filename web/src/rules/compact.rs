@@ -15,7 +15,7 @@ pub fn text(revision: i64, result: Result<(), &Error>) -> Result<String, String>
         Ok(()) => Ok(format!("Compacted at revision {revision}: what is older is dropped.")),
         // This page's first request may have done it, if it timed out.
         Err(Error::Compacted) => Ok(format!(
-            "Compacted at revision {revision} already; what is older is dropped by and by."
+            "Compacted at revision {revision} already; older versions are being dropped."
         )),
         Err(error) => Err(outcome::of_failed_write("Compact", error)),
     }
@@ -40,7 +40,7 @@ mod tests {
 
     #[test]
     fn a_failure_is_reported_with_etcds_error() {
-        let why = "Compact: etcdserver: request timed out. It may have been done all the same.";
+        let why = "Compact: etcdserver: request timed out. It may have been done anyway.";
         assert_eq!(text(8, Err(&Error::Timeout)), Err(why.into()));
     }
 }

@@ -146,14 +146,14 @@ impl Reader {
         }
         match (self.ended, self.lines) {
             (true, _) if self.partial_line.is_empty() => Ok(self.keys),
-            (false, 0) => Err("This is not an export fileed cluster.".into()),
+            (false, 0) => Err("This is not an export file.".into()),
             _ => Err("The file is cut off: its last line is missing. Export it again.".into()),
         }
     }
 
     fn error_at_line(&self, why: &str) -> String {
         match self.lines {
-            1 => format!("This is not an export fileed cluster: {why}."),
+            1 => format!("This is not an export file: {why}."),
             line => format!("Line {line} is damaged: {why}."),
         }
     }
@@ -182,14 +182,14 @@ impl Reader {
         if line.starts_with(b"\xff\xfe") || line.starts_with(b"\xfe\xff") {
             return Err("it was saved as UTF-16. Save it as UTF-8".into());
         }
-        let head: Head<'_> =
-            serde_json::from_slice(line).map_err(|_| "its first line says so".to_owned())?;
+        let head: Head<'_> = serde_json::from_slice(line)
+            .map_err(|_| "its first line is not an export header".to_owned())?;
         match (head.kvorum, head.version) {
             (KIND, VERSION) => Ok(()),
             (KIND, newer) => Err(format!(
                 "it is of version {newer}, and this page reads version {VERSION}; use a newer one"
             )),
-            _ => Err("its first line says so".into()),
+            _ => Err("its first line is not an export header".into()),
         }
     }
 
@@ -197,10 +197,10 @@ impl Reader {
         let end: End =
             serde_json::from_slice(line).map_err(|_| "it is not a valid last line".to_owned())?;
         if end.keys != self.keys.to_string() {
-            return Err(format!("it tells of {} keys, and {} are there", end.keys, self.keys));
+            return Err(format!("it declares {} keys, but the file has {}", end.keys, self.keys));
         }
         if end.sha256 != hex(&self.hash) {
-            return Err("its checksum is not that of the lines before, so one of them is".into());
+            return Err("its checksum does not match the preceding lines".into());
         }
         self.ended = true;
         Ok(())
@@ -309,8 +309,8 @@ mod tests {
     #[test]
     fn other_files_are_refused_with_a_reason() {
         let message = |file: &str| read(file.as_bytes(), 64).expect_err("the file is invalid");
-        assert_eq!(message(""), "This is not an export fileed cluster.");
-        assert!(message("PK\x03\x04\n").starts_with("This is not an export fileed cluster: "));
+        assert_eq!(message(""), "This is not an export file.");
+        assert!(message("PK\x03\x04\n").starts_with("This is not an export file: "));
         let newer = file().replace("\"version\":1,\"cl", "\"version\":2,\"cl");
         assert!(message(&newer).contains("version 2"), "{}", message(&newer));
         let cut = file().lines().take(2).map(|line| format!("{line}\n")).collect::<String>();

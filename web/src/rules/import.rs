@@ -81,7 +81,7 @@ pub fn check_imported(pairs: &[Pair], answer: &TxnResponse) -> Result<(), String
         if stored != Some(value) {
             let name = text::short(&bytes::readable_key(key).text);
             let how = if stored.is_some() { "has another value" } else { "was deleted" };
-            return Err(format!("Somebody else changes this cluster: “{name}” {how} by now."));
+            return Err(format!("Another client is changing this cluster: “{name}” {how}."));
         }
     }
     Ok(())

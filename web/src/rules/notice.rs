@@ -189,7 +189,7 @@ impl Notice {
                 Start it again with kvorum; this page finds it by itself."
                 .into(),
             Self::OtherTab => "This browser does not let its tabs reach each other. Go on in that \
-                tab, or close it and load this page anew."
+                tab, or close it and reload this page."
                 .into(),
             Self::InMemory(why) => {
                 format!(
@@ -222,7 +222,7 @@ impl Notice {
             ),
             Self::Corrupt(names) => format!(
                 "The data of {} differs from that of others, so writes are refused. \
-                 etcdctl endpoint hashkv shows whose data is another.",
+                 etcdctl endpoint hashkv shows which member differs.",
                 text::members(names)
             ),
         }

@@ -110,7 +110,7 @@ impl PendingRequest {
 
 /// Describes why a write has failed, and whether it may have happened nevertheless.
 pub fn of_failed_write(description: &str, error: &Error) -> String {
-    let outcome = if is_unknown(error) { ". It may have been done all the same." } else { "" };
+    let outcome = if is_unknown(error) { ". It may have been done anyway." } else { "" };
     format!("{description}: {}{outcome}", error.text())
 }
 
@@ -133,7 +133,7 @@ pub fn resolve_put(
         true if current.value == value => {
             let description =
                 format!("{description}: it was done at revision {}", current.mod_revision);
-            return Outcome::Resolved(description + ", though no answer had come.");
+            return Outcome::Resolved(description + ", although no answer arrived.");
         }
         true => "somebody else has changed the key since",
         false => "it was not done",
@@ -202,7 +202,7 @@ mod tests {
     #[test]
     fn a_write_without_an_answer_may_have_happened() {
         let outcome = Outcome::of_write("Put k", &Error::Timeout);
-        let text = "Put k: etcdserver: request timed out. It may have been done all the same.";
+        let text = "Put k: etcdserver: request timed out. It may have been done anyway.";
         assert_eq!((outcome.failed(), outcome.is_transient()), (Some(text), true));
         let outcome = Outcome::of_write("Put k", &Error::RequestTooLarge);
         let text = "Put k: etcdserver: request is too large";
@@ -223,7 +223,7 @@ mod tests {
         };
         assert_eq!(
             message(kv("new", 7)),
-            "Put k: it was done at revision 7, though no answer had come."
+            "Put k: it was done at revision 7, although no answer arrived."
         );
         assert_eq!(message(kv("old", 4)), "Put k: it was not done, as of revision 9.");
         let other = "Put k: somebody else has changed the key since, as of revision 9.";

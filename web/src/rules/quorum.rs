@@ -38,9 +38,9 @@ impl Quorum {
         let spare = self.running.checked_sub(self.voters / 2 + 1).filter(|_| is_away)?;
         let others = match spare {
             _ if observes => "It has no vote, so nothing waits for it.".into(),
-            0 => "The others go on. If one more goes, nothing can be written.".into(),
-            1 => "The others go on, and one more may go.".into(),
-            spare => format!("The others go on, and {spare} more may go."),
+            0 => "The others go on. If one more fails, nothing can be written.".into(),
+            1 => "The others go on, and one more may fail.".into(),
+            spare => format!("The others go on, and {spare} more may fail."),
         };
         Some(format!("{others} If it never comes back, remove it."))
     }
@@ -69,9 +69,9 @@ mod tests {
             let cards = cards(running, away);
             Quorum::of(&cards, &[]).absence_note(&cards[running].1, false)
         };
-        assert!(warning_for(2, 1).expect("one is away").contains("If one more goes"));
-        assert!(warning_for(4, 1).expect("one is away").contains("one more may go"));
-        assert!(warning_for(5, 2).expect("two are away").contains("one more may go"));
+        assert!(warning_for(2, 1).expect("one is away").contains("If one more fails"));
+        assert!(warning_for(4, 1).expect("one is away").contains("one more may fail"));
+        assert!(warning_for(5, 2).expect("two are away").contains("one more may fail"));
         assert_eq!(warning_for(1, 2), None, "another notice says that there is no majority");
     }
 

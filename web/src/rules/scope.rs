@@ -83,7 +83,7 @@ impl Scope {
     }
 }
 
-const REVISION_HINT: &str = "it is a whole number from 1 on, or nothing for now.";
+const REVISION_HINT: &str = "enter a positive integer, or nothing for the latest.";
 
 /// The smallest key after `key`.
 pub fn key_after(key: &[u8]) -> Bytes {

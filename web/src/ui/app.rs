@@ -106,9 +106,9 @@ fn InvalidAddress(error: String) -> impl IntoView {
     view! {
         <main>
             <section class="panel" role="alert">
-                <h1>"This address leads nowhere"</h1>
+                <h1>"This address is invalid"</h1>
                 <p>{error}</p>
-                <p><a href="?">"Go to the cluster default"</a></p>
+                <p><a href="?">"Go to the default cluster"</a></p>
             </section>
         </main>
     }

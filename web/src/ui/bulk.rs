@@ -50,7 +50,7 @@ pub(super) fn DeleteMany() -> impl IntoView {
                     undo.remember(Some(change));
                     Ok(format!("Deleted {}.", text::keys(found.count as u64)))
                 }
-                Ok(_) => Err("Some of them have changed since: look again.".into()),
+                Ok(_) => Err("Some of these keys have changed: look again.".into()),
                 Err(error) => Err(format!("Delete: {}", error.text())),
             });
         });

@@ -48,7 +48,7 @@ fn RestoreRow() -> impl IntoView {
     let progress = RwSignal::new(Progress::Idle);
     let read = move |file: File| {
         spawn_local(async move {
-            progress.set(Progress::Busy("Looking at the file…".into()));
+            progress.set(Progress::Busy("Checking the file…".into()));
             match page.read_backup(&file).await {
                 Ok(()) => {
                     progress.set(Progress::Idle);
@@ -129,7 +129,7 @@ pub(super) fn ExportRow() -> impl IntoView {
             </p>
             <label class="check">
                 <input type="checkbox" bind:checked=export.readable/>
-                <span>"Readable, as YAML, which Import does not take"</span>
+                <span>"Readable, as YAML, which cannot be imported"</span>
             </label>
             <Field label="Only keys that start with " placeholder="all" value=export.prefix/>
             <ProgressButton progress=export.progress name="Export" start=move || export.start()/>

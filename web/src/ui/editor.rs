@@ -255,7 +255,9 @@ fn Conflict() -> impl IntoView {
             let (theirs, _) = theirs.as_ref()?;
             let change = if theirs.version == 0 { "deleted" } else { "changed" };
             let revision = theirs.mod_revision;
-            Some(format!("This key was {change} at revision {revision}, while you were at it."))
+            Some(format!(
+                "This key was {change} at revision {revision}, while you were editing it."
+            ))
         })
     };
     let theirs_exists =
@@ -309,7 +311,7 @@ fn Metadata() -> impl IntoView {
     let facts = move || {
         let current = editor.basis.get()?.now;
         if current.version == 0 {
-            return Some(view! { <p class="soft">"This key is not there now."</p> }.into_any());
+            return Some(view! { <p class="soft">"This key does not exist."</p> }.into_any());
         }
         let latest_link = link::to(&current.key, None);
         let revision_link = link::to(&current.key, Some(current.mod_revision));

@@ -40,7 +40,7 @@ fn ShellUnreachable(source: Source) -> impl IntoView {
     if source == Source::UntrustedHub {
         return view! {
             <p>
-                "This hub answers no shell: this cluster is private. Invite a server of your own: "
+                "A shell cannot reach this private cluster. Invite a server of your own: "
                 <code>"kvorum server --name srv --join LINK"</code> "."
             </p>
         }

@@ -99,6 +99,6 @@ fn link_text(link: &Link, source: Source) -> String {
         Link::Up => "connected".into(),
         Link::Alone => "not connected".into(),
         Link::Down => format!("{} not reachable", source.name()),
-        Link::OldBuild => "wants a newer page".into(),
+        Link::OldBuild => "needs a newer page".into(),
     }
 }

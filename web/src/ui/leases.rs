@@ -14,7 +14,7 @@ pub(super) fn LeaseList() -> impl IntoView {
         event.prevent_default();
         match ttl.get_untracked().trim().parse() {
             Ok(ttl @ 1..) => leases.grant(ttl),
-            _ => leases.error.set(Some("A lease lives for a whole number of seconds.".into())),
+            _ => leases.error.set(Some("The TTL must be a positive number of seconds.".into())),
         }
     };
     let more = move || {

@@ -108,7 +108,7 @@ impl Lessons {
         if let Some(open) = self.open.get_untracked().filter(|open| !files.contains(open)) {
             files.push(open);
         }
-        let unread = || Err("on its way".to_owned());
+        let unread = || Err("loading".to_owned());
         self.all.set(files.iter().map(|file| (file.clone(), unread())).collect());
         for (at, file) in files.into_iter().enumerate() {
             spawn_local(async move {
@@ -181,13 +181,13 @@ fn List(lessons: Lessons) -> impl IntoView {
         <p class="soft">
             {match lessons.stage {
                 Stage::Live => view! {
-                    "More of them have the time in their hands: "
+                    "More lessons use a simulated cluster: "
                     <a href="?lab&lesson">"in the Lab"</a>
                     "."
                 }
                 .into_any(),
                 Stage::Lab => view! {
-                    "More of them are about real members: "
+                    "More lessons use real members: "
                     <a href="?lesson">"on the page"</a>
                     "."
                 }
