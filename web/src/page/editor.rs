@@ -29,7 +29,7 @@ pub(crate) struct Editor {
     /// The version of the key on which the fields are based; `None` until a key is opened or put.
     pub(crate) basis: RwSignal<Option<Basis>>,
     /// The validation error of the fields.
-    pub(crate) wrong: RwSignal<Option<DraftError>>,
+    pub(crate) field_error: RwSignal<Option<DraftError>>,
     /// The outcome of the last put or read.
     pub(crate) outcome: RwSignal<Option<Outcome>>,
     /// Whether the editor covers the list, on a narrow screen.
@@ -48,7 +48,7 @@ impl Editor {
             value: RwSignal::default(),
             escapes: RwSignal::default(),
             basis: RwSignal::default(),
-            wrong: RwSignal::default(),
+            field_error: RwSignal::default(),
             outcome: RwSignal::default(),
             in_front: RwSignal::default(),
             last_action: StoredValue::default(),
@@ -62,7 +62,7 @@ impl Editor {
         self.unwatch_key();
         self.set_draft(Draft::default());
         self.basis.set(None);
-        self.wrong.set(None);
+        self.field_error.set(None);
         self.outcome.set(None);
         self.in_front.set(true);
     }
@@ -79,7 +79,7 @@ impl Editor {
         let action = self.begin_action();
         self.page.command.set(command::get(&key, revision, serializable));
         self.in_front.set(true);
-        self.wrong.set(None);
+        self.field_error.set(None);
         let name = bytes::readable_key(&key).text;
         self.set_pending(format!("Read “{}”", text::short(&name)));
         spawn_local(async move {
@@ -194,8 +194,8 @@ impl Editor {
 
     /// Clears the messages about the old content of the fields, unless a put is in flight.
     pub(crate) fn clear_messages(self) {
-        if self.wrong.with_untracked(Option::is_some) {
-            self.wrong.set(None);
+        if self.field_error.with_untracked(Option::is_some) {
+            self.field_error.set(None);
         }
         if !self.is_busy() && self.outcome.with_untracked(Option::is_some) {
             self.outcome.set(None);
@@ -207,8 +207,8 @@ impl Editor {
         self.clear_messages();
         match self.draft().with_escapes(escapes) {
             Ok(draft) => self.set_draft(draft),
-            Err(wrong) => {
-                self.wrong.set(Some(wrong));
+            Err(error) => {
+                self.field_error.set(Some(error));
                 // The checkbox shows its old state again.
                 self.escapes.notify();
             }
@@ -235,7 +235,7 @@ impl Editor {
         let (key, value) = match self.draft().pair() {
             Ok(pair) => pair,
             Err((field, why)) => {
-                self.wrong.set(Some((field, why)));
+                self.field_error.set(Some((field, why)));
                 return Err(field);
             }
         };

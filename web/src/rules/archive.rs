@@ -26,7 +26,7 @@ pub fn encode_offer(now_ms: f64, revision: i64) -> String {
     format!("{} {revision}", now_ms as i64)
 }
 
-/// Whether to offer a backup. `last` is from [`encode_offer`], or empty if the user wants no offers.
+/// Whether to offer a backup. `last` is from [`encode_offer`], or empty if offers are off.
 pub fn is_offer_due(last: &str, now_ms: f64, revision: i64) -> bool {
     last.split_once(' ').is_some_and(|(offered_ms, saved_revision)| {
         let offered_ms: i64 = offered_ms.parse().unwrap_or(0);

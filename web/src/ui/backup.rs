@@ -12,7 +12,7 @@ use crate::rules::{archive, quota};
 #[derive(Clone, Copy)]
 pub(super) struct Backups {
     page: Page,
-    terminal_input: TerminalInput,
+    terminal: TerminalInput,
     /// The last offer; empty if the user wants none, and `None` until the user has chosen.
     offered: RwSignal<Option<String>>,
 }
@@ -20,7 +20,7 @@ pub(super) struct Backups {
 impl Backups {
     pub(super) fn new(page: Page) -> Self {
         let offered = RwSignal::new(storage::get_local(&storage_key(page)));
-        Self { page, terminal_input: expect_context(), offered }
+        Self { page, terminal: expect_context(), offered }
     }
 
     /// The last offer; empty if offers are off. They are on by default where stored data expires.
@@ -37,8 +37,7 @@ impl Backups {
     /// Saves a backup with etcdctl, in the page's terminal.
     fn save(self) {
         let (cluster, now) = (self.page.address().cluster, Date::new_0().to_iso_string());
-        self.terminal_input
-            .run(format!("etcdctl snapshot save {cluster}-{:.10}.db", String::from(now)));
+        self.terminal.run(format!("etcdctl snapshot save {cluster}-{:.10}.db", String::from(now)));
         if !untrack(|| self.last_offer()).is_empty() {
             self.remember(archive::encode_offer(Date::now(), self.page.revision().unwrap_or(0)));
         }

@@ -29,7 +29,7 @@ pub(super) fn is_reached_by_shells() -> bool {
 /// if etcdctl in a shell can reach this cluster.
 #[component]
 pub(super) fn Command(command: String) -> impl IntoView {
-    let terminal_input = expect_context::<TerminalInput>();
+    let terminal = expect_context::<TerminalInput>();
     let endpoint = if is_reached_by_shells() { endpoint() } else { String::new() };
     let shown = format!("etcdctl {endpoint}{command}");
     let can_copy = is_reached_by_shells() && clipboard::is_available();
@@ -38,7 +38,7 @@ pub(super) fn Command(command: String) -> impl IntoView {
     view! {
         <li>
             <code>{shown}</code>
-            <button type="button" class="copy" on:click=move |_| terminal_input.run(command.clone())>
+            <button type="button" class="copy" on:click=move |_| terminal.run(command.clone())>
                 "Run"
                 <span class="unseen">" " {name}</span>
             </button>

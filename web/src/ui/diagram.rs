@@ -122,6 +122,7 @@ fn Node(name: String, static_scene: Memo<Scene>, picked: RwSignal<Option<Part>>)
     });
     let at = Memo::new(move |_| static_scene.with(|s| position(s, &stored_name.read_value())));
     let is_high = move || at.get().1 < CENTRE.1;
+    let caption_y = move || if is_high() { -MEMBER_RADIUS - 10.0 } else { MEMBER_RADIUS + 20.0 };
     let count = Memo::new(move |_| static_scene.with(|s| s.members.len()));
     let radius = move || MEMBER_RADIUS * scene::size(count.get());
     let chars = shown.chars().count().max(1) as f64;
@@ -149,9 +150,7 @@ fn Node(name: String, static_scene: Memo<Scene>, picked: RwSignal<Option<Part>>)
             <circle class="halo" r=move || radius() + 6.0/>
             <circle class="body" r=radius/>
             <text class="name" dy="0.36em" style=font>{shown} " "</text>
-            <text class="about" y=move || if is_high() { -MEMBER_RADIUS - 10.0 } else { MEMBER_RADIUS + 20.0 }>
-                {caption}
-            </text>
+            <text class="about" y=caption_y>{caption}</text>
         </g>
     }
 }

@@ -65,7 +65,7 @@ fn Fields() -> impl IntoView {
     let pending =
         Signal::derive(move || editor.outcome.with(|outcome| outcome.as_ref()?.pending().cloned()));
     let is_invalid =
-        move |field| editor.wrong.with(|wrong| wrong.as_ref().is_some_and(|w| w.0 == field));
+        move |field| editor.field_error.with(|error| error.as_ref().is_some_and(|w| w.0 == field));
     // Enter puts a single-line value. On touch screens it starts a new line, because they have no
     // Shift+Enter.
     let enter = move |event: KeyboardEvent| {
@@ -97,7 +97,8 @@ fn Fields() -> impl IntoView {
                 <label for="value">"Value"</label>
                 <textarea id="value" class="mono" rows="4" autocomplete="off" spellcheck="false"
                     autocapitalize="off" aria-describedby="put-hint put-error"
-                    aria-invalid=move || is_invalid(Field::Value).to_string() prop:value=editor.value
+                    aria-invalid=move || is_invalid(Field::Value).to_string()
+                    prop:value=editor.value
                     on:input=move |event| {
                         editor.value.set(event_target_value(&event));
                         editor.clear_messages();
@@ -131,13 +132,13 @@ fn Fields() -> impl IntoView {
 #[component]
 fn Json() -> impl IntoView {
     let editor = expect_context::<Editor>();
-    let wrong = Memo::new(move |_| editor.value.with(|value| json::syntax_error(value)));
+    let error = Memo::new(move |_| editor.value.with(|value| json::syntax_error(value)));
     let pretty = Memo::new(move |_| {
         editor.value.with(|value| json::pretty(value).filter(|pretty| pretty != value))
     });
     view! {
-        <p class="json" class:none=move || wrong.with(Option::is_none) role="status">
-            {move || wrong.get()}
+        <p class="json" class:none=move || error.with(Option::is_none) role="status">
+            {move || error.get()}
         </p>
         <Show when=move || pretty.with(Option::is_some)>
             <button type="button" class="format" on:click=move |_| {
@@ -216,13 +217,13 @@ fn Feedback(pending: Signal<Option<PendingRequest>>) -> impl IntoView {
     let editor = expect_context::<Editor>();
     let done = move || editor.outcome.with(|outcome| outcome.as_ref().and_then(Outcome::done));
     let error = move || {
-        let wrong = editor.wrong.with(|wrong| wrong.as_ref().map(|(_, why)| why.clone()));
-        wrong.or_else(|| {
+        let error = editor.field_error.with(|error| error.as_ref().map(|(_, why)| why.clone()));
+        error.or_else(|| {
             editor.outcome.with(|outcome| outcome.as_ref()?.failed().map(ToOwned::to_owned))
         })
     };
     let has_no_message =
-        move || editor.wrong.with(Option::is_none) && editor.outcome.with(Option::is_none);
+        move || editor.field_error.with(Option::is_none) && editor.outcome.with(Option::is_none);
     view! {
         <div class="outcome">
             <p id="put-hint" class="hint" hidden=move || !has_no_message()>

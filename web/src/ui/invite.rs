@@ -47,7 +47,7 @@ pub(super) fn Invite() -> impl IntoView {
             list();
         });
     };
-    let revoke_invitation = move |id: u64| {
+    let revoke = move |id: u64| {
         spawn_local(async move {
             error.try_set(page.revoke_invitation(id).await.err());
             link.try_set(None);
@@ -100,11 +100,11 @@ pub(super) fn Invite() -> impl IntoView {
             </Show>
             <Show when=move || open.with(|open| !open.is_empty())>
                 <ul class="open">
-                    <For each=move || open.get() key=|invitation| (invitation.id, invitation.uses) let(invitation)>
-                        <li data-invitation=format!("{:x}", invitation.id)>
-                            {text(&invitation)}
+                    <For each=move || open.get() key=|item| (item.id, item.uses) let(item)>
+                        <li data-invitation=format!("{:x}", item.id)>
+                            {text(&item)}
                             " "
-                            <button type="button" class="quiet" on:click=move |_| revoke_invitation(invitation.id)>
+                            <button type="button" class="quiet" on:click=move |_| revoke(item.id)>
                                 "Take back"
                             </button>
                         </li>

@@ -76,7 +76,7 @@ pub(super) fn KeysPanel() -> impl IntoView {
             </div>
             <EquivalentCommand/>
             <Undo/>
-            <Tabs name="More about the keys" parts=TABS/>
+            <Tabs name="More about the keys" tabs=TABS/>
         </section>
     }
 }

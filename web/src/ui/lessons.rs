@@ -200,7 +200,7 @@ fn List(lessons: Lessons) -> impl IntoView {
 /// One lesson, from its first step to its last.
 #[component]
 fn LessonView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
-    let lesson_progress = RwSignal::new(LessonProgress::default());
+    let progress = RwSignal::new(LessonProgress::default());
     let title = lesson.title.clone();
     let intro = lesson.intro.iter().map(|text| view! { <p>{prose(text)}</p> }).collect_view();
     let steps = lesson.steps.clone();
@@ -208,21 +208,20 @@ fn LessonView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
     let stored_lesson = StoredValue::new(lesson);
     Effect::new(move |_| {
         let facts = lessons.facts.get();
-        let mut advanced = lesson_progress.get();
+        let mut advanced = progress.get();
         advanced.advance(&stored_lesson.read_value(), &facts);
-        if advanced != lesson_progress.get_untracked() {
-            lesson_progress.set(advanced);
+        if advanced != progress.get_untracked() {
+            progress.set(advanced);
         }
     });
-    let is_complete = Memo::new(move |_| {
-        lesson_progress.with(|lesson_progress| lesson_progress.current_step == step_count)
-    });
+    let is_complete =
+        Memo::new(move |_| progress.with(|progress| progress.current_step == step_count));
     Effect::new(move |_| {
         if let (true, Some(open)) = (is_complete.get(), lessons.open.get_untracked()) {
             lessons.finish(open);
         }
     });
-    let step = |(at, step)| view! { <StepItem at step lesson_progress stored_lesson lessons/> };
+    let step = |(at, step)| view! { <StepItem at step progress stored_lesson lessons/> };
     view! {
         <header>
             <h2 id="lesson-title" tabindex="-1">{title}</h2>
@@ -264,17 +263,15 @@ enum StepState {
 fn StepItem(
     at: usize,
     step: Step,
-    lesson_progress: RwSignal<LessonProgress>,
+    progress: RwSignal<LessonProgress>,
     stored_lesson: StoredValue<Lesson>,
     lessons: Lessons,
 ) -> impl IntoView {
     let step_state = Memo::new(move |_| {
-        lesson_progress.with(|lesson_progress| match at.cmp(&lesson_progress.current_step) {
+        progress.with(|progress| match at.cmp(&progress.current_step) {
             std::cmp::Ordering::Less => StepState::Done,
             std::cmp::Ordering::Greater => StepState::Later,
-            _ if lesson_progress.waits_for_guess(&stored_lesson.read_value()) => {
-                StepState::Guessing
-            }
+            _ if progress.waits_for_guess(&stored_lesson.read_value()) => StepState::Guessing,
             std::cmp::Ordering::Equal => StepState::Current,
         })
     });
@@ -289,18 +286,18 @@ fn StepItem(
         let texts = Memo::new(move |_| {
             let step = step.read_value();
             let fill = |text: &String| {
-                lesson_progress.with(|c| lessons.facts.with(|facts| c.fill(at, text, facts)))
+                progress.with(|c| lessons.facts.with(|facts| c.fill(at, text, facts)))
             };
             select(&step).iter().map(fill).collect::<Vec<_>>()
         });
         move || texts.get().iter().map(|text| view! { <p>{prose(text)}</p> }).collect_view()
     };
     let guess = step.read_value().guess.clone();
-    let body = move || {
-        match step_state.get() {
+    let body = move || match step_state.get() {
         StepState::Later => ().into_any(),
         StepState::Guessing => {
-            view! { <GuessPrompt at guess=guess.clone().unwrap_or_default() lesson_progress lessons/> }.into_any()
+            let guess = guess.clone().unwrap_or_default();
+            view! { <GuessPrompt at guess progress lessons/> }.into_any()
         }
         StepState::Current => {
             highlight::controls(&step.read_value().text);
@@ -311,11 +308,10 @@ fn StepItem(
             .into_any()
         }
         StepState::Done => view! {
-            {guess.as_ref().and_then(|guess| guessed(at, guess, lesson_progress))}
+            {guess.as_ref().and_then(|guess| guessed(at, guess, progress))}
             {filled(|step| &step.done)}
         }
         .into_any(),
-    }
     };
     let title = step.read_value().title.clone();
     view! {
@@ -330,19 +326,18 @@ fn StepItem(
 fn GuessPrompt(
     at: usize,
     guess: Guess,
-    lesson_progress: RwSignal<LessonProgress>,
+    progress: RwSignal<LessonProgress>,
     lessons: Lessons,
 ) -> impl IntoView {
     // The question uses the facts at the time when it appears.
     let fill = |text: &str| {
-        untrack(|| lesson_progress.with(|c| lessons.facts.with(|facts| c.fill(at, text, facts))))
+        untrack(|| progress.with(|c| lessons.facts.with(|facts| c.fill(at, text, facts))))
     };
     let (question, answers) =
         (fill(&guess.question), guess.answers.iter().map(|choice| fill(choice)));
     let answer = |answer: String| {
         let chosen = answer.clone();
-        let choose =
-            move |_| lesson_progress.update(|lesson_progress| lesson_progress.guess(&chosen));
+        let choose = move |_| progress.update(|progress| progress.guess(&chosen));
         view! { <button type="button" on:click=choose>{answer}</button> }
     };
     view! {
@@ -356,10 +351,9 @@ fn GuessPrompt(
 fn guessed(
     at: usize,
     guess: &Guess,
-    lesson_progress: RwSignal<LessonProgress>,
+    progress: RwSignal<LessonProgress>,
 ) -> Option<impl IntoView + use<>> {
-    let guessed =
-        lesson_progress.with_untracked(|lesson_progress| lesson_progress.guessed(at, guess))?;
+    let guessed = progress.with_untracked(|progress| progress.guessed(at, guess))?;
     let right = guessed.chosen == guessed.right;
     let text = match right {
         true => format!("You were right: {}.", guessed.right),

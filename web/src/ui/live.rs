@@ -172,13 +172,15 @@ pub(super) fn LiveDiagram(live: Live) -> impl IntoView {
 
 #[component]
 fn ReplayButton(live: Live, is_replaying: Memo<bool>) -> impl IntoView {
+    let label =
+        move || if is_replaying.get() { "Back to now" } else { "Replay the election slowly" };
     let press = move |_| {
         if is_replaying.get_untracked() { live.replay.set(None) } else { live.play() }
     };
     view! {
         <Show when=move || live.election.read().is_some()>
             <button type="button" class="replay" on:click=press>
-                {move || if is_replaying.get() { "Back to now" } else { "Replay the election slowly" }}
+                {label}
             </button>
         </Show>
     }

@@ -11,14 +11,14 @@ pub(super) type Tab = (&'static str, fn() -> AnyView);
 
 /// A row of tabs, which are initially closed. A click on the open tab closes it.
 #[component]
-pub(super) fn Tabs(name: &'static str, parts: &'static [Tab]) -> impl IntoView {
+pub(super) fn Tabs(name: &'static str, tabs: &'static [Tab]) -> impl IntoView {
     let open_tab = RwSignal::new(None::<usize>);
     let on_key = move |event: KeyboardEvent, at: usize| {
         let to = match event.key().as_str() {
-            "ArrowRight" => (at + 1) % parts.len(),
-            "ArrowLeft" => (at + parts.len() - 1) % parts.len(),
+            "ArrowRight" => (at + 1) % tabs.len(),
+            "ArrowLeft" => (at + tabs.len() - 1) % tabs.len(),
             "Home" => 0,
-            "End" => parts.len() - 1,
+            "End" => tabs.len() - 1,
             _ => return,
         };
         event.prevent_default();
@@ -63,9 +63,9 @@ pub(super) fn Tabs(name: &'static str, parts: &'static [Tab]) -> impl IntoView {
     view! {
         <div class="fold tabs">
             <div role="tablist" aria-label=name>
-                {parts.iter().enumerate().map(tab).collect_view()}
+                {tabs.iter().enumerate().map(tab).collect_view()}
             </div>
-            {parts.iter().enumerate().map(panel).collect_view()}
+            {tabs.iter().enumerate().map(panel).collect_view()}
         </div>
     }
 }
