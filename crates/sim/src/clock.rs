@@ -55,7 +55,7 @@ pub(crate) enum Event {
     /// A frame reaches a member over `conn`, or over the member's current connection if `None`.
     ToMember { machine: String, conn: Option<u64>, bytes: Vec<u8> },
     /// A member's host notices that the hub closed this connection.
-    LinkDown { machine: String, conn: u64, again: bool },
+    LinkDown { machine: String, conn: u64, reconnect: bool },
     /// A member's host dials another machine.
     Dial { machine: String, to: String },
     /// A member's host has a direct link to another member.

@@ -80,7 +80,7 @@ impl Settings {
 }
 
 /// The most steps at one moment in virtual time. More steps indicate an endless loop.
-const STEPS_AT_ONCE: u64 = 100_000;
+const MAX_STEPS_PER_MS: u64 = 100_000;
 
 /// The session id of the client that runs on each machine.
 const SESSION: u64 = 1;
@@ -145,9 +145,16 @@ impl Cluster {
     }
 
     /// Adds a machine with an empty directory.
-    pub fn add(&mut self, machine: &str, member: &str, cluster: &str, token: &str, all: &[String]) {
+    pub fn add(
+        &mut self,
+        machine: &str,
+        member: &str,
+        cluster: &str,
+        token: &str,
+        initial: &[String],
+    ) {
         let disk = Disk::new(Image::new(), self.settings.has_lying_disks());
-        let new = Machine::new(member, cluster, token, all, disk);
+        let new = Machine::new(member, cluster, token, initial, disk);
         let cluster_key = self.settings.cluster_key;
         self.machines.insert(machine.into(), Machine { cluster_key, ..new });
     }
@@ -266,7 +273,7 @@ impl Cluster {
 
     /// Processes the next event if it is not later than `until`. Returns whether there was one.
     pub fn step(&mut self, until: u64) -> bool {
-        let (mut wake, mut who) = (u64::MAX, None);
+        let (mut wake, mut next_to_tick) = (u64::MAX, None);
         for (name, machine) in self.machines.iter() {
             if machine.frozen || machine.ending {
                 continue;
@@ -275,19 +282,19 @@ impl Cluster {
             let at = machine.clock.real(running.node.wake_at()).max(self.agenda.now);
             let at = at.max(machine.woken_at + machine.turn_ms);
             if at < wake {
-                (wake, who) = (at, Some(name.clone()));
+                (wake, next_to_tick) = (at, Some(name.clone()));
             }
         }
         let next = self.agenda.next_at().unwrap_or(u64::MAX);
         if next.min(wake) > until {
             return false;
         }
-        self.trace.step(next.min(wake).max(self.agenda.now), STEPS_AT_ONCE);
+        self.trace.step(next.min(wake).max(self.agenda.now), MAX_STEPS_PER_MS);
         if next <= wake {
             if let Some(event) = self.agenda.pop() {
                 self.handle_event(event);
             }
-        } else if let Some(name) = who {
+        } else if let Some(name) = next_to_tick {
             self.agenda.now = wake;
             if let Some(machine) = self.machines.get_mut(&name) {
                 machine.woken_at = wake;
@@ -301,7 +308,7 @@ impl Cluster {
         if let Some(machine) = event.machine().and_then(|name| self.machines.get_mut(name))
             && machine.frozen
         {
-            return machine.waiting.push(event);
+            return machine.deferred.push(event);
         }
         match event {
             Event::Connect { machine, process_id } => self.connect(&machine, process_id),
@@ -315,7 +322,9 @@ impl Cluster {
                 self.hub_input(relay::Input::Closed { conn });
             }
             Event::ToMember { machine, conn, bytes } => self.receive(&machine, conn, &bytes),
-            Event::LinkDown { machine, conn, again } => self.link_down(&machine, conn, again),
+            Event::LinkDown { machine, conn, reconnect } => {
+                self.link_down(&machine, conn, reconnect)
+            }
             Event::Dial { machine, to } => self.dial(&machine, &to),
             Event::WireUp { machine, wire } => self.wire_up(&machine, wire),
             Event::WireDown { machine, wire } => self.wire_down(&machine, wire),

@@ -18,16 +18,16 @@ use crate::hub::RECONNECT_MS;
 use crate::net::Flight;
 
 /// The milliseconds before a refused member dials again.
-const REFUSED_MS: u64 = 1000;
+const REFUSED_REDIAL_MS: u64 = 1000;
 
 /// Ids of wires are above this value, and ids of connections to the hub are below it.
-const FIRST: u64 = 1 << 24;
+const WIRE_ID_OFFSET: u64 = 1 << 24;
 
 /// The wires by their ids, which are never reused. Both ends use the id as their link id.
 #[derive(Debug)]
 pub(crate) struct Wires {
     ends: BTreeMap<u64, [End; 2]>,
-    last: u64,
+    last_id: u64,
 }
 
 /// One end of a wire: a process on a machine.
@@ -39,23 +39,23 @@ struct End {
 
 impl Default for Wires {
     fn default() -> Self {
-        Self { ends: BTreeMap::new(), last: FIRST }
+        Self { ends: BTreeMap::new(), last_id: WIRE_ID_OFFSET }
     }
 }
 
 impl Wires {
     /// Whether a link is a wire, and not a connection to the hub.
     pub(crate) fn is_wire(link: LinkId) -> bool {
-        u64::from(link) > FIRST
+        u64::from(link) > WIRE_ID_OFFSET
     }
 
-    fn of(&self, machine: &str) -> Vec<u64> {
-        let has = |ends: &[End; 2]| ends.iter().any(|end| end.machine == machine);
-        self.ends.iter().filter(|(_, ends)| has(ends)).map(|(wire, _)| *wire).collect()
+    fn ids_of(&self, machine: &str) -> Vec<u64> {
+        let involves = |ends: &[End; 2]| ends.iter().any(|end| end.machine == machine);
+        self.ends.iter().filter(|(_, ends)| involves(ends)).map(|(wire, _)| *wire).collect()
     }
 
     /// The machine at the other end.
-    fn other(&self, wire: u64, machine: &str) -> Option<String> {
+    fn other_end(&self, wire: u64, machine: &str) -> Option<String> {
         let [one, other] = self.ends.get(&wire)?;
         match (one.machine == machine, other.machine == machine) {
             (true, _) => Some(other.machine.clone()),
@@ -64,8 +64,8 @@ impl Wires {
         }
     }
 
-    fn join(&self, one: &str, other: &str) -> bool {
-        self.ends.iter().any(|(wire, _)| self.other(*wire, one).as_deref() == Some(other))
+    fn are_linked(&self, one: &str, other: &str) -> bool {
+        self.ends.iter().any(|(wire, _)| self.other_end(*wire, one).as_deref() == Some(other))
     }
 }
 
@@ -93,13 +93,13 @@ impl Cluster {
     }
 
     pub(crate) fn dial(&mut self, machine: &str, to: &str) {
-        if self.wires.join(machine, to) {
+        if self.wires.are_linked(machine, to) {
             return;
         }
         // If a machine is down, it dials when it starts.
         let (Some(from), Some(to)) = (self.reachable(machine), self.reachable(to)) else { return };
-        self.wires.last += 1;
-        let wire = self.wires.last;
+        self.wires.last_id += 1;
+        let wire = self.wires.last_id;
         for end in [&from, &to] {
             let event = Event::WireUp { machine: end.machine.clone(), wire };
             self.agenda.after(self.settings.latency_ms, event);
@@ -124,7 +124,7 @@ impl Cluster {
 
     /// Handles a frame that a member sends on a direct link.
     pub(crate) fn send_on_wire(&mut self, from: &str, wire: u64, bytes: Vec<u8>) {
-        let Some(machine) = self.wires.other(wire, from) else { return };
+        let Some(machine) = self.wires.other_end(wire, from) else { return };
         let latency = self.settings.latency_ms;
         let Some(label) = self.trace.label(&machine, &bytes) else {
             return self.agenda.after(latency, Event::WireFrame { machine, wire, bytes });
@@ -151,28 +151,28 @@ impl Cluster {
 
     /// Closes a wire at the request of a node, and schedules the next dial.
     pub(crate) fn close_wire(&mut self, machine: &str, wire: u64, code: CloseCode) {
-        let again = match code {
+        let redial_ms = match code {
             CloseCode::Replaced => RECONNECT_MS,
-            _ => REFUSED_MS,
+            _ => REFUSED_REDIAL_MS,
         };
-        self.cut_wire(machine, wire, Some(again));
+        self.cut_wire(machine, wire, Some(redial_ms));
     }
 
     /// Closes all direct links of a machine.
     pub(crate) fn cut_wires(&mut self, machine: &str) {
-        for wire in self.wires.of(machine) {
+        for wire in self.wires.ids_of(machine) {
             self.cut_wire(machine, wire, None);
         }
     }
 
     /// Closes a link at one end. The other end notices it later.
-    fn cut_wire(&mut self, machine: &str, wire: u64, again: Option<u64>) {
-        let Some(other) = self.wires.other(wire, machine) else { return };
+    fn cut_wire(&mut self, machine: &str, wire: u64, redial_ms: Option<u64>) {
+        let Some(other) = self.wires.other_end(wire, machine) else { return };
         self.wires.ends.remove(&wire);
         let event = Event::WireDown { machine: other.clone(), wire };
         self.agenda.after(self.settings.latency_ms, event);
-        if let Some(again) = again {
-            self.dial_after(again, machine, &other);
+        if let Some(redial_ms) = redial_ms {
+            self.dial_after(redial_ms, machine, &other);
         }
         self.input(machine, Input::LinkDown { link: wire as u32 });
     }
@@ -185,6 +185,6 @@ impl Cluster {
     pub(crate) fn links(&self, machine: &str) -> Vec<u32> {
         let running = self.machines.get(machine).and_then(|machine| machine.running.as_ref());
         let conn = running.and_then(|running| running.conn);
-        self.wires.of(machine).into_iter().chain(conn).map(|link| link as u32).collect()
+        self.wires.ids_of(machine).into_iter().chain(conn).map(|link| link as u32).collect()
     }
 }

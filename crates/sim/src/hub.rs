@@ -37,7 +37,7 @@ pub(crate) struct Hub {
     pub(crate) ends: BTreeMap<u64, End>,
     /// The pieces of large answers that consoles have received, by console and session.
     pieces: BTreeMap<(String, u64), Vec<u8>>,
-    last: u64,
+    last_conn: u64,
     /// The number of calls of [`Cluster::send_forbidden_frame`] so far. Their connection ids count down from
     /// the maximum, so that they do not change the ids of other connections.
     strangers: u64,
@@ -50,7 +50,7 @@ impl Hub {
             bindings: BTreeMap::new(),
             ends: BTreeMap::new(),
             pieces: BTreeMap::new(),
-            last: 0,
+            last_conn: 0,
             strangers: 0,
         };
         hub.start();
@@ -65,9 +65,9 @@ impl Hub {
 
     /// Registers a new connection, and returns its id.
     pub(crate) fn connect(&mut self, end: End) -> u64 {
-        self.last += 1;
-        self.ends.insert(self.last, end);
-        self.last
+        self.last_conn += 1;
+        self.ends.insert(self.last_conn, end);
+        self.last_conn
     }
 }
 
@@ -101,7 +101,7 @@ impl Cluster {
         self.hub.pieces.clear();
         for (conn, end) in std::mem::take(&mut self.hub.ends) {
             if let End::Member(machine) = end {
-                let event = Event::LinkDown { machine, conn, again: true };
+                let event = Event::LinkDown { machine, conn, reconnect: true };
                 self.agenda.after(self.settings.latency_ms, event);
             }
         }
@@ -161,8 +161,9 @@ impl Cluster {
     /// Disconnects a console.
     pub fn drop_console(&mut self, name: &str) {
         self.hub.pieces.retain(|(console, _), _| console != name);
-        let gone = End::Console(name.into());
-        let conns = self.hub.ends.iter().filter(|(_, end)| **end == gone).map(|(conn, _)| *conn);
+        let end_to_drop = End::Console(name.into());
+        let conns =
+            self.hub.ends.iter().filter(|(_, end)| **end == end_to_drop).map(|(conn, _)| *conn);
         for conn in conns.collect::<Vec<_>>() {
             self.agenda.after(self.settings.latency_ms, Event::Closed { conn });
         }
@@ -181,14 +182,14 @@ impl Cluster {
             Links::Both => self.dial_all(name),
         }
         let Some(machine) = self.machines.get_mut(name) else { return };
-        let wants = machine.may_connect;
-        let Some(running) = machine.process(process_id).filter(|r| wants && r.conn.is_none())
+        let may_connect = machine.may_connect;
+        let Some(running) = machine.process(process_id).filter(|r| may_connect && r.conn.is_none())
         else {
             return;
         };
         if self.hub.relay.is_none() {
-            let again = Event::Connect { machine: name.into(), process_id };
-            return self.agenda.after(RECONNECT_MS, again);
+            let retry = Event::Connect { machine: name.into(), process_id };
+            return self.agenda.after(RECONNECT_MS, retry);
         }
         let conn = self.hub.connect(End::Member(name.into()));
         running.conn = Some(conn);
@@ -196,14 +197,14 @@ impl Cluster {
         self.input(name, Input::LinkUp { link: conn as u32, kind: LinkKind::Relay });
     }
 
-    pub(crate) fn link_down(&mut self, name: &str, conn: u64, again: bool) {
+    pub(crate) fn link_down(&mut self, name: &str, conn: u64, reconnect: bool) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         let Some(running) = machine.running.as_mut().filter(|r| r.conn == Some(conn)) else {
             return;
         };
         running.conn = None;
         let process_id = running.process_id;
-        if again {
+        if reconnect {
             self.agenda.after(RECONNECT_MS, Event::Connect { machine: name.into(), process_id });
         }
         self.input(name, Input::LinkDown { link: conn as u32 });
@@ -231,9 +232,9 @@ impl Cluster {
             relay::Output::Close { conn, code, .. } => {
                 if let Some(End::Member(machine)) = self.hub.ends.remove(&conn) {
                     use CloseCode as C;
-                    let again =
+                    let reconnect =
                         !matches!(code, C::Foreign | C::NameTaken | C::Rebound | C::Replaced);
-                    let event = Event::LinkDown { machine, conn, again };
+                    let event = Event::LinkDown { machine, conn, reconnect };
                     self.agenda.after(self.settings.latency_ms, event);
                 }
             }

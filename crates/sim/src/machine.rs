@@ -36,7 +36,7 @@ pub(crate) struct Machine {
     pub(crate) may_connect: bool,
     /// Whether the machine is frozen: time passes, but its events are deferred.
     pub(crate) frozen: bool,
-    pub(crate) waiting: Vec<Event>,
+    pub(crate) deferred: Vec<Event>,
     /// Whether the disk is stuck, and completes no syncs.
     pub(crate) sync_held: bool,
     /// Whether the process is about to exit. The node gets no more input, but the invariants can
@@ -64,7 +64,7 @@ pub(crate) struct Running {
     pub(crate) journal: Journal<DiskDirectory>,
     pub(crate) store_worker: StoreWorker<DiskDirectory>,
     /// Whether an [`Event::CheckFreeSpace`] is scheduled.
-    pub(crate) looks: bool,
+    pub(crate) space_check_pending: bool,
     /// The id of the connection to the hub, which is also the node's link id.
     pub(crate) conn: Option<u64>,
 }
@@ -90,7 +90,7 @@ impl Machine {
             running: None,
             may_connect: true,
             frozen: false,
-            waiting: Vec::new(),
+            deferred: Vec::new(),
             sync_held: false,
             sync_due: false,
             ending: false,
@@ -151,8 +151,14 @@ impl Cluster {
         self.last_process_id += 1;
         let process_id = self.last_process_id;
         (machine.sync_due, machine.report) = (false, None);
-        machine.running =
-            Some(Running { process_id, node, journal, store_worker, looks: false, conn: None });
+        machine.running = Some(Running {
+            process_id,
+            node,
+            journal,
+            store_worker,
+            space_check_pending: false,
+            conn: None,
+        });
         self.agenda.after(0, Event::Connect { machine: name.into(), process_id });
         self.touched.insert(name.into());
         self.drain(name);
@@ -323,7 +329,7 @@ impl Cluster {
     pub fn thaw(&mut self, name: &str) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         machine.frozen = false;
-        for event in std::mem::take(&mut machine.waiting) {
+        for event in std::mem::take(&mut machine.deferred) {
             self.agenda.after(0, event);
         }
     }
@@ -345,7 +351,7 @@ impl Cluster {
         }
         let Some(running) = machine.process(process_id) else { return };
         let Ok(number) = running.journal.sync() else { return self.disk_failed(name) };
-        if running.journal.waits() && !std::mem::replace(&mut running.looks, true) {
+        if running.journal.waits() && !std::mem::replace(&mut running.space_check_pending, true) {
             self.agenda.after(
                 FULL_DISK_RETRY_MS,
                 Event::CheckFreeSpace { machine: name.into(), process_id },
@@ -361,7 +367,7 @@ impl Cluster {
     pub(crate) fn check_free_space(&mut self, name: &str, process_id: u64) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         if let Some(running) = machine.process(process_id) {
-            running.looks = false;
+            running.space_check_pending = false;
             self.synced(name, process_id);
         }
     }
@@ -378,15 +384,15 @@ impl Cluster {
     /// Runs one step of the job on a machine.
     pub(crate) fn step_job(&mut self, name: &str, process_id: u64) {
         let Some(machine) = self.machines.get_mut(name) else { return };
-        let again = Event::Job { machine: name.into(), process_id };
+        let retry = Event::Job { machine: name.into(), process_id };
         if machine.sync_held {
-            return self.agenda.after(FULL_DISK_RETRY_MS, again);
+            return self.agenda.after(FULL_DISK_RETRY_MS, retry);
         }
         let wait = machine.step_ms;
         let Some(running) = machine.process(process_id) else { return };
         match running.store_worker.step() {
             Ok(Progress::Done(done)) => drop(self.input(name, Input::Done(done))),
-            Ok(Progress::More | Progress::Waiting) => self.agenda.after(wait, again),
+            Ok(Progress::More | Progress::Waiting) => self.agenda.after(wait, retry),
             Err(_) => self.disk_failed(name),
         }
     }
@@ -490,7 +496,7 @@ impl Cluster {
             machine.disk.end();
             machine.running = None;
             (machine.frozen, machine.ending) = (false, false);
-            machine.waiting.clear();
+            machine.deferred.clear();
         }
     }
 }

@@ -59,21 +59,21 @@ impl Model {
             _ => unreachable!("other requests are not in the log"),
         };
         response.header_mut().expect("every response has a header").revision = self.revision();
-        Ok(bare(response))
+        Ok(strip_headers(response))
     }
 
     fn alarm(&mut self, request: &AlarmRequest) -> AlarmResponse {
         let AlarmRequest { member_id, alarm, .. } = *request;
-        let every = request.alarm() == AlarmType::None;
+        let any_type = request.alarm() == AlarmType::None;
         let alarms = match request.action() {
             AlarmAction::Get => {
                 let wanted = |raised: &&AlarmMember| {
                     (member_id == 0 || raised.member_id == member_id)
-                        && (every || raised.alarm == alarm)
+                        && (any_type || raised.alarm == alarm)
                 };
                 self.alarms.iter().filter(wanted).copied().collect()
             }
-            _ if every => Vec::new(),
+            _ if any_type => Vec::new(),
             AlarmAction::Activate => {
                 let raised = AlarmMember { member_id, alarm };
                 self.alarms.insert(raised);
@@ -105,7 +105,7 @@ impl Model {
             _ => unreachable!("the request is not a read"),
         };
         response.header_mut().expect("every response has a header").revision = revision;
-        bare(response)
+        strip_headers(response)
     }
 }
 
@@ -128,24 +128,24 @@ fn needs_space(request: &Request) -> bool {
 /// Removes all fields but the revision from the header of an answer, and the headers inside the
 /// answer, because the model does not know the member and the term.
 #[must_use]
-pub fn bare(mut response: Response) -> Response {
+pub fn strip_headers(mut response: Response) -> Response {
     if let Some(outer) = response.header_mut() {
         *outer = ResponseHeader { revision: outer.revision, ..ResponseHeader::default() };
     }
     if let Response::Txn(txn) = &mut response {
-        bare_ops(txn);
+        strip_op_headers(txn);
     }
     response
 }
 
-fn bare_ops(txn: &mut TxnResponse) {
+fn strip_op_headers(txn: &mut TxnResponse) {
     for op in &mut txn.responses {
         let header = match op {
             ResponseOp::Range(response) => &mut response.header,
             ResponseOp::Put(response) => &mut response.header,
             ResponseOp::DeleteRange(response) => &mut response.header,
             ResponseOp::Txn(response) => {
-                bare_ops(response);
+                strip_op_headers(response);
                 &mut response.header
             }
             ResponseOp::Nothing => continue,

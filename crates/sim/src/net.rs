@@ -59,7 +59,7 @@ pub(crate) struct Label {
 }
 
 impl Filter {
-    pub(crate) fn fits(&self, label: &Label) -> bool {
+    pub(crate) fn matches(&self, label: &Label) -> bool {
         self.from.as_ref().is_none_or(|from| *from == label.from)
             && self.to.as_ref().is_none_or(|to| *to == label.to)
             && (self.kinds.is_empty() || label.kinds.iter().any(|kind| self.kinds.contains(kind)))
@@ -99,7 +99,7 @@ pub struct Net {
     /// The bandwidth of each throttled machine, in bytes per millisecond.
     throttles: BTreeMap<String, u64>,
     /// For each throttled machine, the time at which all earlier frames will have arrived.
-    busy: BTreeMap<String, u64>,
+    busy_until: BTreeMap<String, u64>,
     /// The number of frames that were lost, duplicated or delayed at random.
     pub injected: u64,
 }
@@ -123,23 +123,23 @@ impl Net {
             held: Vec::new(),
             random,
             throttles: BTreeMap::new(),
-            busy: BTreeMap::new(),
+            busy_until: BTreeMap::new(),
             injected: 0,
         }
     }
 
     /// Limits the bytes that reach a machine in a millisecond. `None` removes the limit.
-    pub fn throttle(&mut self, machine: &str, bytes_a_ms: Option<u64>) {
-        self.busy.remove(machine);
-        match bytes_a_ms {
+    pub fn throttle(&mut self, machine: &str, bytes_per_ms: Option<u64>) {
+        self.busy_until.remove(machine);
+        match bytes_per_ms {
             Some(rate) => self.throttles.insert(machine.into(), rate.max(1)),
             None => self.throttles.remove(machine),
         };
     }
 
     /// Adds a rule. If several rules match a frame, the newest one applies.
-    pub fn rule(&mut self, filter: Filter, deed: FrameFault) {
-        self.rules.push((filter, deed));
+    pub fn rule(&mut self, filter: Filter, fault: FrameFault) {
+        self.rules.push((filter, fault));
     }
 
     pub(crate) fn remove_newest_rule(&mut self) {
@@ -155,7 +155,7 @@ impl Net {
     pub(crate) fn pass(&mut self, now: u64, label: &Label, bytes: &[u8]) -> Vec<Arrival> {
         let mut arrivals = self.arrivals(label, bytes);
         if let Some(rate) = self.throttles.get(&label.to) {
-            let free = self.busy.entry(label.to.clone()).or_default();
+            let free = self.busy_until.entry(label.to.clone()).or_default();
             *free = now.max(*free) + bytes.len() as u64 / rate;
             let wait = *free - now;
             arrivals.iter_mut().for_each(|arrival| arrival.delay += wait);
@@ -164,22 +164,22 @@ impl Net {
     }
 
     fn arrivals(&mut self, label: &Label, bytes: &[u8]) -> Vec<Arrival> {
-        let rule = self.rules.iter().rev().find(|(filter, _)| filter.fits(label));
-        match rule.map(|(_, deed)| *deed) {
-            None => self.by_chance(),
+        let rule = self.rules.iter().rev().find(|(filter, _)| filter.matches(label));
+        match rule.map(|(_, fault)| *fault) {
+            None => self.random_arrivals(),
             Some(FrameFault::Drop) => Vec::new(),
             Some(FrameFault::Double) => vec![ON_TIME, ON_TIME],
             Some(FrameFault::Lose(cases)) if self.random.in_1000(cases) => Vec::new(),
             Some(FrameFault::Lose(_)) => vec![ON_TIME],
             Some(FrameFault::Delay(delay)) => vec![Arrival { delay, across: false }],
-            Some(deed @ (FrameFault::Hold | FrameFault::Keep)) => {
+            Some(fault @ (FrameFault::Hold | FrameFault::Keep)) => {
                 self.held.push(Held { label: label.clone(), bytes: bytes.to_vec() });
-                if deed == FrameFault::Keep { vec![ON_TIME] } else { Vec::new() }
+                if fault == FrameFault::Keep { vec![ON_TIME] } else { Vec::new() }
             }
         }
     }
 
-    fn by_chance(&mut self) -> Vec<Arrival> {
+    fn random_arrivals(&mut self) -> Vec<Arrival> {
         let Faults { drop, double, late, late_ms, across } = self.faults;
         if drop + double + late == 0 {
             return vec![ON_TIME];
@@ -193,8 +193,8 @@ impl Net {
             arrivals[0] = self.late(late_ms, across);
         }
         if self.random.in_1000(double) {
-            let again = self.late(late_ms, across);
-            arrivals.push(again);
+            let duplicate = self.late(late_ms, across);
+            arrivals.push(duplicate);
         }
         arrivals
     }
@@ -207,10 +207,10 @@ impl Net {
 
     /// Takes the held frames that match.
     pub(crate) fn release(&mut self, filter: &Filter) -> Vec<Held> {
-        let (go, stay) =
-            std::mem::take(&mut self.held).into_iter().partition(|h| filter.fits(&h.label));
-        self.held = stay;
-        go
+        let (released, remaining) =
+            std::mem::take(&mut self.held).into_iter().partition(|h| filter.matches(&h.label));
+        self.held = remaining;
+        released
     }
 }
 
@@ -244,12 +244,12 @@ impl Cluster {
     pub fn intercept(&mut self, from: &str, to: &str, until: u64) -> Option<Vec<u8>> {
         let kinds = node::testing::kinds().chain(["forward"]).map(str::to_string).collect();
         let filter = Filter { from: Some(from.into()), to: Some(to.into()), kinds };
-        let (net, caught) = (std::mem::take(&mut self.net.held), filter.clone());
+        let (held_before, caught) = (std::mem::take(&mut self.net.held), filter.clone());
         self.net.rule(filter, FrameFault::Hold);
         self.run_to(until, |cluster| !cluster.net.held.is_empty());
         self.net.remove_newest_rule();
-        let mut new = std::mem::replace(&mut self.net.held, net);
-        let at = new.iter().position(|held| caught.fits(&held.label))?;
+        let mut new = std::mem::replace(&mut self.net.held, held_before);
+        let at = new.iter().position(|held| caught.matches(&held.label))?;
         let caught = new.remove(at);
         self.net.held.extend(new);
         Some(caught.bytes)

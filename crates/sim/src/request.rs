@@ -224,23 +224,23 @@ fn parse_txn(args: &mut ArgumentConsumer<'_>) -> Result<TxnRequest> {
 /// Parses a condition: `version(a) = 1`, also with `create`, `mod` or `value`, and `!=`, `<` or
 /// `>`.
 fn parse_compare(text: &str) -> Result<Compare> {
-    let wrong = || format!("invalid comparison: {text:?}");
-    let (what, rest) = text.split_once('(').ok_or_else(wrong)?;
-    let (key, rest) = rest.split_once(") ").ok_or_else(wrong)?;
-    let (sign, value) = rest.split_once(' ').ok_or_else(wrong)?;
-    let operand = match what {
+    let invalid = || format!("invalid comparison: {text:?}");
+    let (target, rest) = text.split_once('(').ok_or_else(invalid)?;
+    let (key, rest) = rest.split_once(") ").ok_or_else(invalid)?;
+    let (sign, value) = rest.split_once(' ').ok_or_else(invalid)?;
+    let operand = match target {
         "version" => TargetUnion::Version(value.parse()?),
         "create" => TargetUnion::CreateRevision(value.parse()?),
         "mod" => TargetUnion::ModRevision(value.parse()?),
         "value" => TargetUnion::Value(bytes(value)),
-        _ => return Err(wrong().into()),
+        _ => return Err(invalid().into()),
     };
     let result = match sign {
         "=" => CompareResult::Equal,
         "!=" => CompareResult::NotEqual,
         "<" => CompareResult::Less,
         ">" => CompareResult::Greater,
-        _ => return Err(wrong().into()),
+        _ => return Err(invalid().into()),
     };
     let (key, range_end) = parse_keys(key);
     Ok(Compare { range_end, ..Compare::new(key, result, operand) })

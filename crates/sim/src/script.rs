@@ -162,7 +162,7 @@ pub fn run(script: &str) -> String {
 }
 
 /// The default timeout of commands that wait, in milliseconds.
-const PATIENCE_MS: u64 = 10_000;
+const TIMEOUT_MS: u64 = 10_000;
 
 /// The default name and token of the cluster.
 const NAME: &str = "default";
@@ -172,9 +172,9 @@ struct Runner {
     cluster: Cluster,
     saved: BTreeMap<String, Image>,
     /// The id of the last request.
-    requests: u64,
+    last_request_id: u64,
     /// The number of requests without an answer.
-    open: i64,
+    pending: i64,
     /// The user of each pending login, by request id.
     logins: BTreeMap<u64, String>,
     /// The latest token of each user.
@@ -190,8 +190,8 @@ impl Default for Runner {
         Self {
             cluster,
             saved: BTreeMap::new(),
-            requests: 0,
-            open: 0,
+            last_request_id: 0,
+            pending: 0,
             logins,
             tokens,
             invitation: None,
@@ -220,14 +220,14 @@ impl Runner {
             "trace" => self.trace(&mut args)?,
             "start" => return self.start(&mut args),
             "run" => {
-                let until = self.cluster.now() + word(&mut args)?.parse::<u64>()?;
+                let until = self.cluster.now() + next_arg(&mut args)?.parse::<u64>()?;
                 self.cluster.run_until(until);
             }
             "until" => return self.until(&mut args),
             "crash" => self.crash(&mut args)?,
             "hold" | "drop" | "keep" | "double" | "delay" => {
                 let delay = number(&mut args, "ms")?.unwrap_or(0);
-                let deed = match command.name.as_str() {
+                let fault = match command.name.as_str() {
                     "hold" => FrameFault::Hold,
                     "drop" => FrameFault::Drop,
                     "keep" => FrameFault::Keep,
@@ -235,7 +235,7 @@ impl Runner {
                     _ => FrameFault::Delay(delay),
                 };
                 let filter = filter(&mut args);
-                self.cluster.net.rule(filter, deed);
+                self.cluster.net.rule(filter, fault);
             }
             "clear" => self.cluster.net.clear(),
             "release" => {
@@ -244,14 +244,14 @@ impl Runner {
                 return Ok(format!("{:>5} released {count}", self.cluster.now()));
             }
             "part" => {
-                let (a, b) = (word(&mut args)?, word(&mut args)?);
+                let (a, b) = (next_arg(&mut args)?, next_arg(&mut args)?);
                 self.cluster.part(&a, &b);
             }
             "forge" => self.forge(&mut args)?,
             // Simulates a relay that tampers with a frame.
             "alter" => {
                 let (from, to) = ends(&mut args)?;
-                let until = self.cluster.now() + PATIENCE_MS;
+                let until = self.cluster.now() + TIMEOUT_MS;
                 let mut bytes =
                     self.cluster.intercept(&from, &to, until).ok_or("no frame was sent")?;
                 let last = bytes.len() - 1;
@@ -265,7 +265,7 @@ impl Runner {
             "stray" => {
                 let at = args.take_key("at").ok_or("missing at=")?.to_string();
                 let (from, to) = ends(&mut args)?;
-                let until = self.cluster.now() + PATIENCE_MS;
+                let until = self.cluster.now() + TIMEOUT_MS;
                 let bytes = self.cluster.intercept(&from, &to, until).ok_or("no frame was sent")?;
                 self.cluster.deliver(&at, bytes);
             }
@@ -273,36 +273,36 @@ impl Runner {
             "start-hub" => self.cluster.start_hub(),
             "console" => {
                 let cluster = args.take_key("cluster").unwrap_or(NAME).to_string();
-                self.cluster.open_console(&word(&mut args)?, &cluster);
+                self.cluster.open_console(&next_arg(&mut args)?, &cluster);
             }
             "strangers" => {
-                for _ in 0..word(&mut args)?.parse()? {
+                for _ in 0..next_arg(&mut args)?.parse()? {
                     self.cluster.send_forbidden_frame(NAME);
                 }
             }
             "state" => return Ok(self.state()),
             "timeouts" => return Ok(self.timeouts()),
-            other => return self.at_machine(other, args),
+            other => return self.machine_command(other, args),
         }
         args.reject_next()?;
         Ok(String::new())
     }
 
     /// Runs a command whose first argument is a machine or a client.
-    fn at_machine(&mut self, verb: &str, mut args: ArgumentConsumer<'_>) -> Result<String> {
-        let at = word(&mut args)?;
+    fn machine_command(&mut self, verb: &str, mut args: ArgumentConsumer<'_>) -> Result<String> {
+        let name = next_arg(&mut args)?;
         match verb {
-            "leave" => self.cluster.leave(&at),
+            "leave" => self.cluster.leave(&name),
             "freeze" | "thaw" => {
-                let machines = std::iter::once(at).chain(words(&mut args));
+                let machines = std::iter::once(name).chain(rest_args(&mut args));
                 match verb {
                     "freeze" => machines.for_each(|machine| self.cluster.freeze(&machine)),
                     _ => machines.for_each(|machine| self.cluster.thaw(&machine)),
                 }
             }
             "changes" => {
-                let words = words(&mut args);
-                let has = |word: &str| words.iter().any(|given| given == word);
+                let options = rest_args(&mut args);
+                let has = |word: &str| options.iter().any(|option| option == word);
                 let invitation = self.invitation.filter(|_| has("invited"));
                 let joins = has("joins") || invitation.is_some();
                 let (strict, alone) = (!has("hasty"), has("alone"));
@@ -317,43 +317,43 @@ impl Runner {
                     alone,
                     max_learners,
                 };
-                self.cluster.set_changes(&at, changes);
+                self.cluster.set_changes(&name, changes);
             }
-            "install" => self.cluster.set_level(&at, word(&mut args)?.parse()?),
-            "wipe" => self.cluster.wipe(&at),
-            "fill" => self.cluster.fill_disk(&at, word(&mut args)?.parse()?),
-            "slow" => self.cluster.slow_turns(&at, word(&mut args)?.parse()?),
-            "step-back" => self.cluster.rewind_clock(&at, word(&mut args)?.parse()?),
-            "slow-jobs" => self.cluster.slow_jobs(&at, word(&mut args)?.parse()?),
-            "mend" => self.cluster.clear_disk_faults(&at),
-            "puts" => self.puts(&at, &mut args)?,
-            "hold-sync" => self.cluster.hold_syncs(&at, true),
-            "let-sync" => self.cluster.hold_syncs(&at, false),
-            "full" => self.cluster.set_link_full(&at, true),
-            "room" => self.cluster.set_link_full(&at, false),
-            "unlink" => self.cluster.unlink(&at),
-            "cut" => self.cluster.cut_wires(&at),
-            "link" => self.cluster.link(&at),
-            "noise" => self.cluster.deliver(&at, vec![0xff; 40]),
+            "install" => self.cluster.set_level(&name, next_arg(&mut args)?.parse()?),
+            "wipe" => self.cluster.wipe(&name),
+            "fill" => self.cluster.fill_disk(&name, next_arg(&mut args)?.parse()?),
+            "slow" => self.cluster.slow_turns(&name, next_arg(&mut args)?.parse()?),
+            "step-back" => self.cluster.rewind_clock(&name, next_arg(&mut args)?.parse()?),
+            "slow-jobs" => self.cluster.slow_jobs(&name, next_arg(&mut args)?.parse()?),
+            "mend" => self.cluster.clear_disk_faults(&name),
+            "puts" => self.puts(&name, &mut args)?,
+            "hold-sync" => self.cluster.hold_syncs(&name, true),
+            "let-sync" => self.cluster.hold_syncs(&name, false),
+            "full" => self.cluster.set_link_full(&name, true),
+            "room" => self.cluster.set_link_full(&name, false),
+            "unlink" => self.cluster.unlink(&name),
+            "cut" => self.cluster.cut_wires(&name),
+            "link" => self.cluster.link(&name),
+            "noise" => self.cluster.deliver(&name, vec![0xff; 40]),
             "copy" => {
-                let image = self.cluster.image(&at);
-                self.cluster.set_disk(&word(&mut args)?, image);
+                let image = self.cluster.image(&name);
+                self.cluster.set_disk(&next_arg(&mut args)?, image);
             }
             "save" => {
-                self.saved.insert(word(&mut args)?, self.cluster.image(&at));
+                self.saved.insert(next_arg(&mut args)?, self.cluster.image(&name));
             }
             "roll-back" => {
-                let image = self.saved.get(&word(&mut args)?).ok_or("unknown saved image")?;
-                self.cluster.set_disk(&at, image.clone());
+                let image = self.saved.get(&next_arg(&mut args)?).ok_or("unknown saved image")?;
+                self.cluster.set_disk(&name, image.clone());
             }
-            verb => return self.ask(verb, &at, args),
+            verb => return self.send_request(verb, &name, args),
         }
         args.reject_next()?;
         Ok(String::new())
     }
 
     fn new_cluster(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<()> {
-        let count: usize = word(args)?.parse()?;
+        let count: usize = next_arg(args)?.parse()?;
         let defaults = Settings::default();
         let slice = number(args, "slice")?.map(usize::try_from).transpose()?;
         let kept = number(args, "kept")?.map(usize::try_from).transpose()?;
@@ -399,7 +399,7 @@ impl Runner {
     }
 
     fn machine(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<()> {
-        let machine = word(args)?;
+        let machine = next_arg(args)?;
         let member = args.take_key("member").unwrap_or(&machine).to_string();
         let cluster = args.take_key("cluster").unwrap_or(NAME).to_string();
         let token = args.take_key("token").unwrap_or(TOKEN).to_string();
@@ -426,7 +426,7 @@ impl Runner {
     }
 
     fn start(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<String> {
-        let mut machines = words(args);
+        let mut machines = rest_args(args);
         if machines.is_empty() {
             machines = self.cluster.machines();
             machines.retain(|machine| !self.cluster.is_running(machine));
@@ -441,7 +441,7 @@ impl Runner {
     }
 
     fn crash(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<()> {
-        let (mut machines, mut crash) = (words(args), Crash::Lose);
+        let (mut machines, mut crash) = (rest_args(args), Crash::Lose);
         if machines.last().is_some_and(|word| word == "keep") {
             machines.pop();
             crash = Crash::Keep;
@@ -451,34 +451,34 @@ impl Runner {
     }
 
     fn until(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<String> {
-        let what = word(args)?;
-        let patience = number(args, "ms")?.unwrap_or(PATIENCE_MS);
-        let until = self.cluster.now() + patience;
-        let came = match what.as_str() {
+        let condition = next_arg(args)?;
+        let timeout = number(args, "ms")?.unwrap_or(TIMEOUT_MS);
+        let until = self.cluster.now() + timeout;
+        let reached = match condition.as_str() {
             "led" => self.cluster.run_to(until, Cluster::has_leader),
             "formed" => self.cluster.run_to(until, Cluster::is_formed),
             "answered" => {
                 self.count_answers();
-                let open = self.open;
+                let pending = self.pending;
                 let answers = |cluster: &Cluster| {
                     let answer =
                         |(_, m): &&(String, ServerMessage)| matches!(m, ServerMessage::Response(_));
                     cluster.replies.iter().filter(answer).count() as i64
                 };
-                self.cluster.run_to(until, |cluster| answers(cluster) >= open)
+                self.cluster.run_to(until, |cluster| answers(cluster) >= pending)
             }
             other => return Err(format!("unknown condition {other:?}").into()),
         };
-        let not = if came { "" } else { "not " };
-        Ok(format!("{:>5} {not}{what}", self.cluster.now()))
+        let not = if reached { "" } else { "not " };
+        Ok(format!("{:>5} {not}{condition}", self.cluster.now()))
     }
 }
 
-fn word(args: &mut ArgumentConsumer<'_>) -> Result<String> {
+fn next_arg(args: &mut ArgumentConsumer<'_>) -> Result<String> {
     args.next_pos().map(str::to_string).ok_or_else(|| "missing argument".into())
 }
 
-fn words(args: &mut ArgumentConsumer<'_>) -> Vec<String> {
+fn rest_args(args: &mut ArgumentConsumer<'_>) -> Vec<String> {
     std::iter::from_fn(|| args.next_pos().map(str::to_string)).collect()
 }
 

@@ -88,9 +88,9 @@ pub struct Trace {
     /// The number of jobs of each kind.
     pub jobs: BTreeMap<&'static str, u64>,
     /// The last machine that began to finish a generation. A crash trigger takes this value.
-    pub finisher: Option<String>,
+    pub finishing_generation: Option<String>,
     /// The last machine that began to write a snapshot piece. A crash trigger takes this value.
-    pub filler: Option<String>,
+    pub filling_snapshot: Option<String>,
     /// A hash of all outputs of the nodes and their times.
     digest: Digest,
 }
@@ -104,8 +104,8 @@ impl Default for Trace {
             roles: BTreeMap::new(),
             steps: (0, 0),
             jobs: BTreeMap::new(),
-            finisher: None,
-            filler: None,
+            finishing_generation: None,
+            filling_snapshot: None,
             cipher: None,
             frames: 0,
             digest: Digest::default(),
@@ -120,7 +120,7 @@ impl Trace {
     }
 
     /// Decrypts a frame between members of a private cluster.
-    fn opened(&self, route: &Route, body: &[u8]) -> Option<Vec<u8>> {
+    fn decrypt(&self, route: &Route, body: &[u8]) -> Option<Vec<u8>> {
         self.cipher.as_ref()?.open(route, body)
     }
 
@@ -173,12 +173,12 @@ impl Trace {
                 format!("persist #{} [{}]", batch.number, records.collect::<Vec<_>>().join(", "))
             }),
             Output::Job(job) => {
-                if let Some(name) = achievement(job) {
+                if let Some(name) = job_stat_name(job) {
                     *self.jobs.entry(name).or_default() += 1;
                 }
                 match job {
-                    Job::Finish { .. } => self.finisher = Some(machine.into()),
-                    Job::Fill(_) => self.filler = Some(machine.into()),
+                    Job::Finish { .. } => self.finishing_generation = Some(machine.into()),
+                    Job::Fill(_) => self.filling_snapshot = Some(machine.into()),
                     _ => {}
                 }
                 self.line(now, machine, Kind::Job, |_| format!("job {}", show_job(job)));
@@ -236,13 +236,13 @@ impl Trace {
                     self.learn(identity);
                 }
                 self.line(now, machine, Kind::Hub, |_| {
-                    format!("attaches as {}", show_who(&register.who))
+                    format!("attaches as {}", show_client_kind(&register.who))
                 });
             }
             Frame::Present(identity) => self.learn(&identity),
             Frame::Peer { route, body } => self.peer(now, machine, &route, body),
             Frame::Sealed { route, body } => {
-                if let Some(body) = self.opened(&route, body) {
+                if let Some(body) = self.decrypt(&route, body) {
                     self.peer(now, machine, &route, &body);
                 }
             }
@@ -358,7 +358,7 @@ impl Trace {
         let (route, body) = match Frame::decode(bytes) {
             Ok(Frame::Peer { route, body }) => (route, Cow::Borrowed(body)),
             Ok(Frame::Sealed { route, body }) => {
-                let body = self.opened(&route, body).unwrap_or_default();
+                let body = self.decrypt(&route, body).unwrap_or_default();
                 (route, Cow::Owned(body))
             }
             _ => return None,
@@ -425,7 +425,7 @@ fn digest_output(digest: &mut Digest, output: &Output) {
 }
 
 /// The name of a job in the statistics; `None` if the job is not counted.
-fn achievement(job: &Job) -> Option<&'static str> {
+fn job_stat_name(job: &Job) -> Option<&'static str> {
     match job {
         Job::Flush { .. } => Some("layers flushed"),
         Job::Purge => Some("parts purged"),
@@ -467,7 +467,7 @@ fn show_role(report: &MemberReport) -> String {
     }
 }
 
-fn show_who(who: &ClientKind) -> String {
+fn show_client_kind(who: &ClientKind) -> String {
     match who {
         ClientKind::Member(identity) => show_identity(identity),
         ClientKind::Console => "console".into(),

@@ -54,15 +54,15 @@ pub(crate) fn parse(verb: &str, args: &mut ArgumentConsumer<'_>) -> Result<Reque
         ("role", "delete") => AuthRoleDeleteRequest { role: word()? }.into(),
         ("role", "list") => AuthRoleListRequest {}.into(),
         ("role", "grant") => {
-            let (name, what, keys) = (word()?, word()?, word()?);
-            let what = match what.as_str() {
+            let (name, access, keys) = (word()?, word()?, word()?);
+            let access = match access.as_str() {
                 "read" => PermissionType::Read,
                 "write" => PermissionType::Write,
                 "readwrite" => PermissionType::ReadWrite,
-                _ => return Err(format!("unknown permission {what:?}").into()),
+                _ => return Err(format!("unknown permission {access:?}").into()),
             };
             let (key, range_end) = parse_keys(&keys);
-            let perm = Some(Permission { perm_type: what.into(), key, range_end });
+            let perm = Some(Permission { perm_type: access.into(), key, range_end });
             AuthRoleGrantPermissionRequest { name, perm }.into()
         }
         ("role", "revoke") => {

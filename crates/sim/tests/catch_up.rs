@@ -24,8 +24,8 @@ use storage::Crash;
 
 const SCALE: usize = 256;
 const STORE_BYTES: usize = 2 * 1024 * 1024 * 1024 / SCALE;
-const LINK_BYTES_A_MS: u64 = 25_000 / SCALE as u64;
-const PUTS_A_SECOND: u64 = 10_000 / SCALE as u64;
+const LINK_BYTES_PER_MS: u64 = 25_000 / SCALE as u64;
+const PUTS_PER_SECOND: u64 = 10_000 / SCALE as u64;
 
 fn put(cluster: &mut Cluster, id: u64, bytes: usize) {
     let (key, value) = (format!("k{id}").into(), vec![b'x'; bytes].into());
@@ -71,19 +71,19 @@ fn a_follower_far_behind_catches_up() {
     }
     cluster.run_until(cluster.now() + 1000);
 
-    cluster.net.throttle("3", Some(LINK_BYTES_A_MS));
+    cluster.net.throttle("3", Some(LINK_BYTES_PER_MS));
     cluster.start("3").unwrap();
-    let begun = cluster.now();
-    let mut lost = false;
+    let started = cluster.now();
+    let mut was_unlinked = false;
     // The member has caught up when it lacks at most the puts of one second.
-    while cluster.now() < begun + 5000 || lag(&cluster) > PUTS_A_SECOND {
-        let passed = cluster.now() - begun;
-        assert!(passed < 130_000, "{} entries are missing after {passed} ms", lag(&cluster));
+    while cluster.now() < started + 5000 || lag(&cluster) > PUTS_PER_SECOND {
+        let elapsed = cluster.now() - started;
+        assert!(elapsed < 130_000, "{} entries are missing after {elapsed} ms", lag(&cluster));
         puts += 1;
         put(&mut cluster, puts, 200);
-        cluster.run_until(cluster.now() + 1000 / PUTS_A_SECOND);
+        cluster.run_until(cluster.now() + 1000 / PUTS_PER_SECOND);
         // In the middle of the transfer, the link is lost for a while.
-        if passed > 50_000 && !std::mem::replace(&mut lost, true) {
+        if elapsed > 50_000 && !std::mem::replace(&mut was_unlinked, true) {
             cluster.unlink("3");
             cluster.run_until(cluster.now() + 5000);
             cluster.link("3");

@@ -19,16 +19,16 @@ fn a_successful_run() {
 /// A failed run prints the end of its trace, the violated invariant, and the command to replay it.
 #[test]
 fn a_failed_run() {
-    let of_a_broken_build = |seed: u64| {
+    let failing_run = |seed: u64| {
         let (code, message) = vopr(&["one", &seed.to_string(), "of", "an entry lost on restart"]);
         (code != Some(0)).then_some((seed, code, message))
     };
-    let (seed, code, message) = (0..20).find_map(of_a_broken_build).expect("a seed fails");
+    let (seed, code, message) = (0..20).find_map(failing_run).expect("a seed fails");
     assert_eq!(code, Some(129));
     let end = format!("FAILED seed {seed}: safety, ");
-    let (account, end) = message.split_once(&end).expect("the failure is printed");
-    let lines = account.lines().filter(|line| line.contains(" append ")).count();
-    assert!(lines > 0, "the trace is missing:\n{account}");
+    let (trace, end) = message.split_once(&end).expect("the failure is printed");
+    let lines = trace.lines().filter(|line| line.contains(" append ")).count();
+    assert!(lines > 0, "the trace is missing:\n{trace}");
     assert!(end.ends_with(&format!("replay with: cargo xtask vopr {seed}\n")), "{end}");
 }
 

@@ -272,20 +272,24 @@ fn piece() -> Vec<u8> {
 
 /// Compares samples with the golden file `name`. The first `prefix_len` bytes of each sample are
 /// not protobuf.
-fn check<N: Display>(name: &str, samples: impl IntoIterator<Item = (N, Vec<u8>)>, head: usize) {
+fn check<N: Display>(
+    name: &str,
+    samples: impl IntoIterator<Item = (N, Vec<u8>)>,
+    prefix_len: usize,
+) {
     let mut text = String::new();
     for (name, bytes) in samples {
-        let (head, message) = bytes.split_at(head);
+        let (prefix, message) = bytes.split_at(prefix_len);
         let message = fields(message).unwrap_or_else(|| hex(message));
-        let head = if head.is_empty() { String::new() } else { hex(head) + " " };
-        text += &format!("{name}: {head}{message}\n");
+        let prefix = if prefix.is_empty() { String::new() } else { hex(prefix) + " " };
+        text += &format!("{name}: {prefix}{message}\n");
     }
     let path = format!("{}/formats/{name}.txt", env!("CARGO_MANIFEST_DIR"));
     if env::var_os("UPDATE_GOLDENFILES").is_some() {
         fs::write(&path, &text).expect("write the golden file");
     }
-    let known = fs::read_to_string(&path).expect("read the golden file");
-    assert_eq!(known, text, "{path}");
+    let golden = fs::read_to_string(&path).expect("read the golden file");
+    assert_eq!(golden, text, "{path}");
 }
 
 /// The fields of a message as text; `None` if the bytes are not a message.

@@ -10,7 +10,7 @@ use sim::{Cluster, Settings};
 use storage::Crash;
 
 /// The duration of the faults. Two majorities may begin to form a cluster in this time.
-const TROUBLE_MS: u64 = 8000;
+const FAULT_PHASE_MS: u64 = 8000;
 
 #[test]
 fn two_majorities_never_form_two_clusters() {
@@ -18,16 +18,17 @@ fn two_majorities_never_form_two_clusters() {
     let mut formed_without_all = 0;
     for seed in 0..seeds {
         let mut random = Random::new(seed);
-        let members: Vec<String> = (1..=3 + 2 * (seed % 2)).map(|it| it.to_string()).collect();
+        let members: Vec<String> = (1..=3 + 2 * (seed % 2)).map(|n| n.to_string()).collect();
         let settings = Settings { seed, sync_ms: random.between(1, 60), ..Settings::default() };
         let mut cluster = Cluster::new(settings);
         for name in &members {
             cluster.add(name, name, "default", "token", &members);
         }
-        while cluster.now() < TROUBLE_MS {
+        while cluster.now() < FAULT_PHASE_MS {
             cluster.run_until(cluster.now() + random.between(1, 900));
-            let mut some = || members[random.between(0, members.len() as u64) as usize].clone();
-            let (one, other) = (some(), some());
+            let mut random_member =
+                || members[random.between(0, members.len() as u64) as usize].clone();
+            let (one, other) = (random_member(), random_member());
             match random.between(0, 8) {
                 0 if cluster.is_running(&one) => cluster.crash(&one, Crash::Lose),
                 1 => cluster.net.clear(),
@@ -39,18 +40,19 @@ fn two_majorities_never_form_two_clusters() {
                 _ => {}
             }
         }
-        let of = |cluster: &Cluster, name: &String| cluster.report(name).and_then(|it| it.cluster);
+        let cluster_id =
+            |cluster: &Cluster, name: &String| cluster.report(name).and_then(|r| r.cluster);
         formed_without_all += u64::from(
-            members.iter().any(|name| of(&cluster, name).is_some())
-                && members.iter().any(|name| of(&cluster, name).is_none()),
+            members.iter().any(|name| cluster_id(&cluster, name).is_some())
+                && members.iter().any(|name| cluster_id(&cluster, name).is_none()),
         );
         cluster.net.clear();
         for name in members.iter().filter(|name| !cluster.is_running(name)).collect::<Vec<_>>() {
             cluster.start(name).expect("start the node");
         }
         let until = cluster.now() + 20_000;
-        assert!(cluster.run_to(until, |it| it.is_formed() && it.has_leader()), "seed {seed}");
-        let clusters: BTreeSet<_> = members.iter().map(|name| of(&cluster, name)).collect();
+        assert!(cluster.run_to(until, |c| c.is_formed() && c.has_leader()), "seed {seed}");
+        let clusters: BTreeSet<_> = members.iter().map(|name| cluster_id(&cluster, name)).collect();
         assert_eq!(clusters.len(), 1, "seed {seed}: {clusters:?}");
     }
     assert!(formed_without_all > seeds / 20, "only {formed_without_all} clusters formed partly");

@@ -15,14 +15,14 @@ fn broken_hosts_are_detected() {
         for _ in 0..thread::available_parallelism().map_or(1, NonZero::get) {
             scope.spawn(|| {
                 while let Some(mutant) = MUTANTS.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    assert!(is_noticed(mutant), "{}: not detected", mutant.name);
+                    assert!(is_detected(mutant), "{}: not detected", mutant.name);
                 }
             });
         }
     });
 }
 
-fn is_noticed(mutant: &Mutant) -> bool {
+fn is_detected(mutant: &Mutant) -> bool {
     std::iter::once(mutant.seed).chain(0..mutant.within).any(|seed| {
         let outcome = simulate_with(seed, Some(mutant.fault), &[]);
         matches!(outcome.result, Err(Failure::Safety(_)))

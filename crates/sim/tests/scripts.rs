@@ -7,7 +7,7 @@ use sim::script;
 #[test]
 fn golden_scripts() {
     let only = env::var("SCRIPT").ok();
-    let mut wrong = Vec::new();
+    let mut changed = Vec::new();
     for (name, text) in script::ALL {
         if only.as_ref().is_some_and(|only| only != name) {
             continue;
@@ -18,10 +18,10 @@ fn golden_scripts() {
             fs::write(path, &output).unwrap();
         } else if *text != output {
             println!("=== {name} prints\n{output}");
-            wrong.push(*name);
+            changed.push(*name);
         }
     }
-    assert!(wrong.is_empty(), "scripts whose output changed: {wrong:?}");
+    assert!(changed.is_empty(), "scripts whose output changed: {changed:?}");
 }
 
 /// Scripts that are not in the list would not run.

@@ -7,20 +7,20 @@ use sim::vopr::{Plan, Stats, TRACES, simulate, simulate_with, trace_hash, traces
 
 /// The number of seeds. They are divided among `SHARDS` tests, which run in parallel.
 const SEEDS: u64 = 300;
-const PARTS: u64 = 4;
+const SHARDS: u64 = 4;
 
-fn part(part: u64) -> Stats {
+fn run_shard(shard: u64) -> Stats {
     let number = |name: &str| env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let count = number("SEEDS").unwrap_or(SEEDS);
     let mut stats = Stats::default();
-    for seed in (part..count).step_by(PARTS as usize) {
+    for seed in (shard..count).step_by(SHARDS as usize) {
         if number("SEED").is_some_and(|only| only != seed) {
             continue;
         }
         let outcome = simulate(seed);
         if let Err(failure) = outcome.result {
-            let account = simulate_with(seed, None, &[Kind::Reply, Kind::Role]).account;
-            panic!("{}\nseed {seed}, {:?}: {failure}", account.join("\n"), Plan::of(seed));
+            let trace = simulate_with(seed, None, &[Kind::Reply, Kind::Role]).account;
+            panic!("{}\nseed {seed}, {:?}: {failure}", trace.join("\n"), Plan::of(seed));
         }
         stats.add(&outcome.stats);
     }
@@ -41,22 +41,22 @@ fn part(part: u64) -> Stats {
 
 #[test]
 fn runs_1() {
-    part(0);
+    run_shard(0);
 }
 
 #[test]
 fn runs_2() {
-    part(1);
+    run_shard(1);
 }
 
 #[test]
 fn runs_3() {
-    part(2);
+    run_shard(2);
 }
 
 #[test]
 fn runs_4() {
-    part(3);
+    run_shard(3);
 }
 
 /// Compares the hashes of some runs with `traces.txt`. A test in a browser checks the same hashes.

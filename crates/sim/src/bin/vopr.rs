@@ -20,10 +20,10 @@ use sim::trace::Kind;
 use sim::vopr::mutants::MUTANTS;
 use sim::vopr::{Failure, Outcome, Plan, Stats, simulate, simulate_with};
 
-const PROGRESS: Duration = Duration::from_secs(10);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The number of lines that are printed from the end of a failed run's trace.
-const LINES: usize = 150;
+const TAIL_LINES: usize = 150;
 
 const KINDS: [Kind; 8] = [
     Kind::Forward,
@@ -38,23 +38,23 @@ const KINDS: [Kind; 8] = [
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = args.iter().map(String::as_str).collect();
+    let arg_strs: Vec<&str> = args.iter().map(String::as_str).collect();
     let number = |text: &str| text.parse::<u64>().ok();
-    match words.as_slice() {
-        ["one", seed] => number(seed).map(|seed| one(seed, None)),
+    match arg_strs.as_slice() {
+        ["one", seed] => number(seed).map(|seed| run_one(seed, None)),
         ["one", seed, "of", name] => {
             let mutant = MUTANTS.iter().find(|mutant| mutant.name == *name);
-            number(seed).zip(mutant).map(|(seed, mutant)| one(seed, Some(mutant.fault)))
+            number(seed).zip(mutant).map(|(seed, mutant)| run_one(seed, Some(mutant.fault)))
         }
         ["minutes", minutes, "from", seed] => number(minutes).zip(number(seed)).map(|(n, seed)| {
             let end = Instant::now() + Duration::from_secs(n * 60);
-            many(seed, |_| Instant::now() < end)
+            run_many(seed, |_| Instant::now() < end)
         }),
         ["runs" | "lives", runs, "from", seed] => {
-            number(runs).zip(number(seed)).map(|(n, seed)| many(seed, |done| done < n))
+            number(runs).zip(number(seed)).map(|(n, seed)| run_many(seed, |done| done < n))
         }
         ["notice", name, "within", seeds] => {
-            number(seeds).map(|seeds| exit_code(is_noticed(name, None, seeds)))
+            number(seeds).map(|seeds| exit_code(is_detected(name, None, seeds)))
         }
         ["mutants", word] => Some(mutants(word)),
         _ => None,
@@ -69,46 +69,46 @@ fn main() -> ExitCode {
 }
 
 /// Simulates one seed and prints its result.
-fn one(seed: u64, fault: Option<HostFault>) -> ExitCode {
+fn run_one(seed: u64, fault: Option<HostFault>) -> ExitCode {
     println!("seed {seed}: {:?}", Plan::of(seed));
     let outcome = simulate_with(seed, fault, &KINDS);
-    let skip = outcome.account.len().saturating_sub(LINES);
+    let skip = outcome.account.len().saturating_sub(TAIL_LINES);
     if outcome.result.is_err() {
-        println!("the last {LINES} lines of {}:", outcome.account.len());
+        println!("the last {TAIL_LINES} lines of {}:", outcome.account.len());
         outcome.account.iter().skip(skip).for_each(|line| println!("{line}"));
     }
-    show(&outcome.stats);
+    print_stats(&outcome.stats);
     println!("trace hash {:016x}", outcome.hash);
-    judge(seed, &outcome)
+    report_outcome(seed, &outcome)
 }
 
 /// Simulates consecutive seeds from `first` on, while `more` returns true for the number of runs.
-fn many(first: u64, more: impl Fn(u64) -> bool) -> ExitCode {
+fn run_many(first: u64, more: impl Fn(u64) -> bool) -> ExitCode {
     let mut stats = Stats::default();
-    let mut shown = Instant::now();
+    let mut last_report = Instant::now();
     for seed in (first..).take_while(|seed| more(seed - first)) {
         let outcome = simulate(seed);
         if outcome.result.is_err() {
             // Run it again with a trace.
-            return one(seed, None);
+            return run_one(seed, None);
         }
         stats.add(&outcome.stats);
-        if shown.elapsed() >= PROGRESS {
-            shown = Instant::now();
+        if last_report.elapsed() >= PROGRESS_INTERVAL {
+            last_report = Instant::now();
             println!("seed {seed}: {} runs, {} virtual hours", stats.runs, hours(&stats));
         }
     }
-    show(&stats);
+    print_stats(&stats);
     ExitCode::SUCCESS
 }
 
-fn judge(seed: u64, outcome: &Outcome) -> ExitCode {
+fn report_outcome(seed: u64, outcome: &Outcome) -> ExitCode {
     let Err(failure) = &outcome.result else { return ExitCode::SUCCESS };
     println!("\nFAILED seed {seed}: {failure}\nreplay with: cargo xtask vopr {seed}");
-    ExitCode::from(code_of(failure))
+    ExitCode::from(failure_code(failure))
 }
 
-fn code_of(failure: &Failure) -> u8 {
+fn failure_code(failure: &Failure) -> u8 {
     match failure {
         Failure::Crash(_) => 127,
         Failure::Liveness(_) => 128,
@@ -118,35 +118,35 @@ fn code_of(failure: &Failure) -> u8 {
 
 fn mutants(word: &str) -> ExitCode {
     let mutants = MUTANTS.iter().filter(|mutant| mutant.name.contains(word));
-    let missed = mutants.filter(|m| !is_noticed(m.name, Some(m.fault), m.within)).count();
+    let missed = mutants.filter(|m| !is_detected(m.name, Some(m.fault), m.within)).count();
     exit_code(missed == 0)
 }
 
-fn exit_code(went_well: bool) -> ExitCode {
-    if went_well { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+fn exit_code(success: bool) -> ExitCode {
+    if success { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// Simulates seeds from 0 on until one violates an invariant, and prints that seed. Crashes and
 /// clusters that do not recover do not count, because each mutant is meant to violate an invariant.
-fn is_noticed(name: &str, fault: Option<HostFault>, within: u64) -> bool {
-    let noticed = (0..within).find_map(|seed| match simulate_with(seed, fault, &[]).result {
+fn is_detected(name: &str, fault: Option<HostFault>, within: u64) -> bool {
+    let detected = (0..within).find_map(|seed| match simulate_with(seed, fault, &[]).result {
         Err(failure @ Failure::Safety(_)) => Some((seed, failure)),
         Err(Failure::Crash(_) | Failure::Liveness(_)) | Ok(()) => None,
     });
-    match &noticed {
+    match &detected {
         Some((seed, how)) => {
             println!("{name}: noticed at seed {seed} of {within}: {:.100}", how.to_string());
         }
         None => println!("FAILED {name}: not noticed in {within} seeds"),
     }
-    noticed.is_some()
+    detected.is_some()
 }
 
 fn hours(stats: &Stats) -> String {
     format!("{:.1}", stats.virtual_ms as f64 / 3_600_000.0)
 }
 
-fn show(stats: &Stats) {
+fn print_stats(stats: &Stats) {
     for (fault, times) in &stats.faults {
         println!("{times:>9} {fault}");
     }
@@ -176,6 +176,6 @@ mod tests {
         let violation = sim::invariants::Violation { property, text };
         let failures =
             [Failure::Crash(String::new()), Failure::Liveness(String::new()), violation.into()];
-        assert_eq!(failures.map(|failure| super::code_of(&failure)), [127, 128, 129]);
+        assert_eq!(failures.map(|failure| super::failure_code(&failure)), [127, 128, 129]);
     }
 }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use super::{Check, NodeState, ensure};
 
 /// The number of revisions between two hashes.
-pub const EVERY: i64 = 16;
+pub const HASH_INTERVAL: i64 = 16;
 
 /// All hashes so far.
 #[derive(Debug, Default)]
@@ -24,18 +24,20 @@ pub struct Hashes {
 impl Hashes {
     /// Fails if the node's store differs from another store at the same revision.
     pub fn check(&mut self, state: &NodeState<'_>) -> Check {
-        let revision = state.view.revision / EVERY * EVERY;
+        let revision = state.view.revision / HASH_INTERVAL * HASH_INTERVAL;
         let seen = self.seen.entry(state.machine.into()).or_default();
         if revision == 0 || *seen == (state.process_id, revision) {
             return Ok(());
         }
         *seen = (state.process_id, revision);
         let Some(hash) = state.node.store_hash(revision) else { return Ok(()) };
-        let (machine, at, hash) = (state.machine, hash.compact_revision, hash.hash);
-        let known = self.known.entry((revision, at));
-        let (known, who) = known.or_insert_with(|| (hash, machine.into()));
+        let (machine, compact_rev, hash) = (state.machine, hash.compact_revision, hash.hash);
+        let known = self.known.entry((revision, compact_rev));
+        let (known, first_machine) = known.or_insert_with(|| (hash, machine.into()));
         ensure(*known == hash, "equal_hash_at_equal_revision", || {
-            format!("at revision {revision} {machine} has hash {hash:08x}, {who} had {known:08x}")
+            format!(
+                "at revision {revision} {machine} has hash {hash:08x}, {first_machine} had {known:08x}"
+            )
         })
     }
 }

@@ -18,9 +18,9 @@ pub fn check(machine: &str, report: Option<&MemberReport>) -> Check {
 
 /// Checks that a member on a wiped or rolled back directory is refused. Its peers must be connected
 /// to it.
-pub fn check_impostor(machine: &str, what: &str, report: Option<&MemberReport>) -> Check {
+pub fn check_impostor(machine: &str, damage: &str, report: Option<&MemberReport>) -> Check {
     let role = report.map(|report| &report.role);
     ensure(matches!(role, Some(Role::Refused(_))), NAME, || {
-        format!("{machine} runs on a directory that was {what} and is not refused: {role:?}")
+        format!("{machine} runs on a directory that was {damage} and is not refused: {role:?}")
     })
 }

@@ -44,16 +44,16 @@ impl Logs {
     pub fn check(&mut self, state: &NodeState<'_>, truth: &CommittedLog) -> Check {
         let machine = state.machine;
         if state.view.alone
-            && self.logs.get(machine).is_none_or(|(run, _)| *run != state.process_id)
+            && self.logs.get(machine).is_none_or(|(process, _)| *process != state.process_id)
         {
             self.logs.remove(machine);
-            self.see_again(truth);
+            self.forget_lost_entries(truth);
         }
         let (anchor, anchor_term) = state.view.anchor;
-        let (run, log) = self.logs.entry(machine.to_string()).or_default();
-        let goes_on =
-            *run == state.process_id && log.at(anchor).is_some_and(|(term, _)| term == anchor_term);
-        if !goes_on {
+        let (process, log) = self.logs.entry(machine.to_string()).or_default();
+        let is_continuation = *process == state.process_id
+            && log.at(anchor).is_some_and(|(term, _)| term == anchor_term);
+        if !is_continuation {
             let chain = match anchor {
                 0 => Some(0),
                 _ => self.seen.get(&(anchor, anchor_term)).copied(),
@@ -63,7 +63,7 @@ impl Logs {
             })?;
             *log = Log { first: anchor, chains: vec![(anchor_term, chain.unwrap_or_default())] };
         }
-        *run = state.process_id;
+        *process = state.process_id;
         let kept = state.view.changed.max(anchor + 1) - log.first;
         log.chains.truncate(usize::try_from(kept).unwrap_or(usize::MAX));
         for index in log.first + log.chains.len() as u64..=state.view.last {
@@ -89,7 +89,7 @@ impl Logs {
     }
 
     /// Forgets all entries except for committed ones and those in a log.
-    fn see_again(&mut self, truth: &CommittedLog) {
+    fn forget_lost_entries(&mut self, truth: &CommittedLog) {
         let committed = |index, chain| truth.at(index).is_some_and(|entry| entry.chain == chain);
         self.seen.retain(|(index, _), chain| committed(*index, *chain));
         let logs = self.logs.values().flat_map(|(_, log)| (log.first..).zip(&log.chains));

@@ -26,10 +26,10 @@ impl Revisions {
                 view.applied, view.revision
             )
         })?;
-        let right = truth.revision_at(view.applied);
-        ensure(view.revision == right, NAME, || {
+        let expected = truth.revision_at(view.applied);
+        ensure(view.revision == expected, NAME, || {
             format!(
-                "{machine} is at revision {} after entry {}, expected {right}",
+                "{machine} is at revision {} after entry {}, expected {expected}",
                 view.revision, view.applied
             )
         })

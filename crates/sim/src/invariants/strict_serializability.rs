@@ -40,14 +40,14 @@ use api::Message;
 use api::session::{Request, Response};
 
 use super::{Check, ensure};
-use crate::model::bare;
+use crate::model::strip_headers;
 use crate::truth::{Committed, CommittedLog, is_unique};
 
 const NAME: &str = "strict_serializability";
 
 /// The kinds of requests that this property distinguishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Sort {
+enum RequestKind {
     Write,
     Read,
     Serializable,
@@ -60,7 +60,7 @@ enum Sort {
 struct Invocation {
     client: String,
     request: Request,
-    sort: Sort,
+    kind: RequestKind,
     floor: i64,
     /// The compact revision when the request began.
     compacted: i64,
@@ -69,8 +69,8 @@ struct Invocation {
 /// The requests of all clients.
 #[derive(Debug, Default)]
 pub struct History {
-    last: u64,
-    open: BTreeMap<u64, Invocation>,
+    last_id: u64,
+    pending: BTreeMap<u64, Invocation>,
     /// The floor of each write so far, by its content.
     writes: BTreeMap<Vec<u8>, i64>,
     /// The refused writes, by content, each with its error.
@@ -87,26 +87,26 @@ impl History {
     /// The id of the next request.
     #[must_use]
     pub fn next(&self) -> u64 {
-        self.last + 1
+        self.last_id + 1
     }
 
     /// Records that a client sends a request. Returns the request's id.
     pub fn ask(&mut self, client: &str, request: Request, truth: &CommittedLog) -> u64 {
-        self.last += 1;
-        let (sort, floor) = (sort(&request), truth.model().revision());
-        if sort == Sort::Write {
+        self.last_id += 1;
+        let (kind, floor) = (kind(&request), truth.model().revision());
+        if kind == RequestKind::Write {
             self.writes.insert(request.encode_to_vec(), floor);
         }
         let compacted = truth.model().store.compacted;
         let client = client.into();
-        self.open.insert(self.last, Invocation { client, request, sort, floor, compacted });
-        self.last
+        self.pending.insert(self.last_id, Invocation { client, request, kind, floor, compacted });
+        self.last_id
     }
 
     /// Whether a request has no answer yet.
     #[must_use]
-    pub fn is_open(&self, id: u64) -> bool {
-        self.open.contains_key(&id)
+    pub fn is_pending(&self, id: u64) -> bool {
+        self.pending.contains_key(&id)
     }
 
     /// The error of a request, if it is the most recent request that failed.
@@ -117,7 +117,7 @@ impl History {
 
     /// Records the end of a client's session: its open requests get no answer.
     pub fn lost(&mut self, client: &str) {
-        self.open.retain(|_, asked| asked.client != client);
+        self.pending.retain(|_, invocation| invocation.client != client);
     }
 
     /// Checks an entry that is committed for the first time. A client must have sent its request,
@@ -130,9 +130,9 @@ impl History {
         }
         let content = request.encode_to_vec();
         let floor = self.writes.get(&content);
-        let promised = self.refused.get(&content).filter(|_| result.is_ok());
-        ensure(promised.is_none(), NAME, || {
-            format!("entry {index} applies a write that was refused with {promised:?}: {request:?}")
+        let refusal = self.refused.get(&content).filter(|_| result.is_ok());
+        ensure(refusal.is_none(), NAME, || {
+            format!("entry {index} applies a write that was refused with {refusal:?}: {request:?}")
         })?;
         let (before, after) = entry.revisions;
         ensure(floor.is_some(), NAME, || format!("no client sent entry {index}: {request:?}"))?;
@@ -151,33 +151,40 @@ impl History {
         result: Result<Response, Error>,
         truth: &CommittedLog,
     ) -> Check {
-        let Some(asked) = self.open.remove(&id) else {
+        let Some(invocation) = self.pending.remove(&id) else {
             let text = format!("{client} got an unexpected answer to request #{id}: {result:?}");
             return Err(super::Violation { property: NAME, text });
         };
         let response = match result {
-            Ok(response) => bare(response),
+            Ok(response) => strip_headers(response),
             Err(error) => {
                 self.failed += 1;
                 self.last_error = Some((id, error.clone()));
-                if asked.sort == Sort::Write {
-                    return self.promised(&asked, error, truth);
+                if invocation.kind == RequestKind::Write {
+                    return self.check_failed_write(&invocation, error, truth);
                 }
-                return refused(&asked, &error, truth);
+                return check_failed_read(&invocation, &error, truth);
             }
         };
         self.answered += 1;
-        match asked.sort {
-            Sort::Write => wrote(client, &asked, &response, truth),
-            Sort::Read | Sort::Serializable => read(client, &asked, response, truth),
-            Sort::Other => Ok(()),
+        match invocation.kind {
+            RequestKind::Write => check_write(client, &invocation, &response, truth),
+            RequestKind::Read | RequestKind::Serializable => {
+                check_read(client, &invocation, response, truth)
+            }
+            RequestKind::Other => Ok(()),
         }
     }
 
     /// Checks a failed write. If the error is definite, the write must never take effect.
-    fn promised(&mut self, asked: &Invocation, error: Error, truth: &CommittedLog) -> Check {
-        let Invocation { client, request, .. } = asked;
-        if !is_unique(request) || !is_promise(&error) {
+    fn check_failed_write(
+        &mut self,
+        invocation: &Invocation,
+        error: Error,
+        truth: &CommittedLog,
+    ) -> Check {
+        let Invocation { client, request, .. } = invocation;
+        if !is_unique(request) || !is_definite(&error) {
             return Ok(());
         }
         let done = truth.entry_of(request).and_then(|entry| entry.command.as_ref());
@@ -190,7 +197,7 @@ impl History {
 }
 
 /// Whether the error guarantees that the write has not happened and never will.
-fn is_promise(error: &Error) -> bool {
+fn is_definite(error: &Error) -> bool {
     !matches!(
         error,
         Error::Timeout
@@ -203,8 +210,13 @@ fn is_promise(error: &Error) -> bool {
     )
 }
 
-fn wrote(client: &str, asked: &Invocation, response: &Response, truth: &CommittedLog) -> Check {
-    let request = &asked.request;
+fn check_write(
+    client: &str,
+    invocation: &Invocation,
+    response: &Response,
+    truth: &CommittedLog,
+) -> Check {
+    let request = &invocation.request;
     if let Request::Compact(compact) = request {
         let compacted = truth.model().store.compacted;
         return ensure(compact.revision <= compacted, NAME, || {
@@ -214,66 +226,78 @@ fn wrote(client: &str, asked: &Invocation, response: &Response, truth: &Committe
     if !is_unique(request) {
         return Ok(());
     }
-    let right = truth.entry_of(request).and_then(|entry| entry.command.as_ref());
-    ensure(right.is_some(), NAME, || {
+    let expected = truth.entry_of(request).and_then(|entry| entry.command.as_ref());
+    ensure(expected.is_some(), NAME, || {
         format!("{client} got an answer to {request:?}, which is not committed: {response:?}")
     })?;
-    ensure(right.is_none_or(|(_, right)| right.as_ref() == Ok(response)), NAME, || {
-        format!("{client} got {response:?}, expected {right:?}")
+    ensure(expected.is_none_or(|(_, expected)| expected.as_ref() == Ok(response)), NAME, || {
+        format!("{client} got {response:?}, expected {expected:?}")
     })
 }
 
-fn read(client: &str, asked: &Invocation, response: Response, truth: &CommittedLog) -> Check {
-    let (request, floor) = (&asked.request, asked.floor);
+fn check_read(
+    client: &str,
+    invocation: &Invocation,
+    response: Response,
+    truth: &CommittedLog,
+) -> Check {
+    let (request, floor) = (&invocation.request, invocation.floor);
     let revision = response.header().revision;
-    ensure(asked.sort == Sort::Serializable || revision >= floor, NAME, || {
+    ensure(invocation.kind == RequestKind::Serializable || revision >= floor, NAME, || {
         format!("{client} read revision {revision} although {floor} was already committed")
     })?;
     if let Request::Range(range) = request {
-        let gone = asked.sort == Sort::Read && (1..asked.compacted).contains(&range.revision);
-        ensure(!gone, NAME, || {
-            let compacted = asked.compacted;
+        let is_compacted = invocation.kind == RequestKind::Read
+            && (1..invocation.compacted).contains(&range.revision);
+        ensure(!is_compacted, NAME, || {
+            let compacted = invocation.compacted;
             format!("{client} read revision {} when {compacted} was compacted", range.revision)
         })?;
     }
     ensure(revision <= truth.model().revision(), NAME, || {
         format!("{client} read revision {revision}, which is not committed")
     })?;
-    let right = truth.model().read_at(request, revision);
-    ensure(right == response, NAME, || {
-        format!("{client} read {response:?} by {request:?}, expected {right:?}")
+    let expected = truth.model().read_at(request, revision);
+    ensure(expected == response, NAME, || {
+        format!("{client} read {response:?} by {request:?}, expected {expected:?}")
     })
 }
 
 /// Checks the error of a read: `FutureRev` and `Compacted` must be true of the requested revision.
-fn refused(asked: &Invocation, error: &Error, truth: &CommittedLog) -> Check {
-    let Request::Range(range) = &asked.request else { return Ok(()) };
+fn check_failed_read(invocation: &Invocation, error: &Error, truth: &CommittedLog) -> Check {
+    let Request::Range(range) = &invocation.request else { return Ok(()) };
     let revision = range.revision;
-    let early = *error == Error::FutureRev && asked.sort == Sort::Read && revision <= asked.floor;
+    let early = *error == Error::FutureRev
+        && invocation.kind == RequestKind::Read
+        && revision <= invocation.floor;
     let late = *error == Error::Compacted && revision >= truth.model().store.compacted;
     ensure(!early && !late, NAME, || {
-        let (client, floor) = (&asked.client, asked.floor);
+        let (client, floor) = (&invocation.client, invocation.floor);
         format!("{client} cannot read revision {revision} (newest: {floor}): {error}")
     })
 }
 
-fn sort(request: &Request) -> Sort {
+fn kind(request: &Request) -> RequestKind {
     use api::kv::RequestOp;
     match request {
-        Request::Range(range) if range.serializable => Sort::Serializable,
+        Request::Range(range) if range.serializable => RequestKind::Serializable,
         Request::Txn(txn) => {
             let mut ops = txn.success.iter().chain(&txn.failure);
-            if ops.any(|op| !matches!(op, RequestOp::Range(_))) { Sort::Write } else { Sort::Read }
+            if ops.any(|op| !matches!(op, RequestOp::Range(_))) {
+                RequestKind::Write
+            } else {
+                RequestKind::Read
+            }
         }
         Request::Put(_)
         | Request::DeleteRange(_)
         | Request::Compact(_)
         | Request::Alarm(_)
         | Request::LeaseGrant(_)
-        | Request::LeaseRevoke(_) => Sort::Write,
+        | Request::LeaseRevoke(_) => RequestKind::Write,
         Request::LeaseKeepAlive(_) | Request::MemberAdd(_) | Request::MemberRemove(_) => {
-            Sort::Other
+            RequestKind::Other
         }
-        _ => Sort::Read,
+        _ => RequestKind::Read,
     }
 }

@@ -79,7 +79,7 @@ impl Watches {
             return ensure(false, NAME, || format!("{client} has no watch {id}: {response:?}"));
         };
         if response.canceled {
-            return self.ended(client, response, truth);
+            return self.check_cancel(client, response, truth);
         }
         if response.created {
             watch.next = watch.next.or(Some(response.header.revision + 1));
@@ -88,18 +88,18 @@ impl Watches {
             return Ok(());
         };
         let last = last.kv.mod_revision;
-        let mut right: Vec<Event> = watch.expected(next, last, truth);
+        let mut expected: Vec<Event> = watch.expected(next, last, truth);
         self.events += response.events.len() as u64;
         // The previous key-value pair may already be compacted when the event is sent.
         let compacted = truth.model().store.compacted;
-        for (event, sent) in right.iter_mut().zip(&response.events) {
+        for (event, sent) in expected.iter_mut().zip(&response.events) {
             if sent.prev_kv.is_none() && event.kv.mod_revision <= compacted {
                 event.prev_kv = None;
             }
         }
-        ensure(right == response.events, NAME, || {
+        ensure(expected == response.events, NAME, || {
             format!(
-                "watch {id} of {client} after revision {} got {:?}, expected {right:?}",
+                "watch {id} of {client} after revision {} got {:?}, expected {expected:?}",
                 next - 1,
                 response.events
             )
@@ -110,7 +110,12 @@ impl Watches {
 
     /// Checks a cancellation by the member, which is allowed only if the watch's next revision is
     /// compacted. The watch is then resumed at the compact revision.
-    fn ended(&mut self, client: &str, response: &WatchResponse, truth: &CommittedLog) -> Check {
+    fn check_cancel(
+        &mut self,
+        client: &str,
+        response: &WatchResponse,
+        truth: &CommittedLog,
+    ) -> Check {
         let (id, at) = (response.watch_id, response.compact_revision);
         let Some(watch) = self.watches.remove(&(client.to_string(), id)) else { return Ok(()) };
         let compacted = at > 0 && at <= truth.model().store.compacted;
@@ -127,11 +132,11 @@ impl Watches {
     }
 
     /// Checks that every watch has received all of its events.
-    pub fn complete(&self, truth: &CommittedLog) -> Check {
+    pub fn check_complete(&self, truth: &CommittedLog) -> Check {
         for ((client, id), watch) in &self.watches {
-            let right = watch.next.map(|next| watch.expected(next, i64::MAX, truth));
-            ensure(right.as_ref().is_some_and(Vec::is_empty), NAME, || {
-                format!("watch {id} of {client} did not receive {right:?}")
+            let expected = watch.next.map(|next| watch.expected(next, i64::MAX, truth));
+            ensure(expected.as_ref().is_some_and(Vec::is_empty), NAME, || {
+                format!("watch {id} of {client} did not receive {expected:?}")
             })?;
         }
         Ok(())

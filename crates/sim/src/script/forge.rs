@@ -5,7 +5,7 @@ use api::frame::{Frame, Route};
 use goldenscript::ArgumentConsumer;
 use node::testing::Forged;
 
-use super::{PATIENCE_MS, Result, Runner, ends, list, number};
+use super::{Result, Runner, TIMEOUT_MS, ends, list, number};
 use crate::cluster::Cluster;
 
 impl Runner {
@@ -16,16 +16,17 @@ impl Runner {
             cluster.trace.id_of(name).ok_or_else(|| format!("no id of {name} is known"))
         };
         let term = self.cluster.report(&to).map_or(0, |report| report.term);
-        let named =
-            |key: &str, args: &mut ArgumentConsumer<'_>, usual: &str| match args.take_key(key) {
-                Some("stranger") => Ok(4242),
-                Some(name) => id(&self.cluster, name),
-                None => id(&self.cluster, usual),
-            };
+        let id_arg = |key: &str, args: &mut ArgumentConsumer<'_>, default_name: &str| match args
+            .take_key(key)
+        {
+            Some("stranger") => Ok(4242),
+            Some(name) => id(&self.cluster, name),
+            None => id(&self.cluster, default_name),
+        };
         let mut forged = Forged {
             kind: args.take_key("kind").ok_or("missing kind=")?.to_string(),
-            from: named("named_from", args, &from)?,
-            to: named("named_to", args, &to)?,
+            from: id_arg("named_from", args, &from)?,
+            to: id_arg("named_to", args, &to)?,
             term: number(args, "term")?.unwrap_or(term),
             index: number(args, "index")?.unwrap_or(0),
             log_term: number(args, "log_term")?.unwrap_or(0),
@@ -52,7 +53,7 @@ impl Runner {
         body: &[u8],
         counter: Option<u64>,
     ) -> Result<()> {
-        let until = self.cluster.now() + PATIENCE_MS;
+        let until = self.cluster.now() + TIMEOUT_MS;
         let bytes = self.cluster.intercept(from, to, until).ok_or("no frame was sent")?;
         match Frame::decode(&bytes) {
             Ok(

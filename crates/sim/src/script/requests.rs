@@ -4,11 +4,11 @@ use api::kv::PutRequest;
 use api::session::{Answer, Call, ClientMessage, Credentials, Request, Response, ServerMessage};
 use goldenscript::ArgumentConsumer;
 
-use super::{Result, Runner, number, word};
+use super::{Result, Runner, next_arg, number};
 use crate::request;
 
 impl Runner {
-    pub(super) fn ask(
+    pub(super) fn send_request(
         &mut self,
         verb: &str,
         client: &str,
@@ -16,7 +16,7 @@ impl Runner {
     ) -> Result<String> {
         let user = args.take_key("as").map(str::to_owned);
         let raft_id = |member: &str| self.cluster.raft_id(member);
-        let mut message = request::parse(verb, self.requests + 1, args, &raft_id)?;
+        let mut message = request::parse(verb, self.last_request_id + 1, args, &raft_id)?;
         if let Some(user) = user {
             let token = self.tokens.get(&user).ok_or("this user has not logged in")?.clone();
             match &mut message {
@@ -35,14 +35,14 @@ impl Runner {
     }
 
     pub(super) fn puts(&mut self, client: &str, args: &mut ArgumentConsumer<'_>) -> Result<()> {
-        let count: u64 = word(args)?.parse()?;
+        let count: u64 = next_arg(args)?.parse()?;
         let size = number(args, "size")?.unwrap_or(1) as usize;
         for n in 0..count {
             let (key, value) = (format!("k{n}").into(), vec![b'x'; size].into());
             let request = Request::Put(PutRequest { key, value, ..PutRequest::default() });
             self.send_message(
                 client,
-                &ClientMessage::Request(Call::new(self.requests + 1, request)),
+                &ClientMessage::Request(Call::new(self.last_request_id + 1, request)),
             )?;
         }
         Ok(())
@@ -50,8 +50,8 @@ impl Runner {
 
     fn send_message(&mut self, client: &str, message: &ClientMessage) -> Result<()> {
         if matches!(message, ClientMessage::Request(_)) {
-            self.requests += 1;
-            self.open += 1;
+            self.last_request_id += 1;
+            self.pending += 1;
         }
         match self.cluster.send_message(client, message) {
             true => Ok(()),
@@ -69,13 +69,16 @@ impl Runner {
                         self.tokens.extend(user.map(|user| (user, login.token.clone())));
                     }
                     Response::MemberAdd(add) => {
-                        let key = add.invitation.as_ref().and_then(|it| it.key.first_chunk());
+                        let key = add
+                            .invitation
+                            .as_ref()
+                            .and_then(|invitation| invitation.key.first_chunk());
                         self.invitation = key.copied().map(u128::from_be_bytes).or(self.invitation);
                     }
                     _ => {}
                 }
             }
-            self.open -= i64::from(matches!(message, ServerMessage::Response(_)));
+            self.pending -= i64::from(matches!(message, ServerMessage::Response(_)));
         }
     }
 }

@@ -87,13 +87,13 @@ const ACTIONS: &[(Action, u64, bool)] = &[
 ];
 
 /// The minimum size of a log in which a bit is flipped.
-const FLIP_BYTES: u64 = 2000;
+const MIN_FLIP_BYTES: u64 = 2000;
 
 impl Simulation {
     /// Runs a random action on a random machine.
-    pub(super) fn something_happens(&mut self) -> Result<(), Violation> {
+    pub(super) fn run_random_action(&mut self) -> Result<(), Violation> {
         let action = self.choose_action();
-        let machine = self.some_machine();
+        let machine = self.random_machine();
         match action {
             Action::Crash => self.crash(&machine),
             Action::Start => return self.start(&machine),
@@ -117,21 +117,21 @@ impl Simulation {
             | Action::FillDisk => {
                 self.disk_action(action, &machine);
             }
-            Action::Flip => return self.flip(&machine),
-            Action::Leave if self.listens(&machine) => {
-                self.happened("leave", &machine);
+            Action::Flip => return self.corrupt_log(&machine),
+            Action::Leave if self.accepts_requests(&machine) => {
+                self.record_fault("leave", &machine);
                 self.cluster.leave(&machine);
             }
             Action::Leave => {}
             Action::Wipe => return self.wipe(&machine),
             Action::Restore => return self.restore(),
             Action::SlowJobs => {
-                self.happened("slow jobs", &machine);
+                self.record_fault("slow jobs", &machine);
                 let step_ms = self.random.between(20, 400);
                 self.cluster.slow_jobs(&machine, step_ms);
             }
             Action::SlowTurns => {
-                self.happened("slow turns", &machine);
+                self.record_fault("slow turns", &machine);
                 let turn_ms = self.random.between(20, 2000);
                 self.cluster.slow_turns(&machine, turn_ms);
             }
@@ -151,16 +151,17 @@ impl Simulation {
     }
 
     fn choose_action(&mut self) -> Action {
-        let kinds = self.plan.kinds;
-        let clocks_are_right = self.plan.leases;
-        let there = |at: usize, action: Action, harms: bool| {
-            let is_right = clocks_are_right && matches!(action, Action::ClockRate | Action::Jump);
-            !harms || (kinds >> at & 1 == 1 && !is_right)
+        let fault_mask = self.plan.fault_mask;
+        let needs_true_clocks = self.plan.leases;
+        let is_enabled = |bit: usize, action: Action, is_fault: bool| {
+            let is_excluded =
+                needs_true_clocks && matches!(action, Action::ClockRate | Action::Jump);
+            !is_fault || (fault_mask >> bit & 1 == 1 && !is_excluded)
         };
         let actions = || {
             let actions = ACTIONS.iter().enumerate();
             actions
-                .filter(move |(at, (action, _, harms))| there(*at, *action, *harms))
+                .filter(move |(bit, (action, _, is_fault))| is_enabled(*bit, *action, *is_fault))
                 .map(|(_, action)| action)
         };
         let sum = actions().map(|(_, weight, _)| weight).sum();
@@ -175,7 +176,7 @@ impl Simulation {
     }
 
     /// Chooses a random machine, the leader's more often than others.
-    fn some_machine(&mut self) -> String {
+    fn random_machine(&mut self) -> String {
         if self.random.in_1000(250)
             && let Some(leader) = self.leader()
         {
@@ -192,14 +193,15 @@ impl Simulation {
             2 => ("crash, last write torn", Crash::KeepBytes(bytes)),
             _ => ("crash, unsynced scattered", Crash::Scatter(seed)),
         };
-        self.happened(name, machine);
+        self.record_fault(name, machine);
         self.cluster.crash(machine, crash);
     }
 
     /// Crashes a member soon after the event that the crash trigger waits for.
     pub(super) fn fire_crash_trigger(&mut self) {
-        let (leader, finisher) = (self.new_leader(), self.cluster.trace.finisher.take());
-        let filler = self.cluster.trace.filler.take();
+        let (leader, finisher) =
+            (self.new_leader(), self.cluster.trace.finishing_generation.take());
+        let filler = self.cluster.trace.filling_snapshot.take();
         let victim = match &self.crash_trigger {
             Some(CrashTrigger::Forming) => self.formed(),
             Some(CrashTrigger::Leader) => leader,
@@ -211,7 +213,7 @@ impl Simulation {
             Some(CrashTrigger::Fired { at, machine }) if *at <= self.cluster.now() => {
                 let machine = machine.clone();
                 self.crash_trigger = None;
-                self.happened("crash at the worst time", &machine);
+                self.record_fault("crash at the worst time", &machine);
                 return self.cluster.crash(&machine, Crash::Lose);
             }
             _ => None,
@@ -219,7 +221,7 @@ impl Simulation {
         let Some(machine) = victim else { return };
         let stuck = self.random.in_1000(500);
         if stuck {
-            self.stick(&machine);
+            self.stall_disk(&machine);
         }
         // With a stuck disk the crash is later: a follower first reports its log position through
         // the hub, and only then receives the writes.
@@ -231,8 +233,8 @@ impl Simulation {
 
     /// Blocks the syncs of a member, and then sends it one to three writes at once. If it crashes,
     /// no other member must have relied on the lost data.
-    fn stick(&mut self, machine: &str) {
-        self.happened("stuck disk at the worst time", machine);
+    fn stall_disk(&mut self, machine: &str) {
+        self.record_fault("stuck disk at the worst time", machine);
         self.cluster.hold_syncs(machine, true);
         for _ in 0..self.random.between(1, 4) {
             let put = self.put(self.history.next());
@@ -254,13 +256,13 @@ impl Simulation {
             text: format!("{machine} does not restart on its own directory: {error}"),
         })?;
         if let Some(oldest) = self.cluster.oldest_log(machine) {
-            self.vouched.insert(machine.into(), oldest);
+            self.oldest_logs.insert(machine.into(), oldest);
         }
         Ok(())
     }
 
     fn network_action(&mut self, action: Action, machine: &str) {
-        let other = self.some_machine();
+        let other = self.random_machine();
         let rule = |from: Option<&str>, to: Option<&str>| {
             let (from, to) = (from.map(Into::into), to.map(Into::into));
             (Filter { from, to, kinds: Vec::new() }, FrameFault::Drop)
@@ -286,9 +288,9 @@ impl Simulation {
                 return self.cluster.net.clear();
             }
         };
-        self.happened(name, machine);
-        for (filter, deed) in rules {
-            self.cluster.net.rule(filter, deed);
+        self.record_fault(name, machine);
+        for (filter, fault) in rules {
+            self.cluster.net.rule(filter, fault);
         }
     }
 
@@ -304,14 +306,14 @@ impl Simulation {
     fn slow_link_action(&mut self, action: Action, machine: &str) {
         match action {
             Action::SlowAppends => {
-                self.happened("slow appends", machine);
+                self.record_fault("slow appends", machine);
                 let delay = self.random.between(20, 700);
                 let to = Some(machine.into());
                 let kinds = vec!["append".into()];
                 self.cluster.net.rule(Filter { from: None, to, kinds }, FrameFault::Delay(delay));
             }
             Action::Throttle => {
-                self.happened("throttled link", machine);
+                self.record_fault("throttled link", machine);
                 let rate = self.random.between(1, 20);
                 self.cluster.net.throttle(machine, Some(rate));
             }
@@ -322,12 +324,12 @@ impl Simulation {
     fn link_action(&mut self, action: Action, machine: &str) {
         match action {
             Action::Unlink => {
-                self.happened("lost link", machine);
+                self.record_fault("lost link", machine);
                 self.cluster.unlink(machine);
             }
             Action::Link => self.cluster.link(machine),
             Action::FillLink => {
-                self.happened("full link", machine);
+                self.record_fault("full link", machine);
                 self.cluster.set_link_full(machine, true);
             }
             _ => self.cluster.set_link_full(machine, false),
@@ -337,7 +339,7 @@ impl Simulation {
     fn hub_action(&mut self, action: Action) {
         match action {
             Action::KillHub if self.cluster.is_hub_running() => {
-                self.happened("relay killed", "hub");
+                self.record_fault("relay killed", "hub");
                 self.cluster.kill_hub();
                 self.drop_console();
             }
@@ -349,17 +351,17 @@ impl Simulation {
     fn time_action(&mut self, action: Action, machine: &str) {
         match action {
             Action::Freeze => {
-                self.happened("freeze", machine);
+                self.record_fault("freeze", machine);
                 self.cluster.freeze(machine);
             }
             Action::Thaw => self.cluster.thaw(machine),
             Action::ClockRate => {
-                self.happened("clock skew", machine);
+                self.record_fault("clock skew", machine);
                 let rate = self.random.between(500, 2000);
                 self.cluster.set_clock_rate(machine, rate);
             }
             _ => {
-                self.happened("clock jump", machine);
+                self.record_fault("clock jump", machine);
                 let by = self.random.between(10, 5000);
                 self.cluster.advance_clock(machine, by);
                 // Sometimes the disk is slow as well, so that a leader that steps down and is
@@ -374,12 +376,12 @@ impl Simulation {
     fn disk_action(&mut self, action: Action, machine: &str) {
         match action {
             Action::SlowDisk => {
-                self.happened("slow disk", machine);
+                self.record_fault("slow disk", machine);
                 let sync_ms = self.random.between(20, 400);
                 self.cluster.slow_disk(machine, Some(sync_ms));
             }
             Action::HoldSyncs => {
-                self.happened("stuck disk", machine);
+                self.record_fault("stuck disk", machine);
                 self.cluster.hold_syncs(machine, true);
             }
             Action::FreeSyncs => {
@@ -393,11 +395,11 @@ impl Simulation {
                     1 => ("disk tears a write", Fault::Torn(bytes as usize)),
                     _ => ("disk is full for one call", Fault::NoSpace),
                 };
-                self.happened(name, machine);
+                self.record_fault(name, machine);
                 self.cluster.fail_disk(machine, after, fault);
             }
             _ => {
-                self.happened("full disk", machine);
+                self.record_fault("full disk", machine);
                 let free_bytes = self.random.between(0, 30_000);
                 self.cluster.fill_disk(machine, free_bytes);
             }
@@ -408,18 +410,18 @@ impl Simulation {
     /// must start once the bit is restored. Data is old if it was written before the member's last
     /// start, because the first batch of a boot confirms all earlier batches. Damage in later data
     /// could be mistaken for a torn write.
-    fn flip(&mut self, machine: &str) -> Result<(), Violation> {
+    fn corrupt_log(&mut self, machine: &str) -> Result<(), Violation> {
         // The bytes may include that first batch itself, which no later batch confirms yet. So the
         // last quarter is excluded.
-        let Some((file, used)) = self.vouched.get(machine).cloned() else { return Ok(()) };
+        let Some((file, used)) = self.oldest_logs.get(machine).cloned() else { return Ok(()) };
         let used = used * 3 / 4;
-        let there = self.cluster.image(machine).contains_key(&file);
+        let exists = self.cluster.image(machine).contains_key(&file);
         let formed = self.cluster.report(machine).is_some_and(|report| report.cluster.is_some());
-        if !self.cluster.is_running(machine) || !formed || used < FLIP_BYTES || !there {
+        if !self.cluster.is_running(machine) || !formed || used < MIN_FLIP_BYTES || !exists {
             return Ok(());
         }
         let (at, bit) = (self.random.between(0, used), self.random.between(0, 8) as u8);
-        self.happened("bit flip", machine);
+        self.record_fault("bit flip", machine);
         self.cluster.crash(machine, Crash::Lose);
         self.cluster.clear_disk_faults(machine);
         self.cluster.flip_bit(machine, &file, at, bit);
@@ -438,10 +440,10 @@ impl Simulation {
             return Ok(());
         }
         // Before the cluster has formed, an empty directory is not an error.
-        if self.led == 0 {
+        if self.highest_leader_term == 0 {
             return Ok(());
         }
-        self.happened("wiped directory", machine);
+        self.record_fault("wiped directory", machine);
         self.cluster.crash(machine, Crash::Lose);
         let image = self.cluster.image(machine);
         self.impostor = Some(Impostor { machine: machine.into(), image });
@@ -458,10 +460,10 @@ impl Simulation {
     }
 
     /// Records a fault in the trace and in the statistics.
-    pub(super) fn happened(&mut self, fault: &'static str, machine: &str) {
+    pub(super) fn record_fault(&mut self, fault: &'static str, machine: &str) {
         let now = self.cluster.now();
         self.cluster.trace.remark(now, &format!("{fault}: {machine}"));
-        let forming = self.led == 0;
+        let forming = self.highest_leader_term == 0;
         self.stats.count(if forming { "fault before the first leader" } else { fault }, 1);
     }
 }

@@ -6,17 +6,17 @@ use storage::Crash;
 
 use super::Failure;
 use super::plan::AfterRecovery;
-use super::simulation::{Impostor, LED_MS, Simulation};
+use super::simulation::{Impostor, LEADER_TIMEOUT_MS, Simulation};
 use crate::cluster::Cluster;
 use crate::invariants::identity;
 
 /// The time limit for a member's peers to connect to it, and to accept or refuse it.
-const SEEN_MS: u64 = 2500;
+const HANDSHAKE_TIMEOUT_MS: u64 = 2500;
 
 impl Simulation {
     /// Runs the scenario that the plan has chosen.
     pub(super) fn after_recovery(&mut self) -> Result<(), Failure> {
-        let what = match self.plan.after_recovery {
+        let damage = match self.plan.after_recovery {
             AfterRecovery::None => return Ok(()),
             AfterRecovery::Replaced => return self.replace(),
             AfterRecovery::Guests => return self.guests(),
@@ -35,14 +35,14 @@ impl Simulation {
             AfterRecovery::RolledBack => self.cluster.set_disk(&machine, old),
             _ => self.cluster.wipe(&machine),
         }
-        self.stats.count(if what == "wiped" { "wiped directory" } else { "rolled back" }, 1);
+        self.stats.count(if damage == "wiped" { "wiped directory" } else { "rolled back" }, 1);
         self.start(&machine)?;
-        self.run(self.patient(SEEN_MS))?;
-        identity::check_impostor(&machine, what, self.cluster.report(&machine))?;
-        self.others_serve(&machine)?;
+        self.run(self.scaled_timeout(HANDSHAKE_TIMEOUT_MS))?;
+        identity::check_impostor(&machine, damage, self.cluster.report(&machine))?;
+        self.check_others_serve(&machine)?;
         self.restore()?;
-        self.wait_for(LED_MS, "common leader", Cluster::has_leader)?;
-        self.serves(&machine)?;
+        self.wait_for(LEADER_TIMEOUT_MS, "common leader", Cluster::has_leader)?;
+        self.check_serves(&machine)?;
         self.settle()
     }
 
@@ -51,15 +51,15 @@ impl Simulation {
     fn restart(&mut self, machine: &str) -> Result<(), Failure> {
         self.cluster.crash(machine, Crash::Keep);
         self.start(machine)?;
-        self.wait_for(LED_MS, "common leader", Cluster::has_leader)?;
-        self.run(self.patient(SEEN_MS))?;
-        self.serves(machine)
+        self.wait_for(LEADER_TIMEOUT_MS, "common leader", Cluster::has_leader)?;
+        self.run(self.scaled_timeout(HANDSHAKE_TIMEOUT_MS))?;
+        self.check_serves(machine)
     }
 
-    fn others_serve(&mut self, impostor: &str) -> Result<(), Failure> {
+    fn check_others_serve(&mut self, impostor: &str) -> Result<(), Failure> {
         for machine in self.members.clone() {
             if machine != impostor {
-                self.serves(&machine)?;
+                self.check_serves(&machine)?;
             }
         }
         Ok(())

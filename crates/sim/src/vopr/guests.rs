@@ -8,17 +8,17 @@ use node::Changes;
 use storage::Crash;
 
 use super::Failure;
-use super::simulation::{LED_MS, NAME, Simulation};
+use super::simulation::{LEADER_TIMEOUT_MS, NAME, Simulation};
 use crate::cluster::Cluster;
 
 /// The names of the guests, which are also the names of their machines.
 const GUESTS: [&str; 2] = ["guest-1", "guest-2"];
 
 /// The key of the invitation by which the guests join.
-const KEY: u128 = 8;
+const INVITATION_KEY: u128 = 8;
 
 /// The time limit for the promotion of those guests that may vote.
-const VOTES_MS: u64 = 3000;
+const PROMOTION_TIMEOUT_MS: u64 = 3000;
 
 impl Simulation {
     /// Guests must not change the majority: without them, the other members must continue as if
@@ -31,14 +31,14 @@ impl Simulation {
         self.stats.count("guests vanished", GUESTS.len() as u64);
         let first = self.members[0].clone();
         let invitation = Invitation {
-            key: KEY.to_be_bytes().to_vec().into(),
+            key: INVITATION_KEY.to_be_bytes().to_vec().into(),
             uses: GUESTS.len() as u32,
             votes: true,
             ..Invitation::default()
         };
         let add = MemberAddRequest { invitation: Some(invitation), ..<_>::default() };
         self.retry_until_done(&first, &Request::MemberAdd(add), &Error::PeerUrlExist)?;
-        let key = Some(KEY);
+        let key = Some(INVITATION_KEY);
         for guest in GUESTS {
             self.cluster.add(guest, guest, NAME, "token", &[guest.to_owned()]);
             self.cluster.slow_turns(guest, self.plan.turn_ms);
@@ -46,24 +46,24 @@ impl Simulation {
             self.cluster.set_changes(guest, Changes { is_permanent: false, ..changes });
             self.start(guest)?;
         }
-        self.wait_for(LED_MS, "leader with guests", Cluster::has_leader)?;
-        self.run(self.patient(VOTES_MS))?;
+        self.wait_for(LEADER_TIMEOUT_MS, "leader with guests", Cluster::has_leader)?;
+        self.run(self.scaled_timeout(PROMOTION_TIMEOUT_MS))?;
         for guest in GUESTS {
             self.cluster.crash(guest, Crash::Lose);
         }
         let voters = (self.plan.members - self.plan.learners) as usize;
-        let gone = self.members[voters / 2 + 1..voters].to_vec();
-        for machine in &gone {
+        let stopped = self.members[voters / 2 + 1..voters].to_vec();
+        for machine in &stopped {
             self.cluster.crash(machine, Crash::Lose);
         }
-        self.wait_for(LED_MS, "leader without guests", Cluster::has_leader)?;
-        self.serves(&first)?;
-        for machine in &gone {
+        self.wait_for(LEADER_TIMEOUT_MS, "leader without guests", Cluster::has_leader)?;
+        self.check_serves(&first)?;
+        for machine in &stopped {
             self.start(machine)?;
         }
-        self.wait_for(LED_MS, "common leader", Cluster::has_leader)?;
+        self.wait_for(LEADER_TIMEOUT_MS, "common leader", Cluster::has_leader)?;
         for machine in self.members.clone() {
-            self.serves(&machine)?;
+            self.check_serves(&machine)?;
         }
         self.settle()
     }

@@ -30,7 +30,7 @@ const LOCK: &str = "lock";
 const TTL: (u64, u64) = (2, 5);
 /// The longest time until all leases have expired once no client renews them. A new leader adds an
 /// election timeout to each.
-const ENDED_MS: u64 = 9000;
+const EXPIRY_TIMEOUT_MS: u64 = 9000;
 
 /// The client's state of a lease.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ struct Lease {
     /// The earliest time at which the lease may expire.
     until: u64,
     /// Whether the client has revoked the lease.
-    given_up: bool,
+    revoked: bool,
     /// The time at which the lease ended.
     ended: Option<u64>,
 }
@@ -48,35 +48,41 @@ struct Lease {
 #[derive(Debug)]
 pub(super) struct Leases {
     random: Random,
-    known: BTreeMap<i64, Lease>,
+    by_id: BTreeMap<i64, Lease>,
     /// The pending grants and renewals by request id, as (lease id, time of the request).
-    asked: BTreeMap<u64, (i64, u64)>,
+    pending: BTreeMap<u64, (i64, u64)>,
     /// The lease that holds the lock, unless its client has released the lock.
     holder: Option<i64>,
     /// The number of committed entries that were checked.
-    seen: u64,
+    checked_index: u64,
 }
 
 impl Leases {
     pub(super) fn new(seed: u64) -> Self {
         let random = Random::new(seed ^ 0x1ea5e);
-        Self { random, known: BTreeMap::new(), asked: BTreeMap::new(), holder: None, seen: 0 }
+        Self {
+            random,
+            by_id: BTreeMap::new(),
+            pending: BTreeMap::new(),
+            holder: None,
+            checked_index: 0,
+        }
     }
 
     /// Whether the next request is about a lease.
-    pub(super) fn is_due(&mut self) -> bool {
+    pub(super) fn is_next(&mut self) -> bool {
         self.random.in_1000(300)
     }
 
     /// Generates the next request, which gets this `id`.
-    fn draw(&mut self, id: u64, now: u64) -> Request {
+    fn next_request(&mut self, id: u64, now: u64) -> Request {
         let live: Vec<i64> =
-            self.known.iter().filter(|(_, l)| l.is_alive()).map(|(id, _)| *id).collect();
+            self.by_id.iter().filter(|(_, l)| l.is_alive()).map(|(id, _)| *id).collect();
         let Some(&lease) = live.get(self.random.between(0, live.len() as u64 + 1) as usize) else {
             let (lease, ttl) = (id.cast_signed(), self.random.between(TTL.0, TTL.1));
-            let new = Lease { ttl_ms: ttl * 1000, until: 0, given_up: false, ended: None };
-            self.known.insert(lease, new);
-            self.asked.insert(id, (lease, now));
+            let new = Lease { ttl_ms: ttl * 1000, until: 0, revoked: false, ended: None };
+            self.by_id.insert(lease, new);
+            self.pending.insert(id, (lease, now));
             return LeaseGrantRequest { id: lease, ttl: ttl.cast_signed() }.into();
         };
         let put = |key: &str| {
@@ -85,12 +91,12 @@ impl Leases {
         };
         match self.random.between(0, 20) {
             0..9 => {
-                self.asked.insert(id, (lease, now));
+                self.pending.insert(id, (lease, now));
                 LeaseKeepAliveRequest { id: lease }.into()
             }
             9..12 => put(&format!("k{}", self.random.between(0, 9))).into(),
             12 => {
-                self.known.entry(lease).and_modify(|lease| lease.given_up = true);
+                self.by_id.entry(lease).and_modify(|lease| lease.revoked = true);
                 LeaseRevokeRequest { id: lease }.into()
             }
             13..15 if self.holder == Some(lease) => {
@@ -114,32 +120,32 @@ impl Leases {
 
     /// Handles an answer: the lease is valid for its TTL, counted from the time of the request.
     pub(super) fn answered(&mut self, id: u64, response: &Response) -> Check {
-        let Some((id, asked)) = self.asked.remove(&id) else { return Ok(()) };
-        let Some(lease) = self.known.get_mut(&id) else { return Ok(()) };
+        let Some((id, sent_at)) = self.pending.remove(&id) else { return Ok(()) };
+        let Some(lease) = self.by_id.get_mut(&id) else { return Ok(()) };
         let is_alive = match response {
             Response::LeaseGrant(_) => true,
             Response::LeaseKeepAlive(renewed) => renewed.ttl > 0,
             _ => false,
         };
         if is_alive {
-            lease.until = lease.until.max(asked + lease.ttl_ms);
+            lease.until = lease.until.max(sent_at + lease.ttl_ms);
         }
         lease.check(id)
     }
 
     /// Checks the entries that were committed since the last call.
     pub(super) fn committed(&mut self, truth: &CommittedLog, now: u64) -> Check {
-        while let Some(entry) = truth.at(self.seen + 1) {
-            self.seen += 1;
+        while let Some(entry) = truth.at(self.checked_index + 1) {
+            self.checked_index += 1;
             match &entry.command {
                 Some((Request::LeaseRevoke(revoke), Ok(_))) => {
-                    if let Some(lease) = self.known.get_mut(&revoke.id) {
+                    if let Some(lease) = self.by_id.get_mut(&revoke.id) {
                         lease.ended = Some(now);
                         lease.check(revoke.id)?;
                     }
                 }
                 Some((Request::Txn(txn), Ok(Response::Txn(done)))) if done.succeeded => {
-                    if let Some(lease) = locks(txn) {
+                    if let Some(lease) = locking_lease(txn) {
                         self.locked(lease, now)?;
                     }
                 }
@@ -152,7 +158,7 @@ impl Leases {
     /// Records that a lease holds the lock.
     fn locked(&mut self, lease: i64, now: u64) -> Check {
         let before = self.holder.replace(lease);
-        let holds = |id: &i64| self.known.get(id).is_some_and(|l| !l.given_up && l.until > now);
+        let holds = |id: &i64| self.by_id.get(id).is_some_and(|l| !l.revoked && l.until > now);
         let held = before.filter(|before| *before != lease).filter(holds);
         ensure(held.is_none(), MUTUAL_EXCLUSION, || {
             format!("lease {lease} gets the lock at {now}, which lease {held:?} holds")
@@ -163,11 +169,11 @@ impl Leases {
 impl Lease {
     /// Whether the client still uses the lease.
     fn is_alive(&self) -> bool {
-        !self.given_up && self.ended.is_none()
+        !self.revoked && self.ended.is_none()
     }
 
     fn check(&self, id: i64) -> Check {
-        let early = self.ended.filter(|ended| !self.given_up && *ended < self.until);
+        let early = self.ended.filter(|ended| !self.revoked && *ended < self.until);
         ensure(early.is_none(), NEVER_EARLY, || {
             format!("lease {id} ends at {early:?}, before its deadline {}", self.until)
         })
@@ -175,7 +181,7 @@ impl Lease {
 }
 
 /// The lease with which a transaction acquires the lock; `None` for other transactions.
-fn locks(txn: &TxnRequest) -> Option<i64> {
+fn locking_lease(txn: &TxnRequest) -> Option<i64> {
     match txn.success.first() {
         Some(RequestOp::Put(put)) if put.key == Bytes::from_static(LOCK.as_bytes()) => {
             Some(put.lease)
@@ -186,15 +192,15 @@ fn locks(txn: &TxnRequest) -> Option<i64> {
 
 impl Simulation {
     /// Sends a random lease request from a client.
-    pub(super) fn ask_with_lease(&mut self, client: &str) {
+    pub(super) fn send_lease_request(&mut self, client: &str) {
         let (id, now) = (self.history.next(), self.cluster.now());
-        let request = self.leases.draw(id, now);
+        let request = self.leases.next_request(id, now);
         self.request(client, request);
     }
 
     /// Waits until all leases have expired and their keys are deleted, without any renewals.
-    pub(super) fn leases_end(&mut self) -> Result<(), Failure> {
-        let until = self.cluster.now() + self.patient(ENDED_MS);
+    pub(super) fn wait_for_lease_expiry(&mut self) -> Result<(), Failure> {
+        let until = self.cluster.now() + self.scaled_timeout(EXPIRY_TIMEOUT_MS);
         while !self.invariants.truth.model().store.leases.is_empty() {
             if self.cluster.now() >= until {
                 let count = self.invariants.truth.model().store.leases.len();

@@ -144,16 +144,16 @@ pub fn simulate(seed: u64) -> Outcome {
 pub fn simulate_with(seed: u64, host_fault: Option<HostFault>, show: &[Kind]) -> Outcome {
     let mut simulation = Simulation::new(seed, host_fault);
     simulation.cluster.trace.show(show.iter().copied());
-    let result = caught(|| simulation.simulate());
+    let result = catch_crash(|| simulation.simulate());
     simulation.outcome(result)
 }
 
 /// Calls `simulate`, and turns a panic into a failure. After a panic, only trace and statistics are
 /// used.
-fn caught(simulate: impl FnOnce() -> Result<(), Failure>) -> Result<(), Failure> {
+fn catch_crash(simulate: impl FnOnce() -> Result<(), Failure>) -> Result<(), Failure> {
     catch_unwind(AssertUnwindSafe(simulate)).unwrap_or_else(|panic| {
-        let fixed = panic.downcast_ref::<&str>().map(ToString::to_string);
-        let text = fixed.or_else(|| panic.downcast_ref::<String>().cloned());
+        let literal = panic.downcast_ref::<&str>().map(ToString::to_string);
+        let text = literal.or_else(|| panic.downcast_ref::<String>().cloned());
         Err(Failure::Crash(text.unwrap_or_default()))
     })
 }
@@ -178,16 +178,16 @@ pub fn trace_hash(seed: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::{Failure, caught};
+    use super::{Failure, catch_crash};
 
     #[test]
     fn a_panic_is_reported_as_a_crash() {
         let crash = |message: &str| Err(Failure::Crash(message.into()));
-        assert_eq!(caught(|| panic!("the log is gone")), crash("the log is gone"));
+        assert_eq!(catch_crash(|| panic!("the log is gone")), crash("the log is gone"));
         let entry = 7;
-        assert_eq!(caught(|| panic!("entry {entry} is gone")), crash("entry 7 is gone"));
+        assert_eq!(catch_crash(|| panic!("entry {entry} is gone")), crash("entry 7 is gone"));
         let late = Failure::Liveness("late".into());
-        assert_eq!(caught(|| Err(late.clone())), Err(late.clone()));
-        assert_eq!(caught(|| Ok(())), Ok(()));
+        assert_eq!(catch_crash(|| Err(late.clone())), Err(late.clone()));
+        assert_eq!(catch_crash(|| Ok(())), Ok(()));
     }
 }

@@ -17,7 +17,7 @@ pub struct Plan {
     /// How members are linked to each other.
     pub links: Links,
     /// The duration of the phase with faults, in milliseconds.
-    pub trouble_ms: u64,
+    pub fault_phase_ms: u64,
     /// The milliseconds that a frame takes to the hub, and from there to its receiver.
     pub latency_ms: u64,
     /// The milliseconds that a disk takes to sync.
@@ -25,11 +25,11 @@ pub struct Plan {
     /// The longest pause between two actions or requests, in milliseconds.
     pub pause_ms: u64,
     /// The probability that an action follows a pause, in thousandths. Otherwise a request follows.
-    pub faults: u64,
+    pub action_rate: u64,
     /// The faults of the network.
-    pub frames: Faults,
+    pub net_faults: Faults,
     /// The faults that are enabled in this run, with one bit for each.
-    pub kinds: u64,
+    pub fault_mask: u64,
     /// The number of keys.
     pub keys: u64,
     /// The members' limits for memory, log and store.
@@ -41,14 +41,14 @@ pub struct Plan {
     /// What happens after the cluster has recovered.
     pub after_recovery: AfterRecovery,
     /// Whether members start one after the other, with faults before the cluster has formed.
-    pub early: bool,
+    pub staggered_start: bool,
     /// Whether clients use leases. Clock faults are then disabled, because they could make a lease
     /// expire early.
     pub leases: bool,
     /// Whether the cluster is private. Then clients cannot use the hub.
     pub private: bool,
     /// The factor for all timeouts. It is above 1 if links or disks are slow during the whole run.
-    pub patience: u64,
+    pub timeout_factor: u64,
 }
 
 /// What happens after the cluster has recovered.
@@ -87,13 +87,13 @@ impl Plan {
         let mut plan = Self {
             members,
             learners,
-            trouble_ms: random.between(5000, 9000),
+            fault_phase_ms: random.between(5000, 9000),
             latency_ms: random.between(1, 12),
             sync_ms: random.between(1, 12) * if slow { 10 } else { 1 },
             pause_ms: random.between(10, 60),
-            faults: random.between(60, 300),
-            frames: frames(&mut random),
-            kinds: random.next_u64() | random.next_u64(),
+            action_rate: random.between(60, 300),
+            net_faults: net_faults(&mut random),
+            fault_mask: random.next_u64() | random.next_u64(),
             keys: random.between(2, 9),
             limits: limits(&mut random),
             step_ms: random.between(1, 8) * if slow { 4 } else { 1 },
@@ -104,14 +104,14 @@ impl Plan {
                 _ => Links::Hub,
             },
             turn_ms: random.between(0, 6).saturating_sub(2),
-            early: random.in_1000(100),
+            staggered_start: random.in_1000(100),
             leases: Random::new(seed ^ 0x1ea5e).in_1000(200),
             private: Random::new(seed ^ 0x5ea1).in_1000(200),
-            patience: 1,
+            timeout_factor: 1,
         };
         match random.between(0, 16) {
-            0 => (plan.latency_ms, plan.patience) = (random.between(40, 120), 4),
-            1 => (plan.sync_ms, plan.patience) = (random.between(200, 800), 4),
+            0 => (plan.latency_ms, plan.timeout_factor) = (random.between(40, 120), 4),
+            1 => (plan.sync_ms, plan.timeout_factor) = (random.between(200, 800), 4),
             _ => {}
         }
         plan
@@ -125,7 +125,7 @@ fn limits(random: &mut Random) -> StorageLimits {
     }
     let size = random.between(1, 12);
     // A single write often visits more keys than this, and so takes several turns.
-    let most = if random.in_1000(500) { 5 } else { 60 };
+    let max = if random.in_1000(500) { 5 } else { 60 };
     StorageLimits {
         flush_rows: size as usize * 8,
         flush_bytes: size as usize * 4096,
@@ -136,8 +136,8 @@ fn limits(random: &mut Random) -> StorageLimits {
         rewrite_bytes: if random.in_1000(500) { 60_000 } else { 4_000_000 },
         quota_bytes: if random.in_1000(100) { 5000 } else { u64::MAX },
         read_keys: random.between(1, 6) as usize,
-        apply_entries: random.between(1, most) as usize,
-        watch_rows: random.between(1, most) as usize,
+        apply_entries: random.between(1, max) as usize,
+        watch_rows: random.between(1, max) as usize,
         log_bytes: if random.in_1000(500) { 300 } else { 20_000 },
         piece_bytes: size as usize * 100,
         ..StorageLimits::NATIVE
@@ -145,11 +145,12 @@ fn limits(random: &mut Random) -> StorageLimits {
 }
 
 /// Chooses the faults of the network. Each kind occurs in half of all runs.
-fn frames(random: &mut Random) -> Faults {
-    let mut one = |most| {
-        let (there, chance) = (random.in_1000(500), random.between(1, most));
-        if there { chance } else { 0 }
+fn net_faults(random: &mut Random) -> Faults {
+    let mut draw_rate = |max| {
+        let (enabled, chance) = (random.in_1000(500), random.between(1, max));
+        if enabled { chance } else { 0 }
     };
-    let (drop, double, late, across) = (one(80), one(80), one(120), one(1000));
+    let (drop, double, late, across) =
+        (draw_rate(80), draw_rate(80), draw_rate(120), draw_rate(1000));
     Faults { drop, double, late, across, late_ms: random.between(50, 1500) }
 }

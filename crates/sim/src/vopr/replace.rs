@@ -7,14 +7,14 @@ use node::Changes;
 use storage::Crash;
 
 use super::Failure;
-use super::simulation::{LED_MS, NAME, Simulation};
+use super::simulation::{LEADER_TIMEOUT_MS, NAME, Simulation};
 use crate::cluster::Cluster;
 
 /// The name of the new member and of its machine.
 const NEW: &str = "new";
 
 /// The key of the invitation by which the new member joins, if it has one.
-const KEY: u128 = 7;
+const INVITATION_KEY: u128 = 7;
 
 /// The time until a leader accepts a new member. The leader must first have been connected to a
 /// majority for a while.
@@ -22,7 +22,7 @@ const HEALTHY_MS: u64 = 6000;
 
 /// The number of attempts for a request, one per second. A leader refuses membership changes until
 /// it has been connected to a majority for five seconds.
-const TRIES: u64 = 12;
+const MAX_ATTEMPTS: u64 = 12;
 
 impl Simulation {
     pub(super) fn replace(&mut self) -> Result<(), Failure> {
@@ -45,7 +45,7 @@ impl Simulation {
         self.maybe_restart_member()?;
         self.retry_until_done(&self.members[0].clone(), &remove, &Error::MemberNotFound)?;
         // The new member is added by name, or invited.
-        let key = (id % 2 == 1).then_some(KEY);
+        let key = (id % 2 == 1).then_some(INVITATION_KEY);
         let add = MemberAddRequest {
             peer_urls: vec![format!("http://{NEW}.relay:2380")],
             is_learner: false,
@@ -70,12 +70,16 @@ impl Simulation {
         self.start(NEW)?;
         self.maybe_restart_member()?;
         // An invited member waits until the others have been connected for a while.
-        self.wait_for(LED_MS + HEALTHY_MS, "leader with the new member", Cluster::has_leader)?;
+        self.wait_for(
+            LEADER_TIMEOUT_MS + HEALTHY_MS,
+            "leader with the new member",
+            Cluster::has_leader,
+        )?;
         // The new member can serve once it has the log.
         let read = self.range(false);
         self.retry_until_done(NEW, &read, &Error::Compacted)?;
         for machine in members {
-            self.serves(&machine)?;
+            self.check_serves(&machine)?;
         }
         self.settle()
     }
@@ -86,16 +90,16 @@ impl Simulation {
         &mut self,
         machine: &str,
         request: &Request,
-        done: &Error,
+        already_done: &Error,
     ) -> Result<(), Failure> {
         let mut reason = String::new();
-        for _ in 0..TRIES {
-            match self.succeeds(machine, request.clone())? {
+        for _ in 0..MAX_ATTEMPTS {
+            match self.request_and_wait(machine, request.clone())? {
                 Ok(()) => return Ok(()),
-                Err(why) if why == done.to_string() => return Ok(()),
-                Err(why) => reason = why,
+                Err(error) if error == already_done.to_string() => return Ok(()),
+                Err(error) => reason = error,
             }
-            self.run(self.patient(1000))?;
+            self.run(self.scaled_timeout(1000))?;
         }
         Err(Failure::Liveness(format!("{machine} keeps refusing {request:?}: {reason}")))
     }

@@ -20,20 +20,20 @@ use crate::random::Random;
 pub(super) const NAME: &str = "default";
 
 /// The time limit for a cluster without faults to form and elect a leader.
-const FORMED_MS: u64 = 5000;
+const FORM_TIMEOUT_MS: u64 = 5000;
 
 /// The time limit for a graceful shutdown.
-const LEAVE_MS: u64 = 2200;
+const LEAVE_TIMEOUT_MS: u64 = 2200;
 
 /// The time limit for all members to follow one leader after the faults. A member may wait for two
 /// election timeouts.
-pub(super) const LED_MS: u64 = 5000;
+pub(super) const LEADER_TIMEOUT_MS: u64 = 5000;
 
 /// The time limit for a recovered member to answer a write or a read.
-pub(super) const SERVED_MS: u64 = 2000;
+pub(super) const REQUEST_TIMEOUT_MS: u64 = 2000;
 
 /// The most attempts to free space and clear the alarms.
-const ROUNDS: u64 = 4;
+const ALARM_ATTEMPTS: u64 = 4;
 
 /// A period without requests, in which members and watches must catch up.
 const QUIET_MS: u64 = 1500;
@@ -42,7 +42,7 @@ const QUIET_MS: u64 = 1500;
 const QUIET_PERIODS: u64 = 10;
 
 /// The most frames per second from one idle member to another. More indicate an endless exchange.
-const FRAMES_A_SECOND: u64 = 60;
+const MAX_IDLE_FRAMES_PER_SECOND: u64 = 60;
 
 /// A machine whose directory was wiped or rolled back, and the files of its original directory.
 pub(super) struct Impostor {
@@ -76,7 +76,7 @@ pub(super) struct Simulation {
     pub(super) watches: Watches,
     pub(super) leases: Leases,
     /// Watches whose session was lost.
-    pub(super) orphans: Vec<Watch>,
+    pub(super) watches_to_resume: Vec<Watch>,
     /// By machine: the id of the process to which its client is connected.
     process_ids: std::collections::BTreeMap<String, u64>,
     /// The name of the connected console, if any.
@@ -89,12 +89,12 @@ pub(super) struct Simulation {
     /// The machine of a member that was removed from the cluster.
     pub(super) removed: Option<String>,
     /// By machine: the name and the used bytes of the oldest log file, as of the last start.
-    pub(super) vouched: std::collections::BTreeMap<String, (String, u64)>,
+    pub(super) oldest_logs: std::collections::BTreeMap<String, (String, u64)>,
     pub(super) crash_trigger: Option<CrashTrigger>,
     /// Clients whose request could not be sent, because their member was down.
-    pub(super) unheard: Vec<String>,
+    pub(super) unreachable_clients: Vec<String>,
     /// The newest term that had a leader.
-    pub(super) led: u64,
+    pub(super) highest_leader_term: u64,
     pub(super) stats: Stats,
 }
 
@@ -130,33 +130,33 @@ impl Simulation {
             history: History::default(),
             watches: Watches::default(),
             leases: Leases::new(seed),
-            orphans: Vec::new(),
+            watches_to_resume: Vec::new(),
             process_ids: std::collections::BTreeMap::new(),
             console: None,
             consoles: 0,
             flapping: None,
             impostor: None,
             removed: None,
-            vouched: std::collections::BTreeMap::new(),
+            oldest_logs: std::collections::BTreeMap::new(),
             crash_trigger: None,
-            unheard: Vec::new(),
-            led: 0,
+            unreachable_clients: Vec::new(),
+            highest_leader_term: 0,
             stats: Stats { runs: 1, ..Stats::default() },
         }
     }
 
     /// Runs all phases.
     pub(super) fn simulate(&mut self) -> Result<(), Failure> {
-        if self.plan.patience > 1 {
+        if self.plan.timeout_factor > 1 {
             self.stats.count("permanently slow links or disks", 1);
         }
-        if self.plan.early {
+        if self.plan.staggered_start {
             self.crash_trigger = Some(CrashTrigger::Forming);
         } else {
             for machine in self.members.clone() {
                 self.start(&machine)?;
             }
-            self.wait_for(FORMED_MS, "first leader", Cluster::has_leader)?;
+            self.wait_for(FORM_TIMEOUT_MS, "first leader", Cluster::has_leader)?;
         }
         self.run_with_faults()?;
         self.recover()?;
@@ -175,22 +175,22 @@ impl Simulation {
             stats: self.stats,
             hash: self.cluster.trace.hash(),
             result,
-            account: self.cluster.trace.take(),
+            trace: self.cluster.trace.take(),
         }
     }
 
     fn run_with_faults(&mut self) -> Result<(), Failure> {
-        self.cluster.net.faults = self.plan.frames;
-        let end = self.cluster.now() + self.plan.trouble_ms;
+        self.cluster.net.faults = self.plan.net_faults;
+        let end = self.cluster.now() + self.plan.fault_phase_ms;
         while self.cluster.now() < end {
             let pause = self.random.between(1, self.plan.pause_ms);
             self.run(pause)?;
             self.flap();
             self.open_console();
             self.inject_invalid_frame();
-            match self.random.in_1000(self.plan.faults) {
-                true => self.something_happens()?,
-                false => self.ask(),
+            match self.random.in_1000(self.plan.action_rate) {
+                true => self.run_random_action()?,
+                false => self.send_random_request(),
             }
             // Answers that come at once are checked before the next request.
             self.check_step()?;
@@ -221,16 +221,16 @@ impl Simulation {
         }
         self.restore()?;
         // Members that were leaving have left after this time.
-        self.run(self.patient(LEAVE_MS))?;
+        self.run(self.scaled_timeout(LEAVE_TIMEOUT_MS))?;
         for machine in self.members.clone() {
             self.start(&machine)?;
         }
-        self.wait_for(LED_MS, "common leader", Cluster::has_leader)?;
+        self.wait_for(LEADER_TIMEOUT_MS, "common leader", Cluster::has_leader)?;
         self.clear_alarms()?;
         for machine in self.members.clone() {
-            self.serves(&machine)?;
+            self.check_serves(&machine)?;
         }
-        self.leases_end()?;
+        self.wait_for_lease_expiry()?;
         self.resume_watches();
         self.settle()
     }
@@ -248,18 +248,20 @@ impl Simulation {
             }
         }
         let pairs = self.plan.members * (self.plan.members - 1);
-        let ms = self.patient(QUIET_MS);
-        if frames > pairs * FRAMES_A_SECOND * ms / 1000 {
+        let ms = self.scaled_timeout(QUIET_MS);
+        if frames > pairs * MAX_IDLE_FRAMES_PER_SECOND * ms / 1000 {
             let text = format!("{frames} frames in {ms} quiet ms between {pairs} pairs");
             return Err(Failure::Liveness(text));
         }
         // A member that reads history in small steps may need longer to send all events.
         let mut sent = 0;
-        while self.watches.complete(&self.invariants.truth).is_err() && sent < self.watches.events {
+        while self.watches.check_complete(&self.invariants.truth).is_err()
+            && sent < self.watches.events
+        {
             sent = self.watches.events;
             self.run_idle()?;
         }
-        self.watches.complete(&self.invariants.truth)?;
+        self.watches.check_complete(&self.invariants.truth)?;
         let hash = |machine: &String| self.cluster.node(machine)?.store_hash(0);
         let hashes: Vec<_> = self.members.iter().map(hash).collect();
         match hashes.iter().all(|other| *other == hashes[0] && other.is_some()) {
@@ -270,9 +272,9 @@ impl Simulation {
 
     /// Frees space and clears all alarms, as an operator would, until no alarm returns.
     fn clear_alarms(&mut self) -> Result<(), Failure> {
-        for round in 0..ROUNDS {
+        for round in 0..ALARM_ATTEMPTS {
             // A member that still has no space raises its alarm again within this time.
-            self.run(self.patient(SERVED_MS))?;
+            self.run(self.scaled_timeout(REQUEST_TIMEOUT_MS))?;
             let alarms = self.invariants.truth.model().alarms();
             if alarms.is_empty() && (round > 0 || self.plan.limits.quota_bytes == u64::MAX) {
                 return Ok(());
@@ -280,7 +282,7 @@ impl Simulation {
             let machine = self.members[0].clone();
             for request in self.requests_to_free_space() {
                 // If a request fails, the next round repeats it.
-                let _ = self.succeeds(&machine, request)?;
+                let _ = self.request_and_wait(&machine, request)?;
             }
         }
         let alarms = self.invariants.truth.model().alarms();
@@ -290,27 +292,28 @@ impl Simulation {
     /// Waits without sending requests. Returns the number of frames between members.
     fn run_idle(&mut self) -> Result<u64, Failure> {
         let before = self.cluster.trace.frames;
-        self.run(self.patient(QUIET_MS))?;
+        self.run(self.scaled_timeout(QUIET_MS))?;
         Ok(self.cluster.trace.frames - before)
     }
 
     /// Checks that a machine serves a write and a read.
-    pub(super) fn serves(&mut self, machine: &str) -> Result<(), Failure> {
+    pub(super) fn check_serves(&mut self, machine: &str) -> Result<(), Failure> {
         for write in [true, false] {
             let request = match write {
                 true => self.put(self.history.next()),
                 false => self.range(false),
             };
-            let begun = self.cluster.now();
-            let mut result = self.succeeds(machine, request)?;
+            let started = self.cluster.now();
+            let mut result = self.request_and_wait(machine, request)?;
             if result == Err(api::Error::Timeout.to_string()) {
                 // A member that installs a snapshot may never learn the result of a pending write.
-                let again = if write { self.put(self.history.next()) } else { self.range(false) };
-                result = self.succeeds(machine, again)?;
+                let retry = if write { self.put(self.history.next()) } else { self.range(false) };
+                result = self.request_and_wait(machine, retry)?;
             }
-            if let Err(why) = result {
-                let what = if write { "writes" } else { "reads" };
-                let text = format!("{machine} does not serve {what}, asked at {begun}: {why}");
+            if let Err(reason) = result {
+                let operation = if write { "writes" } else { "reads" };
+                let text =
+                    format!("{machine} does not serve {operation}, asked at {started}: {reason}");
                 return Err(Failure::Liveness(text));
             }
         }
@@ -318,25 +321,25 @@ impl Simulation {
     }
 
     /// Sends a request and waits for its answer. The inner error is that of the request.
-    pub(super) fn succeeds(
+    pub(super) fn request_and_wait(
         &mut self,
         machine: &str,
         request: Request,
     ) -> Result<Result<(), String>, Failure> {
         let id = self.request(machine, request);
-        let ms = self.patient(SERVED_MS);
+        let ms = self.scaled_timeout(REQUEST_TIMEOUT_MS);
         let until = self.cluster.now() + ms;
-        while self.history.is_open(id) && self.cluster.step(until) {
+        while self.history.is_pending(id) && self.cluster.step(until) {
             self.check_step()?;
         }
         let error = self.history.error_of(id).map(ToString::to_string);
-        let late = self.history.is_open(id).then(|| format!("no answer in {ms} ms"));
-        Ok(error.or(late).map_or(Ok(()), Err))
+        let timeout = self.history.is_pending(id).then(|| format!("no answer in {ms} ms"));
+        Ok(error.or(timeout).map_or(Ok(()), Err))
     }
 
     pub(super) fn resume_watches(&mut self) {
-        while let Some(watch) = self.orphans.pop() {
-            let machine = self.members[self.orphans.len() % self.members.len()].clone();
+        while let Some(watch) = self.watches_to_resume.pop() {
+            let machine = self.members[self.watches_to_resume.len() % self.members.len()].clone();
             self.begin_watch(&machine, watch);
         }
     }
@@ -344,14 +347,16 @@ impl Simulation {
     pub(super) fn wait_for(
         &mut self,
         ms: u64,
-        what: &str,
+        condition: &str,
         done: impl Fn(&Cluster) -> bool,
     ) -> Result<(), Failure> {
-        let (begun, ms) = (self.cluster.now(), self.patient(ms));
-        let until = begun + ms;
+        let (started, ms) = (self.cluster.now(), self.scaled_timeout(ms));
+        let until = started + ms;
         while !done(&self.cluster) {
             if !self.cluster.step(until) {
-                return Err(Failure::Liveness(format!("no {what} within {ms} ms after {begun}")));
+                return Err(Failure::Liveness(format!(
+                    "no {condition} within {ms} ms after {started}"
+                )));
             }
             self.check_step()?;
         }
@@ -359,8 +364,8 @@ impl Simulation {
     }
 
     /// Scales a timeout for the slow links or disks of this run.
-    pub(super) fn patient(&self, ms: u64) -> u64 {
-        ms * self.plan.patience
+    pub(super) fn scaled_timeout(&self, ms: u64) -> u64 {
+        ms * self.plan.timeout_factor
     }
 
     /// Runs the cluster for `ms` milliseconds, with checks after every step.
@@ -383,10 +388,10 @@ impl Simulation {
         for (client, message) in std::mem::take(&mut self.cluster.replies) {
             self.receive(&client, message)?;
         }
-        for client in std::mem::take(&mut self.unheard) {
+        for client in std::mem::take(&mut self.unreachable_clients) {
             self.client_lost(&client);
         }
-        self.forget_ended();
+        self.end_lost_sessions();
         self.fire_crash_trigger();
         Ok(())
     }
@@ -407,7 +412,7 @@ impl Simulation {
             }
             ServerMessage::Watch(response) => {
                 let check = self.watches.check_response(client, &response, truth);
-                self.orphans.extend(self.watches.take_ended());
+                self.watches_to_resume.extend(self.watches.take_ended());
                 check
             }
             ServerMessage::Lost(_) => {
@@ -422,7 +427,7 @@ impl Simulation {
     }
 
     /// Ends the sessions of clients whose member has stopped or restarted.
-    fn forget_ended(&mut self) {
+    fn end_lost_sessions(&mut self) {
         for machine in self.members.clone() {
             let process_id = self.cluster.process_id(&machine);
             if self.process_ids.get(&machine).copied() != process_id {
@@ -436,14 +441,14 @@ impl Simulation {
     }
 
     /// Whether the member on a machine accepts requests now.
-    pub(super) fn listens(&self, machine: &str) -> bool {
+    pub(super) fn accepts_requests(&self, machine: &str) -> bool {
         self.cluster.is_running(machine) && !self.cluster.is_frozen(machine)
     }
 
     /// Handles the end of a client's session.
     pub(super) fn client_lost(&mut self, client: &str) {
         self.history.lost(client);
-        self.orphans.extend(self.watches.lost(client));
+        self.watches_to_resume.extend(self.watches.lost(client));
     }
 
     /// Whether members answer clients that are connected to the hub.
@@ -502,8 +507,8 @@ impl Simulation {
             self.cluster.is_running(machine).then_some((report.term, machine))
         });
         let (term, machine) = leaders.max()?;
-        let newer = term > self.led;
-        self.led = self.led.max(term);
+        let newer = term > self.highest_leader_term;
+        self.highest_leader_term = self.highest_leader_term.max(term);
         newer.then(|| machine.clone())
     }
 }

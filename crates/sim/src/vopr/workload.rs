@@ -14,38 +14,38 @@ use super::simulation::Simulation;
 use crate::invariants::watch_reliable::Watch;
 
 /// The most watches at once.
-const WATCHES: usize = 6;
+const MAX_WATCHES: usize = 6;
 
 impl Simulation {
     /// Sends a random request from a random client.
-    pub(super) fn ask(&mut self) {
-        let Some(client) = self.some_client() else { return };
-        if self.plan.leases && self.leases.is_due() {
-            return self.ask_with_lease(&client);
+    pub(super) fn send_random_request(&mut self) {
+        let Some(client) = self.random_client() else { return };
+        if self.plan.leases && self.leases.is_next() {
+            return self.send_lease_request(&client);
         }
         match self.random.between(0, 100) {
-            0..40 => self.send_message(&client, Self::put),
-            40..50 => self.send_message(&client, Self::delete),
-            50..65 => self.send_message(&client, Self::txn),
-            65..80 => self.send_message(&client, |simulation, _| simulation.range(false)),
-            80..88 => self.send_message(&client, |simulation, _| simulation.range(true)),
-            88..92 => self.send_message(&client, |simulation, _| simulation.old_range()),
-            92..94 => self.send_message(&client, |simulation, _| simulation.compact()),
-            94..96 => self.send_message(&client, |simulation, _| simulation.read_txn()),
+            0..40 => self.send_request(&client, Self::put),
+            40..50 => self.send_request(&client, Self::delete),
+            50..65 => self.send_request(&client, Self::txn),
+            65..80 => self.send_request(&client, |simulation, _| simulation.range(false)),
+            80..88 => self.send_request(&client, |simulation, _| simulation.range(true)),
+            88..92 => self.send_request(&client, |simulation, _| simulation.old_range()),
+            92..94 => self.send_request(&client, |simulation, _| simulation.compact()),
+            94..96 => self.send_request(&client, |simulation, _| simulation.read_txn()),
             _ => self.watch(&client),
         }
     }
 
     /// Chooses a client on a running machine, or the console.
-    fn some_client(&mut self) -> Option<String> {
+    fn random_client(&mut self) -> Option<String> {
         let at = self.random.between(0, self.members.len() as u64 + 2) as usize;
         match self.members.get(at) {
-            Some(machine) => self.listens(machine).then(|| machine.clone()),
+            Some(machine) => self.accepts_requests(machine).then(|| machine.clone()),
             None => self.console.clone(),
         }
     }
 
-    fn send_message(&mut self, client: &str, make: impl FnOnce(&mut Self, u64) -> Request) {
+    fn send_request(&mut self, client: &str, make: impl FnOnce(&mut Self, u64) -> Request) {
         let request = make(self, self.history.next());
         self.request(client, request);
     }
@@ -56,7 +56,7 @@ impl Simulation {
         if !self.cluster.send_message(client, &ClientMessage::Request(Call::new(id, request))) {
             // The request could not be sent. The session is treated as lost once earlier answers
             // were checked.
-            self.unheard.push(client.into());
+            self.unreachable_clients.push(client.into());
         }
         id
     }
@@ -72,7 +72,7 @@ impl Simulation {
     }
 
     fn delete_range(&mut self, id: u64) -> DeleteRangeRequest {
-        let (from, to) = (self.random.between(0, self.plan.keys), self.key_count());
+        let (from, to) = (self.random.between(0, self.plan.keys), self.last_key());
         let last = if self.random.in_1000(700) { from } else { to.max(from) };
         // The range ends between its last key and the next one. No other range has the same end.
         let range_end = format!("k{last}\0#{id}").into();
@@ -176,9 +176,9 @@ impl Simulation {
 
     /// Resumes a watch whose session was lost, or creates a new watch.
     fn watch(&mut self, client: &str) {
-        let watch = match self.orphans.pop() {
+        let watch = match self.watches_to_resume.pop() {
             Some(watch) => watch,
-            None if self.watches.len() >= WATCHES => return,
+            None if self.watches.len() >= MAX_WATCHES => return,
             None => self.new_watch(),
         };
         self.begin_watch(client, watch);
@@ -191,7 +191,7 @@ impl Simulation {
             .cluster
             .send_message(client, &ClientMessage::Watch(WatchRequest::Create(request).into()))
         {
-            self.unheard.push(client.into());
+            self.unreachable_clients.push(client.into());
         }
     }
 
@@ -213,7 +213,7 @@ impl Simulation {
         format!("k{}", self.random.between(0, self.plan.keys)).into()
     }
 
-    fn key_count(&self) -> u64 {
+    fn last_key(&self) -> u64 {
         self.plan.keys - 1
     }
 }

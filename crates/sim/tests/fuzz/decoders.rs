@@ -63,26 +63,26 @@ pub(crate) fn frame(input: &[u8]) -> String {
     let written = frame.encode();
     assert_eq!((written[0], Frame::decode(&written).as_ref()), (VERSION, Ok(&frame)));
     let body = match &frame {
-        Frame::Peer { body, .. } => kind(PeerBody::decode(body).map(|read| {
-            assert_eq!(PeerBody::decode(&read.encode()).as_ref(), Ok(&read));
-            format!("{read:?}")
+        Frame::Peer { body, .. } => variant_names(PeerBody::decode(body).map(|decoded| {
+            assert_eq!(PeerBody::decode(&decoded.encode()).as_ref(), Ok(&decoded));
+            format!("{decoded:?}")
         })),
-        Frame::Client { body, .. } => kind(ClientMessage::decode(*body).map(|read| {
-            assert_eq!(ClientMessage::decode(&*read.encode_to_vec()).as_ref(), Ok(&read));
-            format!("{read:?}")
+        Frame::Client { body, .. } => variant_names(ClientMessage::decode(*body).map(|decoded| {
+            assert_eq!(ClientMessage::decode(&*decoded.encode_to_vec()).as_ref(), Ok(&decoded));
+            format!("{decoded:?}")
         })),
-        Frame::Server { body, .. } => kind(ServerMessage::decode(*body).map(|read| {
-            assert_eq!(ServerMessage::decode(&*read.encode_to_vec()).as_ref(), Ok(&read));
-            format!("{read:?}")
+        Frame::Server { body, .. } => variant_names(ServerMessage::decode(*body).map(|decoded| {
+            assert_eq!(ServerMessage::decode(&*decoded.encode_to_vec()).as_ref(), Ok(&decoded));
+            format!("{decoded:?}")
         })),
         _ => String::new(),
     };
-    kind::<String>(Ok(format!("{frame:?}"))) + &body
+    variant_names::<String>(Ok(format!("{frame:?}"))) + &body
 }
 
 /// The variant names in the debug text of a decoded value, without its contents; or the error.
-fn kind<E: ToString>(read: Result<String, E>) -> String {
-    let text = match read {
+fn variant_names<E: ToString>(decoded: Result<String, E>) -> String {
+    let text = match decoded {
         Ok(text) => text,
         Err(error) => return error.to_string(),
     };
@@ -112,7 +112,7 @@ pub(crate) fn command(input: &[u8]) -> String {
     let shown = testing::show_command(input);
     let Some((_, request)) = testing::request_of(input) else { return shown };
     let text = format!("{request:?}");
-    kind::<String>(Ok(text))
+    variant_names::<String>(Ok(text))
 }
 
 /// Snapshots of a growing store, each as one piece and its summary.
@@ -124,7 +124,7 @@ pub(crate) fn snapshots() -> Vec<Vec<u8>> {
         store.put(&PutRequest { key, value: "value".into(), ..Default::default() }).expect("put");
         let delete = DeleteRangeRequest { key: "k1".into(), ..Default::default() };
         store.delete_range(&delete).expect("delete");
-        let (rows, summary) = in_one_piece(&store);
+        let (rows, summary) = encode_snapshot(&store);
         inputs.push([with_length(&rows), with_length(&summary)].concat());
     }
     inputs
@@ -143,7 +143,7 @@ fn run_job(store_worker: &mut StoreWorker<MemDirectory>, job: Job) -> Done {
     }
 }
 
-fn in_one_piece(store: &Store) -> (Bytes, Vec<u8>) {
+fn encode_snapshot(store: &Store) -> (Bytes, Vec<u8>) {
     let mut store = store.clone();
     let (mut store_worker, _) =
         StoreWorker::open(MemDirectory::new(), OPTIONS, None).expect("open an empty store");
@@ -161,23 +161,23 @@ pub(crate) fn snapshot(input: &[u8]) -> String {
     let mut reader = Reader(input);
     let rows = Bytes::copy_from_slice(reader.bytes());
     let summary = Summary::read(reader.bytes());
-    let read = piece::rows_of(&rows).map(|rows| rows.len());
-    let (Ok(_), Ok(summary)) = (&read, &summary) else {
+    let decoded = piece::rows_of(&rows).map(|rows| rows.len());
+    let (Ok(_), Ok(summary)) = (&decoded, &summary) else {
         let text = |damage: &mvcc::base::Damage| damage.0.clone();
         return format!(
             "{:?} {:?}",
-            read.as_ref().err().map(text),
+            decoded.as_ref().err().map(text),
             summary.err().map(|d| text(&d))
         );
     };
     assert_eq!(Summary::read(&summary.write()).as_ref(), Ok(summary));
-    let base = match arrive(rows.clone(), summary.clone()) {
+    let base = match install_snapshot(rows.clone(), summary.clone()) {
         Ok(base) => base,
         Err(refused) => {
             // If the summary has a wrong size, correct it and try again.
             let found = refused.strip_prefix("it has ").and_then(|rest| rest.split(' ').next());
             let Some(bytes) = found.and_then(|found| found.parse().ok()) else { return refused };
-            match arrive(rows, Summary { bytes, ..summary.clone() }) {
+            match install_snapshot(rows, Summary { bytes, ..summary.clone() }) {
                 Ok(base) => base,
                 Err(refused) => return refused,
             }
@@ -186,13 +186,13 @@ pub(crate) fn snapshot(input: &[u8]) -> String {
     // An accepted store must be readable, or return errors.
     let store = Store::on(base);
     let all = RangeRequest { key: vec![0].into(), range_end: vec![0].into(), ..Default::default() };
-    let read = store.range(&all).map(|read| "r".repeat(read.kvs.len().min(9)));
-    format!("{read:?} {:?}", store.hash(0).map(|_| ()))
+    let decoded = store.range(&all).map(|decoded| "r".repeat(decoded.kvs.len().min(9)));
+    format!("{decoded:?} {:?}", store.hash(0).map(|_| ()))
 }
 
 /// Installs a snapshot of one piece. Returns the reason if it is refused. An invalid row must cause
 /// an error, not a panic.
-fn arrive(rows: Bytes, summary: Summary) -> Result<SharedBase, String> {
+fn install_snapshot(rows: Bytes, summary: Summary) -> Result<SharedBase, String> {
     let (mut store_worker, _) =
         StoreWorker::open(MemDirectory::new(), OPTIONS, None).expect("open an empty store");
     run_job(&mut store_worker, Job::Begin { generation: 1, from: Source::Peer });

@@ -15,48 +15,48 @@ const SECONDS: u64 = 6;
 const CORPUS_INPUTS: usize = 4096;
 const INPUT_BYTES: usize = 64 * 1024;
 /// The most inputs per target that are saved in the repository, and the size of each.
-const KEPT_INPUTS: usize = 48;
-const KEPT_BYTES: usize = 2048;
+const SAVED_INPUTS: usize = 48;
+const SAVED_BYTES: usize = 2048;
 /// The memory limit for all targets together. Valid input needs a tenth of it.
 const MEMORY_KIB: u64 = 1024 * 1024;
 /// The time limit for one input.
-const INPUT_MAX: Duration = Duration::from_secs(20);
+const INPUT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Runs a target with many inputs. `run` panics on an error, and otherwise describes the outcome.
 pub(crate) fn fuzz(name: &str, seeds: Vec<Vec<u8>>, mut run: impl FnMut(&[u8]) -> String) {
-    let seconds = number("KVORUM_FUZZ_SECONDS").unwrap_or(SECONDS);
+    let seconds = env_number("KVORUM_FUZZ_SECONDS").unwrap_or(SECONDS);
     let keep = std::env::var_os("KVORUM_FUZZ_KEEP").is_some();
-    let kept = kept(name);
+    let saved = load_corpus(name);
     // By default the seed depends only on the corpus, so that failures can be reproduced. Long
     // tests use a new seed each time.
-    let seed = number("KVORUM_FUZZ_SEED").unwrap_or_else(|| match keep {
+    let seed = env_number("KVORUM_FUZZ_SEED").unwrap_or_else(|| match keep {
         true => {
             SystemTime::UNIX_EPOCH.elapsed().expect("the clock is after 1970").as_nanos() as u64
         }
-        false => hash(&kept.concat()),
+        false => hash(&saved.concat()),
     });
-    let mut this =
+    let mut fuzzer =
         Fuzzer { name, random: Random::new(seed), seen: BTreeSet::new(), corpus: vec![] };
-    for input in kept.iter().cloned().chain(seeds) {
-        this.try_one(input, &mut run);
+    for input in saved.iter().cloned().chain(seeds) {
+        fuzzer.try_one(input, &mut run);
     }
-    let (since, mut inputs, mut kept) = (Instant::now(), 0u64, kept.len());
-    while since.elapsed() < Duration::from_secs(seconds) {
-        let input = this.draw();
+    let (started, mut inputs, mut saved) = (Instant::now(), 0u64, saved.len());
+    while started.elapsed() < Duration::from_secs(seconds) {
+        let input = fuzzer.next_input();
         inputs += 1;
-        let new = this.try_one(input, &mut run);
-        if let Some(input) = new.filter(|input| keep && input.len() <= KEPT_BYTES)
-            && kept < KEPT_INPUTS
+        let new = fuzzer.try_one(input, &mut run);
+        if let Some(input) = new.filter(|input| keep && input.len() <= SAVED_BYTES)
+            && saved < SAVED_INPUTS
         {
-            this.write("", &input);
-            kept += 1;
+            fuzzer.write("", &input);
+            saved += 1;
         }
     }
     // `cargo xtask test --long` parses this.
-    println!("fuzz {name}: {inputs} inputs, {} outcomes, seed {seed}", this.seen.len());
+    println!("fuzz {name}: {inputs} inputs, {} outcomes, seed {seed}", fuzzer.seen.len());
 }
 
-fn number(name: &str) -> Option<u64> {
+fn env_number(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
     Some(text.parse().unwrap_or_else(|_| panic!("{name}={text} is not a number")))
 }
@@ -74,7 +74,7 @@ fn dir(name: &str) -> PathBuf {
 }
 
 /// The inputs that earlier runs have saved. Those that failed come first.
-fn kept(name: &str) -> Vec<Vec<u8>> {
+fn load_corpus(name: &str) -> Vec<Vec<u8>> {
     let files = fs::read_dir(dir(name)).map(|files| files.flatten().collect::<Vec<_>>());
     let mut paths: Vec<_> = files.unwrap_or_default().iter().map(fs::DirEntry::path).collect();
     paths.sort_by_key(|path| {
@@ -97,22 +97,22 @@ impl Fuzzer<'_> {
         input: Vec<u8>,
         run: &mut impl FnMut(&[u8]) -> String,
     ) -> Option<Vec<u8>> {
-        let since = Instant::now();
+        let started = Instant::now();
         let outcome = catch_unwind(AssertUnwindSafe(|| run(&input)));
-        let (took, memory) = (since.elapsed(), memory_kib());
-        let wrong = match &outcome {
+        let (took, memory) = (started.elapsed(), memory_kib());
+        let failure = match &outcome {
             Err(_) => Some("an input panicked: see above".to_owned()),
-            Ok(_) if took > INPUT_MAX => Some(format!("an input took {took:?}")),
+            Ok(_) if took > INPUT_TIMEOUT => Some(format!("an input took {took:?}")),
             Ok(_) if memory > MEMORY_KIB => Some(format!("the process used {memory} KiB")),
             Ok(_) => None,
         };
-        if let Some(wrong) = wrong {
+        if let Some(failure) = failure {
             let path = self.write("failed-", &input);
-            panic!("{}: {wrong}. The input is saved in {}", self.name, path.display());
+            panic!("{}: {failure}. The input is saved in {}", self.name, path.display());
         }
         let text = outcome.unwrap_or_default();
-        let words: String = text.chars().filter(|c| !c.is_ascii_digit()).take(4000).collect();
-        let new = self.seen.insert(hash(words.as_bytes()));
+        let outcome_key: String = text.chars().filter(|c| !c.is_ascii_digit()).take(4000).collect();
+        let new = self.seen.insert(hash(outcome_key.as_bytes()));
         if new && self.corpus.len() < CORPUS_INPUTS {
             self.corpus.push(input.clone());
         }
@@ -124,7 +124,7 @@ impl Fuzzer<'_> {
     }
 
     /// A random input of the corpus, with random changes.
-    fn draw(&mut self) -> Vec<u8> {
+    fn next_input(&mut self) -> Vec<u8> {
         let at = self.below(self.corpus.len());
         let mut input = self.corpus[at].clone();
         for _ in 0..=self.below(6) {
@@ -135,17 +135,17 @@ impl Fuzzer<'_> {
     }
 
     fn mutate(&mut self, input: &mut Vec<u8>) {
-        const NOTABLE: [u8; 8] = [0, 1, 2, 0x7f, 0x80, 0xfe, 0xff, 0x10];
+        const EDGE_VALUES: [u8; 8] = [0, 1, 2, 0x7f, 0x80, 0xfe, 0xff, 0x10];
         let at = self.below(input.len());
-        let most = if self.random.in_1000(100) { 200 } else { 8 };
-        let count = 1 + self.below(most);
+        let max_count = if self.random.in_1000(100) { 200 } else { 8 };
+        let count = 1 + self.below(max_count);
         let end = (at + count).min(input.len());
         match self.below(9) {
             0 if at < input.len() => {
                 let bit = self.below(8);
                 input[at] ^= 1 << bit;
             }
-            1 if at < input.len() => input[at] = NOTABLE[self.below(NOTABLE.len())],
+            1 if at < input.len() => input[at] = EDGE_VALUES[self.below(EDGE_VALUES.len())],
             2 if at < input.len() => input[at] = input[at].wrapping_add(self.below(5) as u8),
             3 => {
                 let new: Vec<u8> = (0..count).map(|_| self.random.next_u64() as u8).collect();
@@ -153,9 +153,9 @@ impl Fuzzer<'_> {
             }
             4 => drop(input.drain(at..end)),
             5 => {
-                let again = input[at..end].to_vec();
+                let repeated = input[at..end].to_vec();
                 let to = self.below(input.len());
-                input.splice(to..to, again);
+                input.splice(to..to, repeated);
             }
             6 => {
                 // The largest varint.

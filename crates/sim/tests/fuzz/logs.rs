@@ -36,13 +36,13 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
             log.append(&Batch { number: log.next(), records }).expect("append a batch");
             log.sync().expect("sync the log");
         }
-        for seal in [0, 1] {
+        for recompute in [0, 1] {
             let files = directory.image().into_values().map(|mut file| {
                 let end = file.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
                 file.truncate(end.next_multiple_of(8));
                 with_length(&file)
             });
-            seeds.push([vec![seal], files.collect::<Vec<_>>().concat()].concat());
+            seeds.push([vec![recompute], files.collect::<Vec<_>>().concat()].concat());
         }
     }
     seeds
@@ -51,12 +51,12 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
 /// Opens the files as a log, appends to it, and opens it again.
 pub(crate) fn run(input: &[u8]) -> String {
     let mut reader = Reader(input);
-    let seal = reader.byte() % 2 == 1;
+    let recompute = reader.byte() % 2 == 1;
     let mut files = Vec::new();
     while !reader.is_empty() && files.len() < 8 {
         let mut file = reader.bytes().to_vec();
-        if seal {
-            seal_all(&mut file);
+        if recompute {
+            fix_checksums(&mut file);
         }
         files.push(file);
     }
@@ -69,8 +69,8 @@ pub(crate) fn run(input: &[u8]) -> String {
     let (mut log, recovered) = match Log::open(directory.clone(), OPTIONS) {
         Ok(opened) => opened,
         Err(error) => {
-            let stays = directory.image();
-            let changed = image.iter().any(|(name, file)| stays.get(name) != Some(file));
+            let image_after = directory.image();
+            let changed = image.iter().any(|(name, file)| image_after.get(name) != Some(file));
             assert!(!changed, "a refused log was modified: {error}");
             return error.to_string();
         }
@@ -80,12 +80,12 @@ pub(crate) fn run(input: &[u8]) -> String {
     let appended = log.append(&Batch { number: log.next(), records: vec![record.clone()] });
     log.sync().expect("sync the log");
     drop(log);
-    let again = Log::open(directory, OPTIONS).expect("reopen the log").1;
-    assert!(again.torn.is_none(), "{:?}", again.torn);
+    let reopened = Log::open(directory, OPTIONS).expect("reopen the log").1;
+    assert!(reopened.torn.is_none(), "{:?}", reopened.torn);
     if appended.is_ok() {
-        let last = again.entries.last().expect("the appended entry is recovered");
+        let last = reopened.entries.last().expect("the appended entry is recovered");
         assert_eq!((last.0, &last.1[..]), (index, &b"goes on"[..]));
-        let (old, new) = (&recovered.entries, &again.entries[..again.entries.len() - 1]);
+        let (old, new) = (&recovered.entries, &reopened.entries[..reopened.entries.len() - 1]);
         assert_eq!(old.as_slice(), new);
     }
     let size = |count: usize| "i".repeat(count.min(6));
@@ -104,7 +104,7 @@ const BATCH_BYTES: usize = 40;
 
 /// Recomputes the checksums of a segment's header and of its batches, up to the first malformed
 /// batch. docs/format.md describes the layout.
-fn seal_all(file: &mut [u8]) {
+fn fix_checksums(file: &mut [u8]) {
     if file.len() < HEADER_BYTES {
         return;
     }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::frame::{Frame, PeerBody, Route};
 use api::kv::PutRequest;
-use api::report::Role as Shown;
+use api::report::Role as ReportedRole;
 use api::session::{Call, ClientMessage, Request};
 use node::testing::{self, RaftView};
 use sim::trace::Kind;
@@ -29,7 +29,7 @@ pub(crate) enum Role {
 }
 
 /// The time limit for the member to reach its role.
-const PATIENCE_MS: u64 = 20_000;
+const TIMEOUT_MS: u64 = 20_000;
 /// The most steps of one input.
 const STEPS_MAX: usize = 60;
 /// The number of kinds of raft messages.
@@ -60,29 +60,29 @@ pub(crate) fn run(role: Role, input: &[u8]) -> String {
         forger.step();
         steps += 1;
         let Some(next) = NodeState::of(&forger.cluster, &forger.machine) else {
-            return forger.account();
+            return forger.outcome();
         };
-        next.follows(&state);
+        next.check_successor_of(&state);
         state = next;
     }
     let until = forger.cluster.now() + 2500;
     forger.cluster.run_until(until);
     let Some(last) = NodeState::of(&forger.cluster, &forger.machine) else {
-        return forger.account();
+        return forger.outcome();
     };
-    last.follows(&state);
-    let account = forger.account();
+    last.check_successor_of(&state);
+    let outcome = forger.outcome();
     forger.restart();
-    let Some(again) = NodeState::of(&forger.cluster, &forger.machine) else { return account };
-    again.holds();
+    let Some(restarted) = NodeState::of(&forger.cluster, &forger.machine) else { return outcome };
+    restarted.check_consistent();
     for (index, entry) in &last.committed {
-        let kept = again.entries.get(index);
-        assert!(kept.is_none_or(|kept| kept == entry), "entry {index} changed on restart");
+        let current = restarted.entries.get(index);
+        assert!(current.is_none_or(|current| current == entry), "entry {index} changed on restart");
     }
-    account
+    outcome
 }
 
-fn role_of(cluster: &Cluster, machine: &str) -> Option<Shown> {
+fn role_of(cluster: &Cluster, machine: &str) -> Option<ReportedRole> {
     cluster.report(machine).map(|report| report.role.clone())
 }
 
@@ -96,7 +96,7 @@ struct NodeState {
 
 impl NodeState {
     fn of(cluster: &Cluster, machine: &str) -> Option<Self> {
-        if let Some(Shown::Halted(reason)) = role_of(cluster, machine) {
+        if let Some(ReportedRole::Halted(reason)) = role_of(cluster, machine) {
             // A leader may commit an entry that cannot be decoded. The member then halts with a
             // reason.
             assert!(reason.contains("cannot be read"), "the node halted: {reason}");
@@ -113,7 +113,7 @@ impl NodeState {
     }
 
     /// Checks that the state is consistent.
-    fn holds(&self) {
+    fn check_consistent(&self) {
         let RaftView { anchor, applied, commit, last, term, .. } = self.view;
         assert!(anchor.0 <= applied && applied <= commit && commit <= last, "{:?}", self.view);
         assert_eq!(self.entries.len() as u64, last - anchor.0, "entries are missing");
@@ -123,15 +123,18 @@ impl NodeState {
     }
 
     /// Checks that the state may follow an earlier one.
-    fn follows(&self, before: &Self) {
-        self.holds();
+    fn check_successor_of(&self, before: &Self) {
+        self.check_consistent();
         let (new, old) = (&self.view, &before.view);
         assert!(new.term >= old.term, "the term went back: {old:?}, {new:?}");
         assert!(new.commit >= old.commit, "the commit went back: {old:?}, {new:?}");
         assert!(new.applied >= old.applied && new.revision >= old.revision, "{old:?}, {new:?}");
         for (index, entry) in &before.committed {
-            let kept = self.entries.get(index);
-            assert!(kept.is_none_or(|kept| kept == entry), "committed entry {index} changed");
+            let current = self.entries.get(index);
+            assert!(
+                current.is_none_or(|current| current == entry),
+                "committed entry {index} changed"
+            );
         }
     }
 }
@@ -166,8 +169,8 @@ impl<'a> Forger<'a> {
         for name in &names {
             cluster.start(name).expect("start the node");
         }
-        assert!(cluster.run_to(PATIENCE_MS, Cluster::has_leader), "no leader");
-        let leads = |name: &&String| role_of(&cluster, name) == Some(Shown::Leader);
+        assert!(cluster.run_to(TIMEOUT_MS, Cluster::has_leader), "no leader");
+        let leads = |name: &&String| role_of(&cluster, name) == Some(ReportedRole::Leader);
         let machine = match role {
             Role::Leader => names.iter().find(leads),
             Role::Learner => names.last(),
@@ -184,19 +187,20 @@ impl<'a> Forger<'a> {
         let (input, peers) = (Reader(input), Vec::new());
         let mut this =
             Self { input, cluster, machine: machine.clone(), names: names.clone(), peers };
-        names.iter().for_each(|name| this.meet(name));
+        names.iter().for_each(|name| this.learn_route(name));
         this.part();
         if role == Role::Candidate {
-            let until = this.cluster.now() + PATIENCE_MS;
-            let stands = |cluster: &Cluster| role_of(cluster, &machine) == Some(Shown::Candidate);
-            assert!(this.cluster.run_to(until, stands), "the member does not campaign");
+            let until = this.cluster.now() + TIMEOUT_MS;
+            let is_candidate =
+                |cluster: &Cluster| role_of(cluster, &machine) == Some(ReportedRole::Candidate);
+            assert!(this.cluster.run_to(until, is_candidate), "the member does not campaign");
         }
         this
     }
 
     /// Intercepts a frame of a peer, and records its route. This may fail, because a learner or a
     /// follower gets frames only from the leader.
-    fn meet(&mut self, name: &str) {
+    fn learn_route(&mut self, name: &str) {
         let until = self.cluster.now() + 400;
         let id = self.cluster.trace.id_of(name).expect("the trace has the peer's id");
         let Some(bytes) = self.cluster.intercept(name, &self.machine.clone(), until) else {
@@ -210,7 +214,7 @@ impl<'a> Forger<'a> {
 
     /// Restarts a peer, and lets its real frames through until the handshake is complete. If the
     /// member was ignoring the peer, it accepts its frames again.
-    fn greet(&mut self) {
+    fn restart_peer(&mut self) {
         let at = usize::from(self.input.byte()) % self.names.len();
         let name = self.names[at].clone();
         self.cluster.net.clear();
@@ -219,7 +223,7 @@ impl<'a> Forger<'a> {
         self.cluster.start(&name).expect("restart the peer");
         self.cluster.run_until(self.cluster.now() + 200);
         self.peers.retain(|peer| peer.name != name);
-        self.meet(&name);
+        self.learn_route(&name);
         self.part();
     }
 
@@ -234,7 +238,7 @@ impl<'a> Forger<'a> {
     fn step(&mut self) {
         let choice = self.input.byte();
         match choice % 16 {
-            12 => self.greet(),
+            12 => self.restart_peer(),
             13 => {
                 let wait = u64::from(self.input.byte()) * 8;
                 self.cluster.run_until(self.cluster.now() + wait);
@@ -373,9 +377,9 @@ impl<'a> Forger<'a> {
         }
     }
 
-    fn entry(&mut self, index: u64, term: u64, odd: bool) -> Vec<u8> {
+    fn entry(&mut self, index: u64, term: u64, corrupt: bool) -> Vec<u8> {
         let mut entry = Fields::default();
-        if odd {
+        if corrupt {
             let kind = self.input.byte() % 4;
             let (term, index) = (self.near(term), self.near(index));
             entry.number(1, kind.into()).number(2, term).number(3, index);
@@ -418,9 +422,9 @@ impl<'a> Forger<'a> {
     }
 
     /// Summarizes the member's outputs: the distinct lines of the trace, with only their letters.
-    fn account(&mut self) -> String {
-        let words = |line: String| line.chars().filter(|c| c.is_alphabetic()).collect::<String>();
-        let lines: BTreeSet<String> = self.cluster.trace.take().into_iter().map(words).collect();
+    fn outcome(&mut self) -> String {
+        let letters = |line: String| line.chars().filter(|c| c.is_alphabetic()).collect::<String>();
+        let lines: BTreeSet<String> = self.cluster.trace.take().into_iter().map(letters).collect();
         lines.into_iter().collect()
     }
 
