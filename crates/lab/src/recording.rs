@@ -92,7 +92,7 @@ pub struct Event {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// An action of the user.
-    Act,
+    Action,
     /// Votes, and changes of the leader.
     Election,
     /// Entries that are written or committed.
@@ -108,7 +108,7 @@ impl Kind {
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
-            Self::Act => "act",
+            Self::Action => "act",
             Self::Election => "election",
             Self::Log => "log",
             Self::Client => "client",

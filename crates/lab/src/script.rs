@@ -54,12 +54,12 @@ pub struct Input {
     /// The time in virtual milliseconds.
     pub at: u64,
     /// The action.
-    pub act: Act,
+    pub act: Action,
 }
 
 /// An action on a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Act {
+pub enum Action {
     /// The power of these members fails. Their disks keep synced data.
     Crash(Vec<Number>),
     /// These members start from their disks.
@@ -160,7 +160,7 @@ impl Script {
                 }
                 _ => {
                     let at = number(Some(first), "a time in ms")?;
-                    script.add(Input { at, act: Act::read(words)? })?;
+                    script.add(Input { at, act: Action::read(words)? })?;
                     continue;
                 }
             }
@@ -177,8 +177,8 @@ impl Script {
     ///
     /// # Errors
     /// Fails if there is no such action or no such member.
-    pub fn act(&self, text: &str) -> Result<Act> {
-        let act = Act::read(words(text))?;
+    pub fn act(&self, text: &str) -> Result<Action> {
+        let act = Action::read(words(text))?;
         self.check(&act)?;
         Ok(act)
     }
@@ -197,16 +197,18 @@ impl Script {
         Ok(())
     }
 
-    fn check(&self, act: &Act) -> Result<()> {
+    fn check(&self, act: &Action) -> Result<()> {
         let numbers = match act {
-            Act::Freeze(m) | Act::Thaw(m) | Act::Clock(m, _) | Act::Disk(m, _) => vec![*m],
-            Act::Ask(m, _) => vec![*m],
-            Act::Link(a, b, _) if a == b => {
+            Action::Freeze(m) | Action::Thaw(m) | Action::Clock(m, _) | Action::Disk(m, _) => {
+                vec![*m]
+            }
+            Action::Ask(m, _) => vec![*m],
+            Action::Link(a, b, _) if a == b => {
                 return Err("A link needs two different members.".into());
             }
-            Act::Link(a, b, _) => vec![*a, *b],
-            Act::Crash(all) | Act::Start(all) | Act::Part(all) => all.clone(),
-            Act::Heal | Act::Break(_) => Vec::new(),
+            Action::Link(a, b, _) => vec![*a, *b],
+            Action::Crash(all) | Action::Start(all) | Action::Part(all) => all.clone(),
+            Action::Heal | Action::Break(_) => Vec::new(),
         };
         match numbers.into_iter().find(|m| !(1..=self.members).contains(m)) {
             Some(m) => Err(format!("There is no member {m}: they are 1 to {}.", self.members)),
@@ -236,7 +238,7 @@ impl fmt::Display for Script {
     }
 }
 
-impl Act {
+impl Action {
     fn read<'a>(mut words: impl Iterator<Item = &'a str>) -> Result<Self> {
         let verb = words.next().ok_or("An action must follow the time.")?;
         let act = match verb {
@@ -289,7 +291,7 @@ impl Act {
     }
 }
 
-impl fmt::Display for Act {
+impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Crash(all) => write_all(f, "crash", all),
@@ -419,7 +421,7 @@ mod tests {
         let script = Script::parse(text).unwrap();
         assert_eq!((script.seed, script.members, script.at), (7, 5, 1500));
         assert_eq!(script.inputs.len(), 15);
-        assert_eq!(script.inputs[9].act, Act::Ask(2, Ask::Put("a/b =".into(), "ü+=1".into())));
+        assert_eq!(script.inputs[9].act, Action::Ask(2, Ask::Put("a/b =".into(), "ü+=1".into())));
         let link = script.to_string();
         assert!(link.is_ascii() && !link.contains([' ', '"', '<', '#']), "{link}");
         assert_eq!(Script::parse(&link), Ok(script));
@@ -449,7 +451,7 @@ mod tests {
     #[test]
     fn an_earlier_action_replaces_the_later_ones() {
         let mut script = Script::parse("10 crash 1; 30 start 1; 30 heal").unwrap();
-        script.add(Input { at: 20, act: Act::Heal }).unwrap();
+        script.add(Input { at: 20, act: Action::Heal }).unwrap();
         assert_eq!(script.to_string(), "10+crash+1;20+heal;at+0");
     }
 }

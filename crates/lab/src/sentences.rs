@@ -4,25 +4,25 @@ use api::Error;
 use api::session::Response;
 use kvorum_web::rules::scene::Log;
 
-use crate::script::{Act, Ask, LinkCondition, Number, Rule};
+use crate::script::{Action, Ask, LinkCondition, Number, Rule};
 
 /// Describes an action of the user. `logs` are the logs of the affected members.
-pub(crate) fn act(act: &Act, logs: &[&Log]) -> String {
+pub(crate) fn act(act: &Action, logs: &[&Log]) -> String {
     match act {
-        Act::Crash(all) => crash(all, logs),
-        Act::Start(all) => start(all, logs),
-        Act::Freeze(m) => format!("You freeze member {m}: it is suspended while time passes."),
-        Act::Thaw(m) => format!("Member {m} resumes."),
-        Act::Link(a, b, way) => link(*a, *b, *way),
-        Act::Part(side) => format!("You cut {} off from all others.", members(side)),
-        Act::Heal => "You mend all links.".into(),
-        Act::Clock(m, 100) => format!("The clock of member {m} is correct again."),
-        Act::Clock(m, percent) => {
+        Action::Crash(all) => crash(all, logs),
+        Action::Start(all) => start(all, logs),
+        Action::Freeze(m) => format!("You freeze member {m}: it is suspended while time passes."),
+        Action::Thaw(m) => format!("Member {m} resumes."),
+        Action::Link(a, b, way) => link(*a, *b, *way),
+        Action::Part(side) => format!("You cut {} off from all others.", members(side)),
+        Action::Heal => "You mend all links.".into(),
+        Action::Clock(m, 100) => format!("The clock of member {m} is correct again."),
+        Action::Clock(m, percent) => {
             format!("The clock of member {m} runs at {percent} % from now on.")
         }
-        Act::Disk(m, ms) => format!("The disk of member {m} takes {ms} ms to sync from now on."),
-        Act::Ask(m, ask) => question(*m, ask),
-        Act::Break(rule) => broken_rule(*rule).into(),
+        Action::Disk(m, ms) => format!("The disk of member {m} takes {ms} ms to sync from now on."),
+        Action::Ask(m, ask) => question(*m, ask),
+        Action::Break(rule) => broken_rule(*rule).into(),
     }
 }
 

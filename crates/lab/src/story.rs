@@ -12,14 +12,14 @@ use kvorum_web::rules::scene::{ProcessState, Role};
 use node::testing::RaftMessage;
 
 use crate::recording::{Event, Kind, MemberSample, Recording};
-use crate::script::{Act, Ask, Number};
+use crate::script::{Action, Ask, Number};
 use crate::sentences;
 
 /// The subject of an event, by which later events find it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Subject {
     /// The last action of the user.
-    Act,
+    Action,
     /// A member has lost its leader.
     Alone(String),
     /// A member stands for election.
@@ -59,20 +59,20 @@ impl Story {
     }
 
     /// Records an action of the user.
-    pub(crate) fn act(&mut self, at: u64, act: &Act) {
+    pub(crate) fn act(&mut self, at: u64, act: &Action) {
         let to: &[Number] = match act {
-            Act::Crash(all) | Act::Start(all) => all,
+            Action::Crash(all) | Action::Start(all) => all,
             _ => &[],
         };
         let logs = to.iter().filter_map(|member| self.recording.latest(&member.to_string()));
         let text = sentences::act(act, &logs.map(|seen| &seen.member.log).collect::<Vec<_>>());
-        let event = self.push(at, Kind::Act, None, text);
-        self.last.insert(Subject::Act, event);
+        let event = self.push(at, Kind::Action, None, text);
+        self.last.insert(Subject::Action, event);
     }
 
     /// Records that a client sends request `id` to a member.
     pub(crate) fn ask(&mut self, at: u64, member: Number, ask: &Ask, id: u64) {
-        let text = sentences::act(&Act::Ask(member, ask.clone()), &[]);
+        let text = sentences::act(&Action::Ask(member, ask.clone()), &[]);
         let event = self.push(at, Kind::Client, None, text);
         let (counts, words) = match ask {
             Ask::Put(key, value) => ("puts", format!("{key}={value}")),
@@ -129,7 +129,7 @@ impl Story {
 
     /// Records that a member cannot start from its directory.
     pub(crate) fn does_not_start(&mut self, at: u64, member: &str, why: &str) {
-        let because = self.last(&Subject::Act);
+        let because = self.last(&Subject::Action);
         self.push(at, Kind::Broken, because, format!("Member {member} does not start: {why}."));
     }
 
@@ -144,7 +144,7 @@ impl Story {
         }
         let before = before.unwrap_or_default();
         if let (Some(reason), None) = (&now.detail.reason, &before.detail.reason) {
-            let because = self.last(&Subject::Act);
+            let because = self.last(&Subject::Action);
             let text = format!("Member {} stops serving: {reason}.", now.member.name);
             self.push(at, Kind::Broken, because, text);
         }
@@ -163,7 +163,7 @@ impl Story {
         ) = (before, now);
         let (name, term) = (now.name.as_str(), now.term);
         let (stands, alone) = (Subject::Stands(name.into()), Subject::Alone(name.into()));
-        let silence = self.last(&alone).or(self.last(&Subject::Act));
+        let silence = self.last(&alone).or(self.last(&Subject::Action));
         let (because, text, about) = match (before.role, now.role) {
             (Role::Leader, Role::Leader) => return,
             (_, Role::Leader) => {
@@ -179,7 +179,7 @@ impl Story {
                     true => format!("it has seen [term] {term}"),
                     false => "it cannot reach a [quorum]".into(),
                 };
-                let because = self.last(&Subject::Leads(term)).or(self.last(&Subject::Act));
+                let because = self.last(&Subject::Leads(term)).or(self.last(&Subject::Action));
                 (because, format!("Member {name} steps down: {why}."), alone)
             }
             (_, Role::Candidate) if term > before.term => {
@@ -206,7 +206,7 @@ impl Story {
                     }
                     (None, Some(leader)) if term == before.term => {
                         let text = format!("Member {name} has lost its [leader], member {leader}.");
-                        (self.last(&Subject::Act), text, alone)
+                        (self.last(&Subject::Action), text, alone)
                     }
                     _ => return,
                 }

@@ -17,7 +17,7 @@ use sim::{Cluster, Links, Settings};
 use storage::Crash;
 
 use crate::recording::{Detail, Entry, Flight, MemberSample};
-use crate::script::{Act, Ask, LinkCondition, Number, Rule, Script};
+use crate::script::{Action, Ask, LinkCondition, Number, Rule, Script};
 use crate::sentences::plain;
 use crate::story::Story;
 
@@ -108,27 +108,27 @@ impl World {
     }
 
     /// Applies an action to the cluster.
-    pub(crate) fn act(&mut self, act: &Act) {
+    pub(crate) fn act(&mut self, act: &Action) {
         if self.over {
             return;
         }
-        if !matches!(act, Act::Ask(..)) {
+        if !matches!(act, Action::Ask(..)) {
             self.story.act(self.now(), act);
         }
         match act {
-            Act::Crash(members) => {
+            Action::Crash(members) => {
                 members.iter().for_each(|member| self.crash(&member.to_string()));
             }
-            Act::Start(members) => {
+            Action::Start(members) => {
                 members.iter().for_each(|member| self.start(&member.to_string()));
             }
-            Act::Freeze(member) => self.cluster.freeze(&member.to_string()),
-            Act::Thaw(member) => self.cluster.thaw(&member.to_string()),
-            Act::Link(a, b, way) => {
+            Action::Freeze(member) => self.cluster.freeze(&member.to_string()),
+            Action::Thaw(member) => self.cluster.thaw(&member.to_string()),
+            Action::Link(a, b, way) => {
                 self.ways.insert((*a.min(b), *a.max(b)), *way);
                 self.relink();
             }
-            Act::Part(side) => {
+            Action::Part(side) => {
                 let count = self.names.len() as Number;
                 let pairs = (1..=count).flat_map(|a| (a + 1..=count).map(move |b| (a, b)));
                 for pair in pairs {
@@ -138,17 +138,17 @@ impl World {
                 }
                 self.relink();
             }
-            Act::Heal => {
+            Action::Heal => {
                 self.ways.clear();
                 self.relink();
             }
-            Act::Clock(member, percent) => {
+            Action::Clock(member, percent) => {
                 self.cluster.set_clock_rate(&member.to_string(), percent * 10);
                 self.clocks.insert(member.to_string(), *percent);
             }
-            Act::Disk(member, ms) => self.cluster.slow_disk(&member.to_string(), Some(*ms)),
-            Act::Ask(member, ask) => self.ask(*member, ask),
-            Act::Break(rule) => self.cluster.set_host_fault(rule.map(Rule::fault)),
+            Action::Disk(member, ms) => self.cluster.slow_disk(&member.to_string(), Some(*ms)),
+            Action::Ask(member, ask) => self.ask(*member, ask),
+            Action::Break(rule) => self.cluster.set_host_fault(rule.map(Rule::fault)),
         }
         self.cluster.touched.extend(self.names.iter().cloned());
         self.check_step();

@@ -3,7 +3,7 @@
 // `#[component]` makes the generated items public, even for a private function.
 #![allow(unreachable_pub)]
 
-mod acts;
+mod actions;
 mod client;
 mod player;
 mod share;
@@ -18,7 +18,7 @@ use leptos::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::{Element, HtmlElement};
 
-use acts::Acts;
+use actions::Actions;
 use client::Client;
 use kvorum_web::parts::{Clusters, Diagram, LessonPanel, Lessons, Logo, Part};
 use kvorum_web::rules::lesson::{Facts, Stage};
@@ -152,7 +152,7 @@ fn Bench(lessons: Lessons) -> impl IntoView {
                 <Transport/>
             </section>
             <section class="panel live" aria-label="What you can do">
-                <Acts picked/>
+                <Actions picked/>
                 <Client picked/>
             </section>
             <Story/>

@@ -13,7 +13,7 @@ const CLOCKS: [(u64, &str); 4] =
     [(50, "half as fast"), (100, "correct"), (150, "fast"), (300, "very fast")];
 
 #[component]
-pub(super) fn Acts(picked: RwSignal<Option<Part>>) -> impl IntoView {
+pub(super) fn Actions(picked: RwSignal<Option<Part>>) -> impl IntoView {
     let player = player();
     let body = move || match picked.get() {
         None => view! {
