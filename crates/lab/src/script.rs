@@ -79,14 +79,14 @@ pub enum Action {
     /// The disk of a member takes this many milliseconds to sync.
     Disk(Number, u64),
     /// A client sends a request to a member.
-    Ask(Number, Ask),
+    Request(Number, Operation),
     /// From now on hosts break this rule; `None` restores all rules.
     Break(Option<Rule>),
 }
 
 /// A request of a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ask {
+pub enum Operation {
     /// Sets a key.
     Put(String, String),
     /// Removes a key.
@@ -202,7 +202,7 @@ impl Script {
             Action::Freeze(m) | Action::Thaw(m) | Action::Clock(m, _) | Action::Disk(m, _) => {
                 vec![*m]
             }
-            Action::Ask(m, _) => vec![*m],
+            Action::Request(m, _) => vec![*m],
             Action::Link(a, b, _) if a == b => {
                 return Err("A link needs two different members.".into());
             }
@@ -263,12 +263,12 @@ impl Action {
                     .next()
                     .and_then(|word| word.split_once('='))
                     .ok_or("A put needs a key and a value, as in “put 1 a=1”.")?;
-                Self::Ask(member, Ask::Put(word(key)?, word(value)?))
+                Self::Request(member, Operation::Put(word(key)?, word(value)?))
             }
-            "del" => Self::Ask(member(words.next())?, Ask::Delete(key(words.next())?)),
+            "del" => Self::Request(member(words.next())?, Operation::Delete(key(words.next())?)),
             "get" | "read" => {
                 let member = member(words.next())?;
-                Self::Ask(member, Ask::Get(key(words.next())?, verb == "read"))
+                Self::Request(member, Operation::Get(key(words.next())?, verb == "read"))
             }
             "break" => match words.next() {
                 None | Some("nothing") => Self::Break(None),
@@ -303,12 +303,12 @@ impl fmt::Display for Action {
             Self::Heal => f.write_str("heal"),
             Self::Clock(m, percent) => write!(f, "clock+{m}+{percent}"),
             Self::Disk(m, ms) => write!(f, "disk+{m}+{ms}"),
-            Self::Ask(m, Ask::Put(key, value)) => {
+            Self::Request(m, Operation::Put(key, value)) => {
                 write!(f, "put+{m}+{}={}", escaped(key), escaped(value))
             }
-            Self::Ask(m, Ask::Delete(key)) => write!(f, "del+{m}+{}", escaped(key)),
-            Self::Ask(m, Ask::Get(key, false)) => write!(f, "get+{m}+{}", escaped(key)),
-            Self::Ask(m, Ask::Get(key, true)) => write!(f, "read+{m}+{}", escaped(key)),
+            Self::Request(m, Operation::Delete(key)) => write!(f, "del+{m}+{}", escaped(key)),
+            Self::Request(m, Operation::Get(key, false)) => write!(f, "get+{m}+{}", escaped(key)),
+            Self::Request(m, Operation::Get(key, true)) => write!(f, "read+{m}+{}", escaped(key)),
             Self::Break(None) => f.write_str("break+nothing"),
             Self::Break(Some(rule)) => write!(f, "break+{}", name_of(&RULES, *rule)),
         }
@@ -421,7 +421,10 @@ mod tests {
         let script = Script::parse(text).unwrap();
         assert_eq!((script.seed, script.members, script.at), (7, 5, 1500));
         assert_eq!(script.inputs.len(), 15);
-        assert_eq!(script.inputs[9].act, Action::Ask(2, Ask::Put("a/b =".into(), "ü+=1".into())));
+        assert_eq!(
+            script.inputs[9].act,
+            Action::Request(2, Operation::Put("a/b =".into(), "ü+=1".into()))
+        );
         let link = script.to_string();
         assert!(link.is_ascii() && !link.contains([' ', '"', '<', '#']), "{link}");
         assert_eq!(Script::parse(&link), Ok(script));

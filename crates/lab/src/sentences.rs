@@ -4,7 +4,7 @@ use api::Error;
 use api::session::Response;
 use kvorum_web::rules::scene::Log;
 
-use crate::script::{Action, Ask, LinkCondition, Number, Rule};
+use crate::script::{Action, LinkCondition, Number, Operation, Rule};
 
 /// Describes an action of the user. `logs` are the logs of the affected members.
 pub(crate) fn act(act: &Action, logs: &[&Log]) -> String {
@@ -21,7 +21,7 @@ pub(crate) fn act(act: &Action, logs: &[&Log]) -> String {
             format!("The clock of member {m} runs at {percent} % from now on.")
         }
         Action::Disk(m, ms) => format!("The disk of member {m} takes {ms} ms to sync from now on."),
-        Action::Ask(m, ask) => question(*m, ask),
+        Action::Request(m, operation) => question(*m, operation),
         Action::Break(rule) => broken_rule(*rule).into(),
     }
 }
@@ -45,12 +45,14 @@ fn start(all: &[Number], logs: &[&Log]) -> String {
     }
 }
 
-fn question(member: Number, ask: &Ask) -> String {
-    match ask {
-        Ask::Put(key, value) => format!("A client asks member {member} to put {key} = {value}."),
-        Ask::Delete(key) => format!("A client asks member {member} to delete {key}."),
-        Ask::Get(key, false) => format!("A client asks member {member} for {key}."),
-        Ask::Get(key, true) => {
+fn question(member: Number, operation: &Operation) -> String {
+    match operation {
+        Operation::Put(key, value) => {
+            format!("A client asks member {member} to put {key} = {value}.")
+        }
+        Operation::Delete(key) => format!("A client asks member {member} to delete {key}."),
+        Operation::Get(key, false) => format!("A client asks member {member} for {key}."),
+        Operation::Get(key, true) => {
             format!("A client asks member {member} for {key}, [serializable]: from its own store.")
         }
     }

@@ -12,7 +12,7 @@ use kvorum_web::rules::scene::{ProcessState, Role};
 use node::testing::RaftMessage;
 
 use crate::recording::{Event, Kind, MemberSample, Recording};
-use crate::script::{Action, Ask, Number};
+use crate::script::{Action, Number, Operation};
 use crate::sentences;
 
 /// The subject of an event, by which later events find it.
@@ -71,14 +71,14 @@ impl Story {
     }
 
     /// Records that a client sends request `id` to a member.
-    pub(crate) fn ask(&mut self, at: u64, member: Number, ask: &Ask, id: u64) {
-        let text = sentences::act(&Action::Ask(member, ask.clone()), &[]);
+    pub(crate) fn ask(&mut self, at: u64, member: Number, operation: &Operation, id: u64) {
+        let text = sentences::act(&Action::Request(member, operation.clone()), &[]);
         let event = self.push(at, Kind::Client, None, text);
-        let (counts, words) = match ask {
-            Ask::Put(key, value) => ("puts", format!("{key}={value}")),
-            Ask::Delete(key) => ("deletes", format!("del {key}")),
-            Ask::Get(_, false) => ("gets", String::new()),
-            Ask::Get(_, true) => ("serializable gets", String::new()),
+        let (counts, words) = match operation {
+            Operation::Put(key, value) => ("puts", format!("{key}={value}")),
+            Operation::Delete(key) => ("deletes", format!("del {key}")),
+            Operation::Get(_, false) => ("gets", String::new()),
+            Operation::Get(_, true) => ("serializable gets", String::new()),
         };
         self.count(counts, event);
         self.asked.insert(id, (event, words));

@@ -17,7 +17,7 @@ use sim::{Cluster, Links, Settings};
 use storage::Crash;
 
 use crate::recording::{Detail, Entry, Flight, MemberSample};
-use crate::script::{Action, Ask, LinkCondition, Number, Rule, Script};
+use crate::script::{Action, LinkCondition, Number, Operation, Rule, Script};
 use crate::sentences::plain;
 use crate::story::Story;
 
@@ -112,7 +112,7 @@ impl World {
         if self.over {
             return;
         }
-        if !matches!(act, Action::Ask(..)) {
+        if !matches!(act, Action::Request(..)) {
             self.story.act(self.now(), act);
         }
         match act {
@@ -147,7 +147,7 @@ impl World {
                 self.clocks.insert(member.to_string(), *percent);
             }
             Action::Disk(member, ms) => self.cluster.slow_disk(&member.to_string(), Some(*ms)),
-            Action::Ask(member, ask) => self.ask(*member, ask),
+            Action::Request(member, operation) => self.ask(*member, operation),
             Action::Break(rule) => self.cluster.set_host_fault(rule.map(Rule::fault)),
         }
         self.cluster.touched.extend(self.names.iter().cloned());
@@ -204,27 +204,27 @@ impl World {
 
     /// Sends a request of a client. Each write is unique, so that its log entry can be found: the
     /// value, or the end of the range, has a hidden suffix with the request id.
-    fn ask(&mut self, member: Number, ask: &Ask) {
+    fn ask(&mut self, member: Number, operation: &Operation) {
         let (name, id) = (&member.to_string(), self.history.next());
-        let request = match ask {
-            Ask::Put(key, value) => Request::Put(PutRequest {
+        let request = match operation {
+            Operation::Put(key, value) => Request::Put(PutRequest {
                 key: Bytes::copy_from_slice(key.as_bytes()),
                 value: format!("{value}\0{id}").into(),
                 ..PutRequest::default()
             }),
-            Ask::Delete(key) => Request::DeleteRange(DeleteRangeRequest {
+            Operation::Delete(key) => Request::DeleteRange(DeleteRangeRequest {
                 key: Bytes::copy_from_slice(key.as_bytes()),
                 range_end: format!("{key}\0{id}").into(),
                 prev_kv: false,
             }),
-            Ask::Get(key, serializable) => Request::Range(RangeRequest {
+            Operation::Get(key, serializable) => Request::Range(RangeRequest {
                 key: Bytes::copy_from_slice(key.as_bytes()),
                 serializable: *serializable,
                 ..RangeRequest::default()
             }),
         };
         self.history.ask(name, request.clone(), &self.invariants.truth);
-        self.story.ask(self.cluster.now(), member, ask, id);
+        self.story.ask(self.cluster.now(), member, operation, id);
         if !self.cluster.send_message(name, &ClientMessage::Request(Call::new(id, request))) {
             self.story.unheard(self.cluster.now(), member, id);
             self.history.lost(name);
