@@ -31,7 +31,7 @@ const WORD_MAX: usize = 64;
 pub(crate) const TITLE_CHARS: usize = 80;
 
 /// The number of a member, which is also its name.
-pub type Number = u8;
+pub type MemberNumber = u8;
 
 /// The input of a simulation, which determines everything that happens.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub struct Script {
     /// The seed of all random numbers.
     pub seed: u64,
     /// The number of members: 1, 3 or 5.
-    pub members: Number,
+    pub members: MemberNumber,
     /// The actions on the cluster, by time.
     pub inputs: Vec<Input>,
     /// The moment to show.
@@ -61,25 +61,25 @@ pub struct Input {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
     /// The power of these members fails. Their disks keep synced data.
-    Crash(Vec<Number>),
+    Crash(Vec<MemberNumber>),
     /// These members start from their disks.
-    Start(Vec<Number>),
+    Start(Vec<MemberNumber>),
     /// The member is suspended while time passes.
-    Freeze(Number),
+    Freeze(MemberNumber),
     /// The member continues.
-    Thaw(Number),
+    Thaw(MemberNumber),
     /// Changes the link between two members, in both directions.
-    Link(Number, Number, LinkCondition),
+    Link(MemberNumber, MemberNumber, LinkCondition),
     /// These members can reach each other, but no others.
-    Part(Vec<Number>),
+    Part(Vec<MemberNumber>),
     /// All links work again.
     Heal,
     /// The clock of a member runs at this percentage of the others' speed.
-    Clock(Number, u64),
+    Clock(MemberNumber, u64),
     /// The disk of a member takes this many milliseconds to sync.
-    Disk(Number, u64),
+    Disk(MemberNumber, u64),
     /// A client sends a request to a member.
-    Request(Number, Operation),
+    Request(MemberNumber, Operation),
     /// From now on hosts break this rule; `None` restores all rules.
     Break(Option<Rule>),
 }
@@ -315,7 +315,7 @@ impl fmt::Display for Action {
     }
 }
 
-fn write_all(f: &mut fmt::Formatter<'_>, verb: &str, members: &[Number]) -> fmt::Result {
+fn write_all(f: &mut fmt::Formatter<'_>, verb: &str, members: &[MemberNumber]) -> fmt::Result {
     f.write_str(verb)?;
     members.iter().try_for_each(|member| write!(f, "+{member}"))
 }
@@ -329,7 +329,7 @@ fn number<T: std::str::FromStr>(word: Option<&str>, what: &str) -> Result<T> {
     word.parse().map_err(|_| format!("“{word}” is not {what}."))
 }
 
-fn members(word: Option<&str>) -> Result<Number> {
+fn members(word: Option<&str>) -> Result<MemberNumber> {
     match number(word, "a number of members")? {
         count @ (1 | 3 | 5) => Ok(count),
         count => Err(format!("A cluster here has 1, 3 or 5 members, not {count}.")),
@@ -337,12 +337,12 @@ fn members(word: Option<&str>) -> Result<Number> {
 }
 
 /// Parses the numbers of one or more members.
-fn members_in<'a>(words: &mut impl Iterator<Item = &'a str>) -> Result<Vec<Number>> {
+fn members_in<'a>(words: &mut impl Iterator<Item = &'a str>) -> Result<Vec<MemberNumber>> {
     let first = member(words.next())?;
     std::iter::once(Ok(first)).chain(words.map(|word| member(Some(word)))).collect()
 }
 
-fn member(word: Option<&str>) -> Result<Number> {
+fn member(word: Option<&str>) -> Result<MemberNumber> {
     number(word, "a member’s number")
 }
 

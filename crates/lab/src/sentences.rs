@@ -4,7 +4,7 @@ use api::Error;
 use api::session::Response;
 use kvorum_web::rules::scene::Log;
 
-use crate::script::{Action, LinkCondition, Number, Operation, Rule};
+use crate::script::{Action, LinkCondition, MemberNumber, Operation, Rule};
 
 /// Describes an action of the user. `logs` are the logs of the affected members.
 pub(crate) fn act(act: &Action, logs: &[&Log]) -> String {
@@ -26,7 +26,7 @@ pub(crate) fn act(act: &Action, logs: &[&Log]) -> String {
     }
 }
 
-fn crash(all: &[Number], logs: &[&Log]) -> String {
+fn crash(all: &[MemberNumber], logs: &[&Log]) -> String {
     let (of, their) = (members(all), if all.len() == 1 { "its disk" } else { "their disks" });
     let lost: u64 = logs.iter().map(|log| log.last - log.synced).sum();
     let lost = match lost {
@@ -37,7 +37,7 @@ fn crash(all: &[Number], logs: &[&Log]) -> String {
     format!("The power of {of} fails. {lost}")
 }
 
-fn start(all: &[Number], logs: &[&Log]) -> String {
+fn start(all: &[MemberNumber], logs: &[&Log]) -> String {
     let last: Vec<String> = logs.iter().map(|log| log.last.to_string()).collect();
     match (all, last.as_slice()) {
         ([m], [last]) => format!("Member {m} starts with the {last} entries on its disk."),
@@ -45,7 +45,7 @@ fn start(all: &[Number], logs: &[&Log]) -> String {
     }
 }
 
-fn question(member: Number, operation: &Operation) -> String {
+fn question(member: MemberNumber, operation: &Operation) -> String {
     match operation {
         Operation::Put(key, value) => {
             format!("A client asks member {member} to put {key} = {value}.")
@@ -81,7 +81,7 @@ pub(crate) fn answer(member: &str, result: &Result<Response, Error>) -> String {
     format!("Member {member} answers: {answer}.")
 }
 
-fn link(a: Number, b: Number, way: LinkCondition) -> String {
+fn link(a: MemberNumber, b: MemberNumber, way: LinkCondition) -> String {
     match way {
         LinkCondition::Good => format!("The link between {a} and {b} works again."),
         LinkCondition::Slow => format!("The link between {a} and {b} becomes slow."),
@@ -109,7 +109,7 @@ fn broken_rule(rule: Option<Rule>) -> &'static str {
 }
 
 /// Describes that an entry is committed. `holders` are the members that have it on disk.
-pub(crate) fn committed(index: u64, holders: &[Number], count: usize) -> String {
+pub(crate) fn committed(index: u64, holders: &[MemberNumber], count: usize) -> String {
     if holders.len() > count / 2 {
         let have = if holders.len() == 1 { "has it on its disk" } else { "have it on their disks" };
         return format!(
@@ -141,11 +141,11 @@ pub(crate) fn broken(property: &str, details: &str) -> String {
     format!("**A promise is broken.** {promise}: but {details}.")
 }
 
-pub(crate) fn members(numbers: &[Number]) -> String {
+pub(crate) fn members(numbers: &[MemberNumber]) -> String {
     match numbers {
         [one] => format!("member {one}"),
         [first @ .., last] => {
-            let first: Vec<String> = first.iter().map(Number::to_string).collect();
+            let first: Vec<String> = first.iter().map(MemberNumber::to_string).collect();
             format!("members {} and {last}", first.join(", "))
         }
         [] => "nobody".into(),

@@ -12,7 +12,7 @@ use kvorum_web::rules::scene::{ProcessState, Role};
 use node::testing::RaftMessage;
 
 use crate::recording::{Event, Kind, MemberSample, Recording};
-use crate::script::{Action, Number, Operation};
+use crate::script::{Action, MemberNumber, Operation};
 use crate::sentences;
 
 /// The subject of an event, by which later events find it.
@@ -60,7 +60,7 @@ impl Story {
 
     /// Records an action of the user.
     pub(crate) fn act(&mut self, at: u64, act: &Action) {
-        let to: &[Number] = match act {
+        let to: &[MemberNumber] = match act {
             Action::Crash(all) | Action::Start(all) => all,
             _ => &[],
         };
@@ -71,7 +71,7 @@ impl Story {
     }
 
     /// Records that a client sends request `id` to a member.
-    pub(crate) fn ask(&mut self, at: u64, member: Number, operation: &Operation, id: u64) {
+    pub(crate) fn ask(&mut self, at: u64, member: MemberNumber, operation: &Operation, id: u64) {
         let text = sentences::act(&Action::Request(member, operation.clone()), &[]);
         let event = self.push(at, Kind::Client, None, text);
         let (counts, words) = match operation {
@@ -85,7 +85,7 @@ impl Story {
     }
 
     /// Records that a request was sent to a member that is down.
-    pub(crate) fn unheard(&mut self, at: u64, member: Number, id: u64) {
+    pub(crate) fn unheard(&mut self, at: u64, member: MemberNumber, id: u64) {
         let asked = self.asked.remove(&id).map(|(event, _)| event);
         self.push(at, Kind::Client, asked, format!("Nobody answers: member {member} is down."));
     }
@@ -265,7 +265,7 @@ impl Story {
                 continue;
             }
             let holders = (1..).zip(durable).filter(|(_, last)| **last >= entry.index);
-            let holders: Vec<Number> = holders.map(|(member, _)| member).collect();
+            let holders: Vec<MemberNumber> = holders.map(|(member, _)| member).collect();
             let text = sentences::committed(entry.index, &holders, durable.len());
             let because = self.last(&Subject::Written(entry.index, entry.term));
             let event = self.push(at, Kind::Log, because, text);

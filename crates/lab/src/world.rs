@@ -17,7 +17,7 @@ use sim::{Cluster, Links, Settings};
 use storage::Crash;
 
 use crate::recording::{Detail, Entry, Flight, MemberSample};
-use crate::script::{Action, LinkCondition, Number, Operation, Rule, Script};
+use crate::script::{Action, LinkCondition, MemberNumber, Operation, Rule, Script};
 use crate::sentences::plain;
 use crate::story::Story;
 
@@ -41,7 +41,7 @@ pub(crate) struct World {
     cluster: Cluster,
     names: Vec<String>,
     /// The condition of each link that has a fault.
-    ways: BTreeMap<(Number, Number), LinkCondition>,
+    ways: BTreeMap<(MemberNumber, MemberNumber), LinkCondition>,
     /// The speed of each changed clock, in percent.
     clocks: BTreeMap<String, u64>,
     invariants: Invariants,
@@ -129,7 +129,7 @@ impl World {
                 self.relink();
             }
             Action::Part(side) => {
-                let count = self.names.len() as Number;
+                let count = self.names.len() as MemberNumber;
                 let pairs = (1..=count).flat_map(|a| (a + 1..=count).map(move |b| (a, b)));
                 for pair in pairs {
                     let apart = side.contains(&pair.0) != side.contains(&pair.1);
@@ -189,7 +189,7 @@ impl World {
                 );
             }
         }
-        let fault = |((a, b), way): (&(Number, Number), &LinkCondition)| {
+        let fault = |((a, b), way): (&(MemberNumber, MemberNumber), &LinkCondition)| {
             let kind = match way {
                 LinkCondition::Good => return None,
                 LinkCondition::Slow => FaultKind::Slow,
@@ -204,7 +204,7 @@ impl World {
 
     /// Sends a request of a client. Each write is unique, so that its log entry can be found: the
     /// value, or the end of the range, has a hidden suffix with the request id.
-    fn ask(&mut self, member: Number, operation: &Operation) {
+    fn ask(&mut self, member: MemberNumber, operation: &Operation) {
         let (name, id) = (&member.to_string(), self.history.next());
         let request = match operation {
             Operation::Put(key, value) => Request::Put(PutRequest {
