@@ -1,4 +1,5 @@
-//! The gRPC calls and watch streams of a task's clients.
+//! Tracks the pending gRPC calls and open watch streams of the task that serves them: the node's, a
+//! console's or the proxy's. See [`super::task`].
 
 use std::collections::BTreeMap;
 
@@ -12,16 +13,14 @@ use super::task::{Answers, TaskRequest};
 
 /// All calls that wait for an answer, and all open watch streams.
 pub(crate) struct Callers {
-    calls: BTreeMap<u64, Waiting>,
+    calls: BTreeMap<u64, PendingCall>,
     streams: BTreeMap<u64, Answers>,
     pub(crate) leaders: Leaders,
 }
 
-/// A call that waits for its answer.
-struct Waiting {
+struct PendingCall {
     reply: oneshot::Sender<Result<Response>>,
-    /// Whether the call changes something.
-    changes: bool,
+    is_write: bool,
 }
 
 /// What to send to the member, with the id of the call or stream.
@@ -33,22 +32,22 @@ pub(crate) enum ToMember {
 }
 
 impl Callers {
-    /// Starts without callers. `election_ms` is the election timeout of members.
+    /// `election_ms` is the election timeout of the members.
     pub(crate) fn new(election_ms: u64) -> Self {
         let (calls, streams) = (BTreeMap::new(), BTreeMap::new());
         Self { calls, streams, leaders: Leaders::new(election_ms) }
     }
 
     /// Handles a request of a caller. Returns what to send to the member, if anything.
-    pub(crate) fn take(&mut self, now: u64, ask: TaskRequest) -> Option<ToMember> {
-        match ask {
+    pub(crate) fn take(&mut self, now: u64, task_request: TaskRequest) -> Option<ToMember> {
+        match task_request {
             TaskRequest::Call { leader: true, reply, .. } if self.leaders.is_none() => {
-                // This fails if the caller has disconnected, as do the calls below.
+                // Sending a reply fails only if the caller has disconnected.
                 let _ = reply.send(Err(Error::NoLeader));
             }
             TaskRequest::Call { call, reply, .. } => {
-                let changes = call.request.is_change();
-                self.calls.insert(call.id, Waiting { reply, changes });
+                let is_write = call.request.is_change();
+                self.calls.insert(call.id, PendingCall { reply, is_write });
                 return Some(ToMember::Call(call));
             }
             TaskRequest::Open { answers, .. }
@@ -62,7 +61,7 @@ impl Callers {
             TaskRequest::Send { id, call } if self.streams.contains_key(&id) => {
                 return Some(ToMember::Watch(id, call));
             }
-            // The stream has ended, and its caller gets the reason.
+            // The stream has already ended with an error, which its caller will read.
             TaskRequest::Send { .. } => {}
             TaskRequest::End { id } => {
                 let known = self.calls.remove(&id).is_some() | self.streams.remove(&id).is_some();
@@ -72,9 +71,9 @@ impl Callers {
         None
     }
 
-    /// Whether a call that waits for its answer changes something.
+    /// Whether the pending call with this id is a write.
     pub(crate) fn changes(&self, id: u64) -> bool {
-        self.calls.get(&id).is_some_and(|waiting| waiting.changes)
+        self.calls.get(&id).is_some_and(|pending| pending.is_write)
     }
 
     /// The number of open watch streams.
@@ -84,15 +83,15 @@ impl Callers {
 
     /// Answers a call.
     pub(crate) fn answer(&mut self, id: u64, result: Result<Response>) {
-        if let Some(waiting) = self.calls.remove(&id) {
-            let _ = waiting.reply.send(result);
+        if let Some(pending) = self.calls.remove(&id) {
+            let _ = pending.reply.send(result);
         }
     }
 
     /// Answers all calls with an error, because the member will not answer them.
     pub(crate) fn fail_calls(&mut self, error: &Error) {
-        for (_, waiting) in std::mem::take(&mut self.calls) {
-            let _ = waiting.reply.send(Err(error.clone()));
+        for (_, pending) in std::mem::take(&mut self.calls) {
+            let _ = pending.reply.send(Err(error.clone()));
         }
     }
 
@@ -132,15 +131,18 @@ mod tests {
     use super::*;
     use crate::net::task::{CallOptions, TaskHandle};
 
-    fn take(callers: &mut Callers, asks: &mut UnboundedReceiver<TaskRequest>) -> Option<ToMember> {
-        callers.take(0, asks.try_recv().expect("something is asked"))
+    fn handle_next(
+        callers: &mut Callers,
+        requests: &mut UnboundedReceiver<TaskRequest>,
+    ) -> Option<ToMember> {
+        callers.take(0, requests.try_recv().expect("a request"))
     }
 
     #[tokio::test]
     async fn a_stream_that_is_read_too_slowly_ends() {
-        let (mut callers, (task, mut asks)) = (Callers::new(1000), TaskHandle::new());
+        let (mut callers, (task, mut requests)) = (Callers::new(1000), TaskHandle::new());
         let mut stream = task.watch(CallOptions::default());
-        assert!(take(&mut callers, &mut asks).is_none());
+        assert!(handle_next(&mut callers, &mut requests).is_none());
         let kv = KeyValue { value: vec![0; 20 * 1024 * 1024].into(), ..KeyValue::default() };
         let event = Event { kv, ..Event::default() };
         let mut send = || {
@@ -148,25 +150,28 @@ mod tests {
             callers.send(1, Ok(WatchResponse { events, ..WatchResponse::default() }))
         };
         assert!(send());
-        stream.next().await.expect("it is read in time");
-        assert!(send() && !send(), "two are too many");
-        stream.next().await.expect("the first of them");
-        let error = stream.next().await.expect_err("and then no more");
+        stream.next().await.expect("the first response");
+        assert!(send() && !send(), "two unread responses exceed the limit");
+        stream.next().await.expect("the buffered response");
+        let error = stream.next().await.expect_err("the stream has ended");
         assert!(error.text().contains("too slowly"), "{error}");
         drop(stream);
-        assert!(take(&mut callers, &mut asks).is_none(), "it is over already");
+        assert!(handle_next(&mut callers, &mut requests).is_none(), "the stream has already ended");
     }
 
     #[tokio::test]
     async fn an_abandoned_call_is_forgotten() {
-        let (mut callers, (task, mut asks)) = (Callers::new(1000), TaskHandle::new());
+        let (mut callers, (task, mut requests)) = (Callers::new(1000), TaskHandle::new());
         let status = Request::Status(StatusRequest {});
         let call = tokio::spawn(async move { task.call(status, CallOptions::default()).await });
         yield_now().await;
-        assert!(matches!(take(&mut callers, &mut asks), Some(ToMember::Call(Call { id: 1, .. }))));
+        assert!(matches!(
+            handle_next(&mut callers, &mut requests),
+            Some(ToMember::Call(Call { id: 1, .. }))
+        ));
         call.abort();
-        call.await.expect_err("it is abandoned");
-        assert!(matches!(take(&mut callers, &mut asks), Some(ToMember::End(1))));
+        call.await.expect_err("the call is aborted");
+        assert!(matches!(handle_next(&mut callers, &mut requests), Some(ToMember::End(1))));
         assert!(callers.calls.is_empty());
     }
 }

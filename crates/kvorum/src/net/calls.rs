@@ -20,19 +20,19 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use hyper::rt::Executor;
 
 thread_local! {
-    /// Whether the call that this thread is polling wants a task of its own.
-    static ALONE: Cell<bool> = const { Cell::new(false) };
+    /// Set by the call that this thread is polling, to request a task of its own.
+    static WANTS_OWN_TASK: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Moves the current call to a task of its own, so that it does not block other calls of its
 /// connection. Does nothing if the call already has one.
 pub(crate) async fn move_to_own_task() {
-    let mut asked = false;
+    let mut has_yielded = false;
     poll_fn(|context| {
-        if std::mem::replace(&mut asked, true) {
+        if std::mem::replace(&mut has_yielded, true) {
             return Poll::Ready(());
         }
-        ALONE.set(true);
+        WANTS_OWN_TASK.set(true);
         context.waker().wake_by_ref();
         Poll::Pending
     })
@@ -70,10 +70,10 @@ impl Calls {
             self.poll_calls(context);
             let ended = connection.as_mut().poll(context);
             let mut new = self.new.0.lock().unwrap_or_else(PoisonError::into_inner);
-            let came = !new.is_empty();
+            let has_new = !new.is_empty();
             self.running.extend(new.drain(..));
             drop(new);
-            if came && ended.is_pending() {
+            if has_new && ended.is_pending() {
                 self.poll_calls(context);
             }
             ended
@@ -94,9 +94,9 @@ impl Future for Call {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
         let Some(call) = &mut self.0 else { return Poll::Ready(()) };
-        ALONE.set(false);
+        WANTS_OWN_TASK.set(false);
         match catch_unwind(AssertUnwindSafe(|| call.as_mut().poll(context))) {
-            Ok(Poll::Pending) if ALONE.take() => {
+            Ok(Poll::Pending) if WANTS_OWN_TASK.take() => {
                 self.0.take().map(tokio::spawn);
                 Poll::Ready(())
             }
@@ -117,7 +117,7 @@ mod tests {
 
     use super::*;
 
-    /// Sends a result at the end of a call.
+    /// Reports the id of the task on which a call finished.
     type Done<T> = oneshot::Sender<T>;
 
     #[tokio::test]
@@ -125,31 +125,31 @@ mod tests {
         let (mut calls, (end, ended)) = (Calls::default(), oneshot::channel::<()>());
         let executor = calls.executor();
         let serving = tokio::spawn(async move {
-            calls.run(std::pin::pin!(ended)).await.expect("told");
+            calls.run(std::pin::pin!(ended)).await.expect("the end signal");
             id()
         });
 
-        executor.execute(async { panic!("this call fails, as the test wants") });
-        let stays = |done: Done<_>| async move {
+        executor.execute(async { panic!("a deliberate panic") });
+        let short_call = |done: Done<_>| async move {
             yield_now().await;
             let _ = done.send(id());
         };
-        let goes = |done: Done<_>| async move {
+        let long_call = |done: Done<_>| async move {
             move_to_own_task().await;
             let before = id();
             move_to_own_task().await;
-            assert_eq!(id(), before, "it has one");
+            assert_eq!(id(), before, "a call moves only once");
             let _ = done.send(before);
         };
-        let (done, stayed) = oneshot::channel();
-        executor.execute(stays(done));
-        let (done, went) = oneshot::channel();
-        executor.execute(goes(done));
+        let (done, short_task) = oneshot::channel();
+        executor.execute(short_call(done));
+        let (done, long_task) = oneshot::channel();
+        executor.execute(long_call(done));
         let wait = Duration::from_secs(20);
-        let stayed = timeout(wait, stayed).await.expect("in time").expect("answers");
-        let went = timeout(wait, went).await.expect("in time").expect("answers");
-        end.send(()).expect("it is served");
+        let short_task = timeout(wait, short_task).await.expect("no timeout").expect("an id");
+        let long_task = timeout(wait, long_task).await.expect("no timeout").expect("an id");
+        end.send(()).expect("the connection is running");
         let connection = serving.await.expect("no panic");
-        assert!(stayed == connection && went != connection);
+        assert!(short_task == connection && long_task != connection);
     }
 }

@@ -15,8 +15,7 @@ use tonic::{Request, Status};
 
 use crate::ctl::address::{Address, connect};
 
-/// The time limit for a new connection.
-const CONNECT: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A connection that adds the user's token to each call.
 pub(crate) type Connection = InterceptedService<Channel, Token>;
@@ -71,7 +70,7 @@ impl ConnectionArgs {
         let mut channels = Vec::new();
         for name in endpoints.iter().cycle().take(count) {
             let address = Address::parse(name, &target).map_err(|why| anyhow!("{why}"))?;
-            let endpoint = Endpoint::from_shared(address.url())?.connect_timeout(CONNECT);
+            let endpoint = Endpoint::from_shared(address.url())?.connect_timeout(CONNECT_TIMEOUT);
             let connector = tower::service_fn(move |_| connect(address.clone()));
             let channel = endpoint.connect_with_connector(connector).await;
             channels.push(channel.with_context(|| format!("{name} cannot be reached"))?);

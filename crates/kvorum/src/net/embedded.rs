@@ -1,4 +1,4 @@
-//! The page's files in the program, as a file system for `ServeDir`.
+//! The page's files, embedded in the binary, as a file system for `ServeDir`.
 //!
 //! The build script embeds the files, compressed with brotli if that makes them smaller. Clients
 //! that do not accept brotli get them decompressed.
@@ -15,8 +15,6 @@ use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncSeek, ReadBuf};
 use tower_http::services::fs::{Backend, File, Metadata};
 
-use super::site;
-
 /// Each file has its name, its decompressed size if it is compressed, and its bytes.
 type Table = [(&'static str, Option<u64>, &'static [u8])];
 
@@ -24,53 +22,59 @@ type Table = [(&'static str, Option<u64>, &'static [u8])];
 static FILES: &Table = include!(concat!(env!("OUT_DIR"), "/site.rs"));
 
 /// The suffix of the names of compressed files.
-const PACKED: &str = ".br";
+const BROTLI_SUFFIX: &str = ".br";
 
 /// The size of the buffer for decompression.
-const PIECE_BYTES: usize = 4096;
+const BUFFER_BYTES: usize = 4096;
 
 /// Whether the program was built with a page.
 pub(crate) fn has_page() -> bool {
     !FILES.is_empty()
 }
 
-/// A file that was found for a request.
-struct Found {
+/// The bytes of a file in the table.
+struct EmbeddedFile {
     bytes: &'static [u8],
     /// The decompressed size, if the file must be decompressed.
-    unpacked: Option<u64>,
+    decompressed_size: Option<u64>,
 }
 
-fn find(files: &Table, path: &Path) -> Option<Found> {
+/// Looks up a file. A compressed file is also found under its name with `.br`, and is then served
+/// without decompression.
+fn find(files: &Table, path: &Path) -> Option<EmbeddedFile> {
     let parts = path.components().filter(|part| *part != Component::CurDir);
     let path: PathBuf = parts.collect();
     let name = path.to_str()?;
     let entry = |name: &str| files.iter().find(|(file, ..)| *file == name);
-    if let Some((_, unpacked, bytes)) = entry(name) {
-        return Some(Found { bytes, unpacked: *unpacked });
+    if let Some((_, decompressed_size, bytes)) = entry(name) {
+        return Some(EmbeddedFile { bytes, decompressed_size: *decompressed_size });
     }
-    let (_, packed, bytes) = entry(name.strip_suffix(PACKED)?)?;
-    packed.map(|_| Found { bytes, unpacked: None })
+    let (_, size, bytes) = entry(name.strip_suffix(BROTLI_SUFFIX)?)?;
+    size.map(|_| EmbeddedFile { bytes, decompressed_size: None })
 }
 
 /// The bytes of one of the page's files, decompressed.
 pub(crate) fn read(path: &Path) -> io::Result<Bytes> {
-    unpack(find(FILES, path))
+    decompress(find(FILES, path))
 }
 
-fn unpack(file: Option<Found>) -> io::Result<Bytes> {
-    let Found { bytes, unpacked } = file.ok_or(io::ErrorKind::NotFound)?;
-    let Some(size) = unpacked else { return Ok(Bytes::from_static(bytes)) };
+fn decompress(file: Option<EmbeddedFile>) -> io::Result<Bytes> {
+    let EmbeddedFile { bytes, decompressed_size } = file.ok_or(io::ErrorKind::NotFound)?;
+    let Some(size) = decompressed_size else { return Ok(Bytes::from_static(bytes)) };
     let mut file = Vec::with_capacity(usize::try_from(size).unwrap_or_default());
-    brotli_decompressor::Decompressor::new(bytes, PIECE_BYTES).read_to_end(&mut file)?;
+    brotli_decompressor::Decompressor::new(bytes, BUFFER_BYTES).read_to_end(&mut file)?;
     Ok(file.into())
 }
 
-/// The modification time of all files, which identifies the build. With it browsers check whether a
-/// file has changed.
+/// The modification time of all files. It is derived from the build id, so that browsers revalidate
+/// their cache after an upgrade.
 static MODIFIED: LazyLock<SystemTime> = LazyLock::new(|| {
-    let build = site::Site::Embedded.build().unwrap_or_default();
-    let number = u64::from_str_radix(&build, 16).unwrap_or_default();
+    let file: serde_json::Value = read(Path::new("build.json"))
+        .ok()
+        .and_then(|bytes| serde_json::from_slice(&bytes).ok())
+        .unwrap_or_default();
+    let build = file["build"].as_str().unwrap_or_default();
+    let number = u64::from_str_radix(build, 16).unwrap_or_default();
     // The nanoseconds, which are part of the ETag, differ between builds. The seconds are an
     // arbitrary time in the past.
     SystemTime::UNIX_EPOCH + Duration::new(1_000_000_000, (number % 1_000_000_000) as u32)
@@ -96,27 +100,28 @@ pub(crate) struct FileMetadata {
 
 /// An open file.
 #[derive(Debug)]
-pub(crate) struct Open(Cursor<Bytes>);
+pub(crate) struct OpenFile(Cursor<Bytes>);
 
 impl Backend for Files {
-    type File = Open;
+    type File = OpenFile;
     type Metadata = FileMetadata;
-    type OpenFuture = Ready<io::Result<Open>>;
+    type OpenFuture = Ready<io::Result<OpenFile>>;
     type MetadataFuture = Ready<io::Result<FileMetadata>>;
 
     fn open(&self, path: PathBuf) -> Self::OpenFuture {
-        ready(unpack(find(self.0, &path)).map(|bytes| Open(Cursor::new(bytes))))
+        ready(decompress(find(self.0, &path)).map(|bytes| OpenFile(Cursor::new(bytes))))
     }
 
     fn metadata(&self, path: PathBuf) -> Self::MetadataFuture {
-        let about = match find(self.0, &path) {
-            Some(Found { bytes, unpacked }) => {
-                Ok(FileMetadata { size: unpacked.unwrap_or(bytes.len() as u64), is_dir: false })
-            }
+        let result = match find(self.0, &path) {
+            Some(EmbeddedFile { bytes, decompressed_size }) => Ok(FileMetadata {
+                size: decompressed_size.unwrap_or(bytes.len() as u64),
+                is_dir: false,
+            }),
             None if is_dir(self.0, &path) => Ok(FileMetadata { size: 0, is_dir: true }),
             None => Err(io::ErrorKind::NotFound.into()),
         };
-        ready(about)
+        ready(result)
     }
 }
 
@@ -140,7 +145,7 @@ impl Metadata for FileMetadata {
     }
 }
 
-impl File for Open {
+impl File for OpenFile {
     type Metadata = FileMetadata;
     type MetadataFuture<'a> = Ready<io::Result<FileMetadata>>;
 
@@ -149,7 +154,7 @@ impl File for Open {
     }
 }
 
-impl AsyncRead for Open {
+impl AsyncRead for OpenFile {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -159,7 +164,7 @@ impl AsyncRead for Open {
     }
 }
 
-impl AsyncSeek for Open {
+impl AsyncSeek for OpenFile {
     fn start_seek(mut self: Pin<&mut Self>, position: SeekFrom) -> io::Result<()> {
         Pin::new(&mut self.0).start_seek(position)
     }
@@ -184,7 +189,7 @@ mod tests {
     async fn get(path: &str, encoding: &str) -> (Response<()>, Vec<u8>) {
         let request = Request::get(path).header("accept-encoding", encoding).body(Body::empty());
         let files = ServeDir::with_backend("", Files(SITE)).precompressed_br();
-        let response = files.oneshot(request.expect("a request")).await.expect("it serves");
+        let response = files.oneshot(request.expect("a request")).await.expect("a response");
         let (head, body) = response.into_parts();
         let body = to_bytes(Body::new(body), 1000).await.expect("a body");
         (Response::from_parts(head, ()), body.to_vec())

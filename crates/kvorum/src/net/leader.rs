@@ -1,72 +1,74 @@
 //! Determines whether there is a leader, for clients that require one (metadata `hasleader`, etcd's
 //! `WithRequireLeader`).
 //!
-//! As in etcd, a call fails at once if there is no leader, but a stream only after a while, because
-//! it is expensive to open again. Unlike in etcd, this includes new streams. When a leader is lost,
-//! clients reopen its watches during the election, and etcd's client gives up a watch that fails
-//! with "no leader".
+//! As in etcd, a call fails at once if there is no leader, but a stream only after a delay, because
+//! reopening it is expensive. Unlike in etcd, the delay also applies to new streams: clients reopen
+//! the watches of a lost leader during the election, and etcd's client gives up on a watch that
+//! fails with "no leader".
 
 use std::collections::BTreeMap;
 
 use api::report::{MemberReport, Role};
 
 /// The number of election timeouts without a leader after which streams end.
-const PATIENCE: u64 = 3;
+const MAX_LEADERLESS_TIMEOUTS: u64 = 3;
 
-/// What the connected members report about a leader. Times are in milliseconds.
+/// Tracks whether any connected member has a leader. Times are in milliseconds.
 pub(crate) struct Leaders {
-    /// Whether each member, by its name, knows a leader and serves; `None` before its first report.
+    /// By member name: whether it is serving and has a leader; `None` before its first report.
     members: BTreeMap<String, Option<bool>>,
     /// The time since which no member has known a leader.
-    none_since: Option<u64>,
+    leaderless_since: Option<u64>,
     election_ms: u64,
 }
 
 impl Leaders {
-    /// Starts without members. `election_ms` is their election timeout.
+    /// `election_ms` is the election timeout of the members.
     pub(crate) fn new(election_ms: u64) -> Self {
-        Self { members: BTreeMap::new(), none_since: None, election_ms }
+        Self { members: BTreeMap::new(), leaderless_since: None, election_ms }
     }
 
     /// Adds a connected member.
     pub(crate) fn present(&mut self, now: u64, name: String) {
         self.members.entry(name).or_default();
-        self.count(now);
+        self.update(now);
     }
 
     /// Removes a disconnected member.
     pub(crate) fn gone(&mut self, now: u64, name: &str) {
         self.members.remove(name);
-        self.count(now);
+        self.update(now);
     }
 
     /// Handles a report of a member.
     pub(crate) fn reported(&mut self, now: u64, report: &MemberReport) {
         let serves = !matches!(report.role, Role::Refused(_) | Role::Halted(_));
         self.members.insert(report.name.clone(), Some(serves && report.leader.is_some()));
-        self.count(now);
+        self.update(now);
     }
 
     /// Forgets all members.
     pub(crate) fn forget(&mut self) {
         self.members.clear();
-        self.none_since = None;
+        self.leaderless_since = None;
     }
 
-    /// Whether all connected members have reported that they know no leader. This is false without
-    /// any members, for which there is a better error.
+    /// Whether all connected members report that they have no leader. False if no member is
+    /// connected, because that case has a more specific error.
     pub(crate) fn is_none(&self) -> bool {
-        self.none_since.is_some()
+        self.leaderless_since.is_some()
     }
 
     /// Whether there has been no leader for so long that streams end and new ones are refused.
     pub(crate) fn is_leaderless_too_long(&self, now: u64) -> bool {
-        self.none_since.is_some_and(|since| since + PATIENCE * self.election_ms <= now)
+        self.leaderless_since
+            .is_some_and(|since| since + MAX_LEADERLESS_TIMEOUTS * self.election_ms <= now)
     }
 
-    fn count(&mut self, now: u64) {
-        let none = !self.members.is_empty() && self.members.values().all(|led| *led == Some(false));
-        self.none_since = none.then(|| self.none_since.unwrap_or(now));
+    fn update(&mut self, now: u64) {
+        let is_leaderless = !self.members.is_empty()
+            && self.members.values().all(|has_leader| *has_leader == Some(false));
+        self.leaderless_since = is_leaderless.then(|| self.leaderless_since.unwrap_or(now));
     }
 }
 
@@ -90,7 +92,7 @@ mod tests {
         leaders.reported(0, &report("b", Role::Follower, Some("c")));
         assert!(!leaders.is_none());
         leaders.reported(0, &report("b", Role::Refused("wiped".into()), Some("c")));
-        assert!(leaders.is_none(), "the leader that b knows does not count");
+        assert!(leaders.is_none(), "the leader of a refused member is ignored");
         leaders.reported(0, &report("a", Role::Leader, Some("a")));
         leaders.present(0, "a".into());
         assert!(!leaders.is_none());

@@ -1,5 +1,5 @@
-//! Links between a task that serves many clients (the relay's or the node's) and the carrier of
-//! each link, which is a socket or a console.
+//! Links connect a task that serves many clients (the relay's or the node's) to carriers. A carrier
+//! transports the frames of one link: it is a WebSocket, or a console in this process.
 //!
 //! ```text
 //!  carrier: Link ──LinkEvent──► inbox ─┐           ┌──► Queue ──Outgoing──► carrier: Link
@@ -7,7 +7,7 @@
 //!  carrier: Link ──LinkEvent──► inbox ─┘           └──► Queue ──Outgoing──► carrier: Link
 //! ```
 //!
-//! The inbox is short, and senders wait while it is full. The task never waits for a queue.
+//! The inbox is bounded, so carriers get backpressure. The task never blocks on a queue.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,17 +20,17 @@ use super::queue::{Dequeued, Outgoing, Queue, QueueReceiver, queue};
 
 /// An event of an open link.
 pub(crate) enum LinkEvent {
-    /// A frame has arrived. It is not checked yet.
+    /// A frame has arrived. It has not been validated.
     Frame { link: u64, bytes: Bytes },
     /// The queue was full, and probably has space again: see [`Queue::is_writable`].
     Writable { link: u64 },
     /// The carrier has dropped the link.
     Down { link: u64 },
-    /// The other end has answered a ping after this time.
-    Answered { link: u64, took: Duration },
+    /// The other end has answered a ping.
+    Answered { link: u64, round_trip: Duration },
 }
 
-/// An event in the inbox of such a task.
+/// An event in the task's inbox.
 pub(crate) trait Event: From<LinkEvent> + Send + 'static {}
 
 impl<E: From<LinkEvent> + Send + 'static> Event for E {}
@@ -49,7 +49,7 @@ pub(crate) struct Links<E> {
 /// The carrier's end of a link. Dropping it informs the task.
 pub(crate) struct Link<E: Event> {
     sender: LinkSender<E>,
-    queued: QueueReceiver,
+    receiver: QueueReceiver,
 }
 
 /// The part of a link that sends frames to the task.
@@ -70,9 +70,9 @@ impl<E: Event> Links<E> {
         up: impl FnOnce(u64, Queue) -> E + Send,
     ) -> Result<Link<E>, Ended> {
         let link = self.next.fetch_add(1, Ordering::Relaxed);
-        let (queue, queued) = queue(self.full_bytes);
+        let (queue, receiver) = queue(self.full_bytes);
         self.inbox.send(up(link, queue)).await.map_err(|_| Ended)?;
-        Ok(Link { sender: LinkSender { link, inbox: self.inbox.clone() }, queued })
+        Ok(Link { sender: LinkSender { link, inbox: self.inbox.clone() }, receiver })
     }
 }
 
@@ -84,17 +84,17 @@ impl<E: Event> Link<E> {
 
     /// The next item to write; `None` once the task has dropped the link.
     pub(crate) async fn next(&mut self) -> Option<Outgoing> {
-        let taken = self.queued.next().await?;
-        Some(self.pass_on(taken))
+        let dequeued = self.receiver.next().await?;
+        Some(self.notify_if_writable(dequeued))
     }
 
     /// The next item to write, if there is one already.
     pub(crate) fn try_next(&mut self) -> Option<Outgoing> {
-        let taken = self.queued.try_next()?;
-        Some(self.pass_on(taken))
+        let dequeued = self.receiver.try_next()?;
+        Some(self.notify_if_writable(dequeued))
     }
 
-    fn pass_on(&self, Dequeued { next, became_writable }: Dequeued) -> Outgoing {
+    fn notify_if_writable(&self, Dequeued { next, became_writable }: Dequeued) -> Outgoing {
         if became_writable {
             self.sender.notify(LinkEvent::Writable { link: self.sender.link });
         }
@@ -110,14 +110,14 @@ impl<E: Event> LinkSender<E> {
     }
 
     /// Reports that a ping was answered. If the task is busy, the event is dropped.
-    pub(super) fn answered(&self, took: Duration) {
-        let _ = self.inbox.try_send(LinkEvent::Answered { link: self.link, took }.into());
+    pub(super) fn answered(&self, round_trip: Duration) {
+        let _ = self.inbox.try_send(LinkEvent::Answered { link: self.link, round_trip }.into());
     }
 
     /// Sends an event to the task without waiting.
     fn notify(&self, event: LinkEvent) {
-        let full = self.inbox.try_send(event.into());
-        if let Err(mpsc::error::TrySendError::Full(event)) = full {
+        let result = self.inbox.try_send(event.into());
+        if let Err(mpsc::error::TrySendError::Full(event)) = result {
             let inbox = self.inbox.clone();
             tokio::spawn(async move {
                 let _ = inbox.send(event).await;
@@ -162,15 +162,15 @@ mod tests {
     async fn a_busy_task_still_learns_of_free_space_and_of_the_end() {
         let (inbox, mut events) = mpsc::channel(1);
         let (links, mut queue) = (Links::new(inbox, 2), None);
-        let link = links.open(|_, made| {
-            queue = Some(made);
+        let link = links.open(|_, new_queue| {
+            queue = Some(new_queue);
             Received(None)
         });
-        let mut link = link.await.expect("the task is there");
+        let mut link = link.await.expect("open the link");
         events.recv().await.expect("the link is up");
-        let queue = queue.expect("made with the link");
+        let queue = queue.expect("the link's queue");
 
-        link.sender().send(Bytes::from_static(b"x")).await.expect("there is room");
+        link.sender().send(Bytes::from_static(b"x")).await.expect("the inbox has space");
         queue.send(Bytes::from_static(b"xyz"));
         link.next().await.expect("a frame");
         drop(link);

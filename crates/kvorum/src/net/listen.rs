@@ -33,8 +33,8 @@ use crate::metrics::Metrics;
 use crate::net::url::ListenUrl;
 use crate::services::{ClientName, Kv};
 
-/// The time limit for the header of a request.
-const HEAD_MAX: Duration = Duration::from_secs(10);
+/// The timeout for the headers of a request, and for the TLS handshake.
+const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The most concurrent calls on an HTTP/2 connection. etcd has no limit, and its clients share a
 /// connection.
 pub(crate) const STREAMS_MAX: u32 = 100_000;
@@ -48,24 +48,24 @@ const KEEP_ALIVE: Duration = Duration::from_secs(10);
 /// The first byte that a TLS client sends.
 const TLS_HANDSHAKE: [u8; 1] = [22];
 /// The pause after a failed accept, because the process may have too many open files.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The address of the client that has sent a request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Caller(pub(crate) SocketAddr);
 
-/// A listening socket, and whether it accepts clear text and TLS.
+/// A listening socket. `plain` and `tls` are the protocols that it accepts.
 pub(crate) enum Listener {
     /// A TCP port, for clear text, TLS or both.
-    Port { socket: TcpListener, plain: bool, tls: bool },
+    Tcp { socket: TcpListener, plain: bool, tls: bool },
     /// A Unix socket, for clear text or TLS. Its file is removed when the server stops listening.
-    File { socket: UnixListener, path: PathBuf, tls: bool },
+    Unix { socket: UnixListener, path: PathBuf, tls: bool },
 }
 
 /// The services and settings of a port.
 #[derive(Clone)]
 pub(crate) struct Port {
-    /// The kind of clients, for log messages: `client` or `peer`.
+    /// The kind of port, for log messages: `client` or `peer`.
     pub(crate) end: &'static str,
     /// The TLS configuration, if the port has a certificate.
     pub(crate) tls: Option<Arc<Tls>>,
@@ -80,20 +80,20 @@ pub(crate) struct Port {
 }
 
 impl Port {
-    /// Answers a request. The future does not contain the request, because hyper moves the future
-    /// in memory.
+    /// Handles a request. The returned future does not capture the request, so that it stays small:
+    /// hyper moves it in memory.
     fn answer(
         &self,
         caller: Caller,
         request: Request<Incoming>,
     ) -> impl Future<Output = Result<Response<Body>, Infallible>> + Send + use<> {
-        let followed = self.metrics.as_ref().and_then(|metrics| metrics.follow(&request));
+        let measured = self.metrics.as_ref().and_then(|metrics| metrics.follow(&request));
         let answer = match &self.kv {
             Some(kv) if Kv::serves(&request) => Either::Left(kv.answer(request)),
             _ => {
                 let router = Extension(caller).layer(self.router.clone());
-                let request = match &followed {
-                    Some(followed) => followed.counted(request),
+                let request = match &measured {
+                    Some(measured) => measured.counted(request),
                     None => request.map(axum::body::Body::new),
                 };
                 Either::Right(Box::pin(async {
@@ -104,16 +104,16 @@ impl Port {
         };
         async move {
             let response = answer.await?;
-            Ok(match followed {
-                Some(followed) => followed.answered(response),
+            Ok(match measured {
+                Some(measured) => measured.answered(response),
                 None => response,
             })
         }
     }
 }
 
-/// Listens at the URLs of this flag. Returns each URL with its actual port. Two URLs may share a
-/// port, which then accepts both clear text and TLS.
+/// Listens at the URLs; `flag` names their flag in errors. Returns each URL with its actual port.
+/// Two URLs may share a port, which then accepts both clear text and TLS.
 pub(crate) async fn bind(
     flag: &str,
     urls: &[ListenUrl],
@@ -124,7 +124,7 @@ pub(crate) async fn bind(
         let is_same = |other: &&ListenUrl| (&other.host, other.port) == (&url.host, url.port);
         if let Some(port) = bound.iter().find(is_same).map(|url| url.port) {
             for listener in &mut listeners {
-                if let Listener::Port { socket, plain, tls } = listener
+                if let Listener::Tcp { socket, plain, tls } = listener
                     && socket.local_addr()?.port() == port
                 {
                     (*plain, *tls) = (true, true);
@@ -134,16 +134,16 @@ pub(crate) async fn bind(
             continue;
         }
         if url.is_file {
-            listeners.push(bind_file(flag, url)?);
+            listeners.push(bind_unix(flag, url)?);
             bound.push(url.clone());
             continue;
         }
         let ip = resolve(flag, url).await?;
         let socket = TcpListener::bind(SocketAddr::new(ip, url.port))
             .await
-            .map_err(|error| explain(flag, &error, url))?;
+            .map_err(|error| bind_error(flag, &error, url))?;
         let port = socket.local_addr()?.port();
-        let listener = |socket| Listener::Port { socket, plain: !url.tls, tls: url.tls };
+        let listener = |socket| Listener::Tcp { socket, plain: !url.tls, tls: url.tls };
         listeners.push(listener(socket));
         bound.push(ListenUrl { port, ..url.clone() });
         if ip == Ipv4Addr::LOCALHOST {
@@ -154,14 +154,14 @@ pub(crate) async fn bind(
 }
 
 /// Listens on a Unix socket. As in etcd, a file that a killed server has left is replaced.
-fn bind_file(flag: &str, url: &ListenUrl) -> Result<Listener> {
+fn bind_unix(flag: &str, url: &ListenUrl) -> Result<Listener> {
     let path = PathBuf::from(&url.host);
     if std::fs::metadata(&path).is_ok_and(|found| found.file_type().is_socket()) {
         std::fs::remove_file(&path).with_context(|| format!("{flag}: {}", path.display()))?;
     }
     let socket = UnixListener::bind(&path)
         .with_context(|| format!("cannot listen on {} ({flag})", path.display()))?;
-    Ok(Listener::File { socket, path, tls: url.tls })
+    Ok(Listener::Unix { socket, path, tls: url.tls })
 }
 
 /// Also listens on `::1`, if possible, because browsers may resolve `localhost` to it.
@@ -183,11 +183,11 @@ async fn resolve(flag: &str, url: &ListenUrl) -> Result<IpAddr> {
         .ok_or_else(|| anyhow!("{} of {flag} has no address", url.host))
 }
 
-fn explain(flag: &str, error: &io::Error, url: &ListenUrl) -> anyhow::Error {
+fn bind_error(flag: &str, error: &io::Error, url: &ListenUrl) -> anyhow::Error {
     let (host, port) = (&url.host, url.port);
     match error.kind() {
         ErrorKind::AddrInUse => anyhow!(
-            "port {port} on {host} is in use; end what uses it or choose another one with \
+            "port {port} on {host} is in use; stop that process or choose another port with \
              {flag} http://{host}:PORT"
         ),
         _ => anyhow!("cannot listen on {host} port {port} ({flag}): {error}"),
@@ -197,10 +197,10 @@ fn explain(flag: &str, error: &io::Error, url: &ListenUrl) -> anyhow::Error {
 /// Accepts connections until the server stops. Running calls may then finish.
 pub(crate) async fn accept(listener: Listener, port: Port, mut stop: Stop) {
     let (socket, plain, tls) = match listener {
-        Listener::Port { socket, plain, tls } => (socket, plain, tls),
-        Listener::File { socket, path, tls } => {
+        Listener::Tcp { socket, plain, tls } => (socket, plain, tls),
+        Listener::Unix { socket, path, tls } => {
             let port = Port { tls: port.tls.filter(|_| tls), ..port };
-            accept_by_file(&socket, port, stop).await;
+            accept_unix(&socket, port, stop).await;
             // This fails if another server has already replaced the file.
             return drop(std::fs::remove_file(path));
         }
@@ -213,17 +213,17 @@ pub(crate) async fn accept(listener: Listener, port: Port, mut stop: Stop) {
         };
         match accepted {
             Ok((stream, from)) => {
-                tokio::spawn(open(stream, from, plain, port.clone(), stop.clone()));
+                tokio::spawn(serve_tcp(stream, from, plain, port.clone(), stop.clone()));
             }
             Err(error) => {
                 tracing::warn!("cannot accept a connection: {error}");
-                sleep(ACCEPT_PAUSE).await;
+                sleep(ACCEPT_BACKOFF).await;
             }
         }
     }
 }
 
-async fn accept_by_file(socket: &UnixListener, port: Port, mut stop: Stop) {
+async fn accept_unix(socket: &UnixListener, port: Port, mut stop: Stop) {
     // Clients of a Unix socket are on this machine.
     let from = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     loop {
@@ -233,39 +233,39 @@ async fn accept_by_file(socket: &UnixListener, port: Port, mut stop: Stop) {
         };
         match accepted {
             Ok((stream, _)) => {
-                tokio::spawn(open_file(stream, from, port.clone(), stop.clone()));
+                tokio::spawn(serve_unix(stream, from, port.clone(), stop.clone()));
             }
             Err(error) => {
                 tracing::warn!("cannot accept a connection: {error}");
-                sleep(ACCEPT_PAUSE).await;
+                sleep(ACCEPT_BACKOFF).await;
             }
         }
     }
 }
 
 /// Serves a TCP connection. Its first byte shows whether the client uses TLS.
-async fn open(stream: TcpStream, from: SocketAddr, plain: bool, port: Port, mut stop: Stop) {
+async fn serve_tcp(stream: TcpStream, from: SocketAddr, plain: bool, port: Port, mut stop: Stop) {
     // Send small frames without delay. This fails only if the connection is closed.
     let _ = stream.set_nodelay(true);
     let Some(tls) = port.tls.clone() else { return serve(stream, from, None, port, stop).await };
-    let opened = tokio::select! {
-        opened = timeout(HEAD_MAX, secure(stream, from, plain, &tls)) => opened,
+    let negotiated = tokio::select! {
+        negotiated = timeout(HEADER_TIMEOUT, negotiate_tls(stream, from, plain, &tls)) => negotiated,
         () = stop.ordered() => return,
     };
-    let refused = match opened {
-        Ok(Ok(Opened::Plain(stream))) => return serve(stream, from, None, port, stop).await,
-        Ok(Ok(Opened::Secure(stream, name))) => {
+    let reason = match negotiated {
+        Ok(Ok(Negotiated::Plain(stream))) => return serve(stream, from, None, port, stop).await,
+        Ok(Ok(Negotiated::Tls(stream, name))) => {
             let tls = Some(name.map(|name| ClientName(name.into())));
             return serve(stream, from, tls, port, stop).await;
         }
         Ok(Err(error)) => format!("{error:#}"),
-        Err(_) => "it says nothing".into(),
+        Err(_) => "the handshake timed out".into(),
     };
-    tracing::warn!(%from, error = refused, "rejected connection on {} endpoint", port.end);
+    tracing::warn!(%from, error = reason, "rejected connection on {} endpoint", port.end);
 }
 
 /// Serves a connection to a Unix socket, with TLS if its URL is `unixs://`.
-async fn open_file(stream: UnixStream, from: SocketAddr, port: Port, stop: Stop) {
+async fn serve_unix(stream: UnixStream, from: SocketAddr, port: Port, stop: Stop) {
     let Some(tls) = port.tls.clone() else { return serve(stream, from, None, port, stop).await };
     match tls.accept(stream, from).await {
         Ok((stream, name)) => {
@@ -280,26 +280,26 @@ async fn open_file(stream: UnixStream, from: SocketAddr, port: Port, stop: Stop)
 }
 
 /// An accepted connection, in clear text or with TLS.
-enum Opened<S> {
+enum Negotiated<S> {
     Plain(TcpStream),
-    Secure(S, Option<String>),
+    Tls(S, Option<String>),
 }
 
-async fn secure(
+async fn negotiate_tls(
     stream: TcpStream,
     from: SocketAddr,
     plain: bool,
     tls: &Tls,
-) -> Result<Opened<impl Stream + 'static>> {
+) -> Result<Negotiated<impl Stream + 'static>> {
     let mut first = [0];
     if plain && stream.peek(&mut first).await? == 1 && first != TLS_HANDSHAKE {
-        return Ok(Opened::Plain(stream));
+        return Ok(Negotiated::Plain(stream));
     }
     let (stream, name) = tls.accept(stream, from).await?;
-    Ok(Opened::Secure(stream, name))
+    Ok(Negotiated::Tls(stream, name))
 }
 
-/// Serves a connection. `tls` is `None` in clear text. With TLS, it has the common name in the
+/// Serves a connection. `tls` is `None` in clear text. With TLS, it holds the common name from the
 /// client's certificate, if there is one.
 async fn serve(
     stream: impl Stream + 'static,
@@ -310,7 +310,7 @@ async fn serve(
 ) {
     let mut calls = Calls::default();
     let mut builder = Builder::new(calls.executor());
-    builder.http1().timer(TokioTimer::new()).header_read_timeout(HEAD_MAX);
+    builder.http1().timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT);
     builder
         .http2()
         .timer(TokioTimer::new())

@@ -1,4 +1,4 @@
-//! Connections whose bytes are counted.
+//! A stream wrapper that counts the bytes of client connections for the metrics.
 
 use std::io::{IoSlice, Result};
 use std::pin::Pin;

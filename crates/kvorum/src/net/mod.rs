@@ -2,13 +2,11 @@
 //!
 //! ```text
 //!            ┌ listen ┐  ┌─── origin ───┐
-//!  browser ──┤ sockets├──┤ Host, Origin ├──► site           the page's files
-//!  console ──┤ that   │  │              ├──► upgrade ─► socket ◄─Link─► relay
-//!  etcdctl ──┤ listen │  │              ├──► services
+//!  browser ──┤ TCP or ├──┤ Host, Origin ├──► site           the page's files
+//!  console ──┤ Unix   │  │              ├──► upgrade ─► socket ◄─Link─► relay
+//!  etcdctl ──┤ socket │  │              ├──► services
 //!            └────────┘  └──────────────┘
 //! ```
-//!
-//! Everything here runs until the process is told to stop.
 
 pub(crate) mod callers;
 pub(crate) mod calls;

@@ -1,5 +1,5 @@
-//! Protects against requests of other web sites. Any site can make a browser send requests to any
-//! address, so requests of browsers must come from the page that is served here.
+//! Protects against cross-site requests. Any web site can make a browser send requests to any
+//! address, so browser requests are accepted only from the page that is served here.
 //!
 //! * **Host** must name this process, or the answer is 421. A site that resolves its own name to
 //!   this address (DNS rebinding) sends that name. A server checks this only for browsers, which it
@@ -29,7 +29,7 @@ use crate::net::url::ListenUrl;
 
 /// Paths that other sites may use, if `--cors` names them: etcd's own, gRPC-Web, and the relay for
 /// pages on a static web host.
-const GUEST_PATHS: [&str; 10] = [
+const CORS_PATHS: [&str; 10] = [
     "/relay",
     "/v3/",
     "/v3beta/",
@@ -46,10 +46,10 @@ const GUEST_PATHS: [&str; 10] = [
 /// contains no data, and `--frame-ancestors` restricts which sites may show the page.
 const EMBED_SCRIPT: &str = "/assets/embed.js";
 
-/// More paths that may be opened in a browser, by any name of a server.
+/// Further paths that a user may open in a browser under any host name of a server.
 const TOOL_PATHS: [&str; 2] = ["/metrics", "/debug/"];
-/// With this header, browsers tell whether a page has sent the request, and of which site. They
-/// omit it in clear text, except for loopback.
+/// Browsers send this header to indicate which kind of site made the request. They omit it in clear
+/// text, except for loopback.
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 /// The value that allows all names in `--host-whitelist`, and all sites in `--cors`.
 const ANY: &str = "*";
@@ -65,7 +65,7 @@ pub(crate) struct Addresses {
     urls: Arc<[ListenUrl]>,
     hosts: Hosts,
     /// Other sites whose pages may use the API; `*` means any.
-    guests: Arc<[String]>,
+    cors_origins: Arc<[String]>,
 }
 
 /// The host names that requests may use, besides those in the URLs of this process.
@@ -73,9 +73,9 @@ pub(crate) struct Addresses {
 enum Hosts {
     /// No others, because this is a hub.
     Own,
-    /// Any name for tools, and any IP address for browsers.
+    /// A server without a whitelist: any name for non-browser clients, any IP address for browsers.
     Any,
-    /// These names. As in etcd, tools may use no others in clear text.
+    /// `--host-whitelist`. As in etcd, it also restricts non-browser clients in clear text.
     Listed(Arc<[String]>),
 }
 
@@ -98,7 +98,7 @@ enum Verdict {
 impl Addresses {
     /// The addresses of a hub with these URLs, which have the actual ports.
     pub(crate) fn new(urls: Vec<ListenUrl>) -> Self {
-        Self { urls: urls.into(), hosts: Hosts::Own, guests: Arc::default() }
+        Self { urls: urls.into(), hosts: Hosts::Own, cors_origins: Arc::default() }
     }
 
     /// The addresses of a server. Its clients may use any names for it, or only those in
@@ -113,26 +113,26 @@ impl Addresses {
 
     /// Allows the pages of these sites to use the API.
     pub(crate) fn with_guests(self, sites: Vec<String>) -> Self {
-        Self { guests: sites.into(), ..self }
+        Self { cors_origins: sites.into(), ..self }
     }
 
     /// Whether the pages of this site may use this path.
-    fn is_guest(&self, path: &str, origin: &HeaderValue) -> bool {
-        self.allowed(path, Some(origin)).is_some()
+    fn is_cors_allowed(&self, path: &str, origin: &HeaderValue) -> bool {
+        self.allow_origin_header(path, Some(origin)).is_some()
     }
 
-    /// The sites whose pages may read an answer, for the browser: all (`*`), or only this one.
-    fn allowed(&self, path: &str, origin: Option<&HeaderValue>) -> Option<HeaderValue> {
+    /// The value for `Access-Control-Allow-Origin`: `*` or `origin`. `None` if it is not allowed.
+    fn allow_origin_header(&self, path: &str, origin: Option<&HeaderValue>) -> Option<HeaderValue> {
         if path == EMBED_SCRIPT {
             return Some(HeaderValue::from_static("*"));
         }
-        if !GUEST_PATHS.iter().any(|start| path.starts_with(start)) {
+        if !CORS_PATHS.iter().any(|prefix| path.starts_with(prefix)) {
             return None;
         }
-        if self.guests.iter().any(|site| site == ANY) {
+        if self.cors_origins.iter().any(|site| site == ANY) {
             return Some(HeaderValue::from_static("*"));
         }
-        let named = |origin: &&HeaderValue| self.guests.iter().any(|site| *site == **origin);
+        let named = |origin: &&HeaderValue| self.cors_origins.iter().any(|site| *site == **origin);
         origin.filter(named).cloned()
     }
 
@@ -154,22 +154,21 @@ impl Addresses {
     }
 
     /// The URLs of this process whose host and port this `Host` header names.
-    fn named_by(&self, host: &Authority) -> impl Iterator<Item = &ListenUrl> {
-        let (name, port) = (bare(host), host.port_u16());
+    fn urls_matching(&self, host: &Authority) -> impl Iterator<Item = &ListenUrl> {
+        let (name, port) = (bare_host(host), host.port_u16());
         let has_user = host.as_str().contains('@');
         self.urls.iter().filter(move |url| {
             let port = port.unwrap_or_else(|| default_port(url));
-            !has_user && port == url.port && answers_to(url, &name)
+            !has_user && port == url.port && matches_host(url, &name)
         })
     }
 
     /// Whether a server accepts a host that is in none of its URLs.
-    fn is_other_name(&self, host: &Authority) -> bool {
-        let name = bare(host);
+    fn is_allowed_alias(&self, host: &Authority) -> bool {
+        let name = bare_host(host);
         match &self.hosts {
             Hosts::Own => false,
-            // An IP address is safe, because no site can change where it leads. The port may be a
-            // mapped one.
+            // An IP address is not subject to DNS rebinding. Any port is fine: it may be mapped.
             Hosts::Any => is_loopback_name(&name) || name.parse::<IpAddr>().is_ok(),
             Hosts::Listed(hosts) => hosts.contains(&name),
         }
@@ -180,10 +179,10 @@ impl Addresses {
         let Hosts::Listed(_) = &self.hosts else { return false };
         // This check does not apply to gRPC, nor to TLS, where the client has checked the
         // certificate for this name.
-        let is_asked = request.version() < Version::HTTP_2
+        let applies = request.version() < Version::HTTP_2
             && request.extensions().get::<Encrypted>().is_none();
         let host = host_of(request.uri(), request.headers());
-        is_asked && !host.is_ok_and(|host| self.is_other_name(&host))
+        applies && !host.is_ok_and(|host| self.is_allowed_alias(&host))
     }
 
     /// The answer to a request that is refused or redirected; `None` if it may be served.
@@ -193,7 +192,7 @@ impl Addresses {
                 let host = host_of(request.uri(), request.headers());
                 Verdict::WrongHost(host.map_or_else(|host| host, |host| host.to_string()))
             }
-            false => self.judge(request.method(), request.uri(), request.headers()),
+            false => self.verdict_for(request.method(), request.uri(), request.headers()),
         };
         Some(match verdict {
             Verdict::Serve => return None,
@@ -216,31 +215,31 @@ impl Addresses {
         })
     }
 
-    /// Whether a server answers this request for any host name, because no page has sent it, or a
-    /// page that `--cors` allows.
+    /// Whether a server skips the host check: the request comes from a non-browser client, or from
+    /// a site that `--cors` allows.
     fn may_use_any_host(&self, method: &Method, uri: &http::Uri, headers: &HeaderMap) -> bool {
         let path = uri.path();
         let is_for_tools =
-            || GUEST_PATHS.iter().chain(&TOOL_PATHS).any(|start| path.starts_with(start));
+            || CORS_PATHS.iter().chain(&TOOL_PATHS).any(|prefix| path.starts_with(prefix));
         if !headers.contains_key(ORIGIN) && !headers.contains_key(SEC_FETCH_SITE) {
-            // The page would load, but all of its requests would be refused.
-            return !asks_for_a_page(method, headers) || is_for_tools();
+            // Check page loads too: otherwise the page would load, but all its requests would fail.
+            return !is_page_request(method, headers) || is_for_tools();
         }
         let mut origins = headers.get_all(ORIGIN).iter().peekable();
         match origins.peek() {
-            None => self.allowed(path, None).is_some(),
-            Some(_) => origins.all(|origin| self.is_guest(path, origin)),
+            None => self.allow_origin_header(path, None).is_some(),
+            Some(_) => origins.all(|origin| self.is_cors_allowed(path, origin)),
         }
     }
 
-    fn judge(&self, method: &Method, uri: &http::Uri, headers: &HeaderMap) -> Verdict {
+    fn verdict_for(&self, method: &Method, uri: &http::Uri, headers: &HeaderMap) -> Verdict {
         let is_server = !matches!(self.hosts, Hosts::Own);
         if is_server && self.may_use_any_host(method, uri, headers) {
             return Verdict::Serve;
         }
         let host = match host_of(uri, headers) {
-            Ok(host) if self.named_by(&host).next().is_some() => host,
-            Ok(host) if self.is_other_name(&host) => host,
+            Ok(host) if self.urls_matching(&host).next().is_some() => host,
+            Ok(host) if self.is_allowed_alias(&host) => host,
             Ok(host) => return Verdict::WrongHost(host.to_string()),
             Err(host) => return Verdict::WrongHost(host),
         };
@@ -249,26 +248,26 @@ impl Addresses {
                 let expected = format!("{scheme}://{host}");
                 origin.as_bytes().eq_ignore_ascii_case(expected.as_bytes())
             };
-            let is_ours = self.named_by(&host).any(|url| is_from(url.scheme()))
-                // A proxy with this port or name may have used TLS for the server.
-                || self.is_other_name(&host) && ["http", "https"].into_iter().any(is_from);
-            if !is_ours && !self.is_guest(uri.path(), origin) {
+            let is_ours = self.urls_matching(&host).any(|url| is_from(url.scheme()))
+                // A reverse proxy under this alias may have terminated TLS.
+                || self.is_allowed_alias(&host) && ["http", "https"].into_iter().any(is_from);
+            if !is_ours && !self.is_cors_allowed(uri.path(), origin) {
                 let origin = String::from_utf8_lossy(origin.as_bytes()).into_owned();
                 return Verdict::WrongOrigin(origin);
             }
         }
         let page = self.page();
-        let (scheme, host_here) = (self.urls[0].scheme(), host.as_str().to_ascii_lowercase());
-        let elsewhere = page != format!("{scheme}://{host_here}/")
+        let (scheme, requested_host) = (self.urls[0].scheme(), host.as_str().to_ascii_lowercase());
+        let is_not_canonical = page != format!("{scheme}://{requested_host}/")
             // Behind a mapped port, the address of the page is unknown.
-            && self.named_by(&host).next().is_some();
-        let ours_is_loopback = page.parse().is_ok_and(|page: http::Uri| {
-            page.authority().is_some_and(|authority| is_loopback(&bare(authority)))
+            && self.urls_matching(&host).next().is_some();
+        let page_is_loopback = page.parse().is_ok_and(|page: http::Uri| {
+            page.authority().is_some_and(|authority| is_loopback(&bare_host(authority)))
         });
-        if elsewhere
-            && ours_is_loopback
-            && is_loopback(&bare(&host))
-            && asks_for_a_page(method, headers)
+        if is_not_canonical
+            && page_is_loopback
+            && is_loopback(&bare_host(&host))
+            && is_page_request(method, headers)
         {
             let path = uri.path_and_query().map_or("/", |path| path.as_str());
             return Verdict::Redirect(format!("{}{path}", page.trim_end_matches('/')));
@@ -286,25 +285,24 @@ pub(crate) async fn check(
     if let Some(response) = addresses.reject(&request) {
         return response;
     }
-    match addresses.allowed(request.uri().path(), request.headers().get(ORIGIN)) {
-        Some(sites) => serve_guest(sites, request, next).await,
+    match addresses.allow_origin_header(request.uri().path(), request.headers().get(ORIGIN)) {
+        Some(sites) => serve_cors(sites, request, next).await,
         // Load balancers send this to check whether a server is up.
         None if request.method() == Method::OPTIONS => StatusCode::OK.into_response(),
         None => next.run(request).await,
     }
 }
 
-/// Serves a request from another site's page, and tells the browser that this is allowed. Browsers
-/// may first send a preflight request, which only asks for permission.
-async fn serve_guest(sites: HeaderValue, request: Request, next: Next) -> Response {
+/// Serves an allowed cross-origin request or its preflight, and adds the CORS headers.
+async fn serve_cors(sites: HeaderValue, request: Request, next: Next) -> Response {
     // Paths of gRPC-Web name a service. etcd itself has no gRPC-Web.
-    let is_etcds = !request.uri().path().contains("pb.");
+    let is_etcd_path = !request.uri().path().contains("pb.");
     let mut response = match *request.method() {
         Method::OPTIONS => StatusCode::OK.into_response(),
         _ => next.run(request).await,
     };
     let methods = HeaderValue::from_static("POST, GET, OPTIONS, PUT, DELETE");
-    let names = match is_etcds {
+    let names = match is_etcd_path {
         true => "accept, content-type, authorization",
         false => "accept, content-type, authorization, grpc-timeout, x-grpc-web, x-user-agent",
     };
@@ -314,9 +312,9 @@ async fn serve_guest(sites: HeaderValue, request: Request, next: Next) -> Respon
         (ACCESS_CONTROL_ALLOW_METHODS, methods),
         (ACCESS_CONTROL_ALLOW_HEADERS, HeaderValue::from_static(names)),
     ]);
-    if !is_etcds {
-        let shown = HeaderValue::from_static("grpc-status, grpc-message");
-        headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, shown);
+    if !is_etcd_path {
+        let exposed = HeaderValue::from_static("grpc-status, grpc-message");
+        headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
     }
     response
 }
@@ -336,21 +334,22 @@ fn host_of(uri: &http::Uri, headers: &HeaderMap) -> Result<Authority, String> {
     first.parse().map_err(|_| first)
 }
 
-fn answers_to(url: &ListenUrl, name: &str) -> bool {
+/// Whether `name` is a valid host name for a process that listens at `url`.
+fn matches_host(url: &ListenUrl, name: &str) -> bool {
     if name == url.host {
         return true;
     }
-    let asked: Option<IpAddr> = name.parse().ok();
+    let requested_ip: Option<IpAddr> = name.parse().ok();
     match url.ip() {
-        Some(ip) if ip.is_unspecified() => asked.is_some() || is_loopback(name),
+        Some(ip) if ip.is_unspecified() => requested_ip.is_some() || is_loopback(name),
         Some(ip) if ip.is_loopback() => is_loopback(name),
-        Some(ip) => asked == Some(ip),
+        Some(ip) => requested_ip == Some(ip),
         None => is_loopback(&url.host) && is_loopback(name),
     }
 }
 
 /// The host of an authority, without its port and without the brackets of an IPv6 address.
-fn bare(authority: &Authority) -> String {
+fn bare_host(authority: &Authority) -> String {
     authority.host().trim_start_matches('[').trim_end_matches(']').to_ascii_lowercase()
 }
 
@@ -363,8 +362,8 @@ fn is_loopback_name(name: &str) -> bool {
     name == "localhost" || name.ends_with(".localhost")
 }
 
-/// Whether a browser requests this as a page, and not a script or a tool.
-fn asks_for_a_page(method: &Method, headers: &HeaderMap) -> bool {
+/// Whether this is a browser navigation, as opposed to a request from a script or a tool.
+fn is_page_request(method: &Method, headers: &HeaderMap) -> bool {
     (method == Method::GET || method == Method::HEAD)
         && !headers.contains_key(UPGRADE)
         && headers
@@ -380,17 +379,17 @@ mod tests {
         Addresses::new(urls.iter().map(|url| url.parse().expect("a listen URL")).collect())
     }
 
-    fn judge(addresses: &Addresses, uri: &str, headers: &[(&str, &str)]) -> Verdict {
+    fn verdict_for(addresses: &Addresses, uri: &str, headers: &[(&str, &str)]) -> Verdict {
         let mut map = HeaderMap::new();
         for (name, value) in headers {
             let name: HeaderName = name.parse().expect("a header");
             map.append(name, value.parse().expect("a value"));
         }
-        addresses.judge(&Method::GET, &uri.parse().expect("a URI"), &map)
+        addresses.verdict_for(&Method::GET, &uri.parse().expect("a URI"), &map)
     }
 
-    fn host(addresses: &Addresses, host: &str) -> bool {
-        judge(addresses, "/", &[("host", host)]) == Verdict::Serve
+    fn accepts_host(addresses: &Addresses, host: &str) -> bool {
+        verdict_for(addresses, "/", &[("host", host)]) == Verdict::Serve
     }
 
     fn server(whitelist: &[&str]) -> Addresses {
@@ -402,26 +401,30 @@ mod tests {
     fn a_server_accepts_browsers_only_by_names_that_no_site_can_have() {
         let server = server(&[]);
         for host in ["etcd.monitoring.svc:2379", "127.0.0.1:12379", "a b", ""] {
-            assert_eq!(judge(&server, "/metrics", &[("host", host)]), Verdict::Serve, "{host}");
+            assert_eq!(
+                verdict_for(&server, "/metrics", &[("host", host)]),
+                Verdict::Serve,
+                "{host}"
+            );
         }
-        assert_eq!(judge(&server, "/health", &[]), Verdict::Serve, "HTTP/1.0 needs no name");
+        assert_eq!(verdict_for(&server, "/health", &[]), Verdict::Serve, "HTTP/1.0 needs no name");
         let foreign = ("host", "evil.example:2379");
         for (path, header) in [
             ("/v3/kv/range", ("origin", "http://evil.example:2379")),
             ("/metrics", ("sec-fetch-site", "same-origin")),
             ("/", ("accept", "text/html")),
         ] {
-            let verdict = judge(&server, path, &[foreign, header]);
+            let verdict = verdict_for(&server, path, &[foreign, header]);
             assert!(matches!(verdict, Verdict::WrongHost(_)), "{path}: {verdict:?}");
         }
-        let seen = judge(&server, "/metrics", &[foreign, ("accept", "text/html")]);
-        assert_eq!(seen, Verdict::Serve, "a user may open the page");
+        let verdict = verdict_for(&server, "/metrics", &[foreign, ("accept", "text/html")]);
+        assert_eq!(verdict, Verdict::Serve, "a user may open the page");
 
         // The port is mapped, as by `docker -p 12379:2379`.
         let mapped = ("host", "127.0.0.1:12379");
         let page = [mapped, ("origin", "http://127.0.0.1:12379"), ("accept", "text/html")];
-        assert_eq!(judge(&server, "/relay", &page), Verdict::Serve);
-        let other = judge(&server, "/relay", &[mapped, ("origin", "http://127.0.0.1:8080")]);
+        assert_eq!(verdict_for(&server, "/relay", &page), Verdict::Serve);
+        let other = verdict_for(&server, "/relay", &[mapped, ("origin", "http://127.0.0.1:8080")]);
         assert!(matches!(other, Verdict::WrongOrigin(_)), "{other:?}");
     }
 
@@ -429,8 +432,8 @@ mod tests {
     fn other_sites_may_load_the_script_that_embeds_the_page() {
         let hub = addresses(&["http://127.0.0.1:2379"]);
         let from = [("host", "127.0.0.1:2379"), ("origin", "https://my.page")];
-        assert_eq!(judge(&hub, EMBED_SCRIPT, &from), Verdict::Serve);
-        let other = judge(&hub, "/assets/icon.svg", &from);
+        assert_eq!(verdict_for(&hub, EMBED_SCRIPT, &from), Verdict::Serve);
+        let other = verdict_for(&hub, "/assets/icon.svg", &from);
         assert!(matches!(other, Verdict::WrongOrigin(_)), "{other:?}");
     }
 
@@ -438,20 +441,22 @@ mod tests {
     fn cors_and_the_whitelist_apply_to_browsers() {
         let named = server(&[]).with_guests(vec!["https://my.page".into()]);
         let from = |origin| [("host", "kv.example"), ("origin", origin)];
-        assert_eq!(judge(&named, "/v3/kv/put", &from("https://my.page")), Verdict::Serve);
-        let other = judge(&named, "/v3/kv/put", &from("https://kv.example"));
+        assert_eq!(verdict_for(&named, "/v3/kv/put", &from("https://my.page")), Verdict::Serve);
+        let other = verdict_for(&named, "/v3/kv/put", &from("https://kv.example"));
         assert!(matches!(other, Verdict::WrongHost(_)), "{other:?}");
         let listed = server(&["KV.example"]);
-        assert_eq!(judge(&listed, "/relay", &from("https://kv.example")), Verdict::Serve);
-        let other = judge(&listed, "/relay", &from("https://my.page"));
+        assert_eq!(verdict_for(&listed, "/relay", &from("https://kv.example")), Verdict::Serve);
+        let other = verdict_for(&listed, "/relay", &from("https://my.page"));
         assert!(matches!(other, Verdict::WrongOrigin(_)), "{other:?}");
     }
 
     #[test]
     fn the_whitelist_applies_to_plain_http_1() {
-        let ask = |server: &Addresses, host: &str, version| {
+        let send = |server: &Addresses, host: &str, version| {
             let request = http::Request::get("/health").header(HOST, host).version(version);
-            request.body(()).map(|request| server.reject(&request).map(|no| no.status()))
+            request
+                .body(())
+                .map(|request| server.reject(&request).map(|response| response.status()))
         };
         let listed = server(&["a.example", "b.example"]);
         let unlisted = Some(StatusCode::MISDIRECTED_REQUEST);
@@ -460,10 +465,10 @@ mod tests {
             ("127.0.0.1:2379", Version::HTTP_11, unlisted),
             ("127.0.0.1:2379", Version::HTTP_2, None),
         ] {
-            assert_eq!(ask(&listed, host, version).expect("a request"), answer, "{host}");
+            assert_eq!(send(&listed, host, version).expect("a request"), answer, "{host}");
         }
         let any = server(&["a.example", "*"]);
-        assert_eq!(ask(&any, "c.example", Version::HTTP_11).expect("a request"), None);
+        assert_eq!(send(&any, "c.example", Version::HTTP_11).expect("a request"), None);
         let mut request = http::Request::new(());
         request.extensions_mut().insert(Encrypted);
         assert!(listed.reject(&request).is_none(), "a certificate was checked");
@@ -473,10 +478,10 @@ mod tests {
     fn a_hub_on_loopback_accepts_names_of_loopback() {
         let hub = addresses(&["http://127.0.0.1:2379"]);
         for ours in ["127.0.0.1:2379", "localhost:2379", "LOCALHOST:2379", "[::1]:2379"] {
-            assert!(host(&hub, ours), "{ours}");
+            assert!(accepts_host(&hub, ours), "{ours}");
         }
         for ours in ["127.8.9.1:2379", "a.localhost:2379"] {
-            assert!(host(&hub, ours), "{ours}");
+            assert!(accepts_host(&hub, ours), "{ours}");
         }
         let foreign = [
             "evil.example:2379",
@@ -491,45 +496,45 @@ mod tests {
             "127.0.0.1:2379 ",
         ];
         for foreign in foreign {
-            assert!(!host(&hub, foreign), "{foreign}");
+            assert!(!accepts_host(&hub, foreign), "{foreign}");
         }
-        assert!(matches!(judge(&hub, "/", &[]), Verdict::WrongHost(_)));
+        assert!(matches!(verdict_for(&hub, "/", &[]), Verdict::WrongHost(_)));
     }
 
     #[test]
     fn a_hub_accepts_the_names_that_it_listens_on() {
         let lan = addresses(&["http://192.168.0.7:80", "http://my.host:2379"]);
-        assert!(host(&lan, "192.168.0.7"));
-        assert!(host(&lan, "my.host:2379"));
-        assert!(!host(&lan, "my.host:80"));
-        assert!(!host(&lan, "192.168.0.8:80"));
-        assert!(!host(&lan, "localhost:80"));
+        assert!(accepts_host(&lan, "192.168.0.7"));
+        assert!(accepts_host(&lan, "my.host:2379"));
+        assert!(!accepts_host(&lan, "my.host:80"));
+        assert!(!accepts_host(&lan, "192.168.0.8:80"));
+        assert!(!accepts_host(&lan, "localhost:80"));
         let any = addresses(&["http://0.0.0.0:2379"]);
-        assert!(host(&any, "192.168.0.7:2379") && host(&any, "[fe80::1]:2379"));
-        assert!(host(&any, "localhost:2379"));
-        assert!(!host(&any, "evil.example:2379"));
+        assert!(accepts_host(&any, "192.168.0.7:2379") && accepts_host(&any, "[fe80::1]:2379"));
+        assert!(accepts_host(&any, "localhost:2379"));
+        assert!(!accepts_host(&any, "evil.example:2379"));
     }
 
     #[test]
     fn a_hub_behind_a_proxy_accepts_the_proxys_name() {
         let hub = addresses(&["https://hub.example:443", "http://127.0.0.1:2379"]);
-        let of = [("host", "hub.example"), ("origin", "https://hub.example")];
-        assert_eq!(judge(&hub, "/relay", &of), Verdict::Serve);
+        let headers = [("host", "hub.example"), ("origin", "https://hub.example")];
+        assert_eq!(verdict_for(&hub, "/relay", &headers), Verdict::Serve);
         assert_eq!(hub.page(), "https://hub.example/");
         let foreign = [("host", "hub.example"), ("origin", "http://hub.example")];
-        assert!(matches!(judge(&hub, "/relay", &foreign), Verdict::WrongOrigin(_)));
+        assert!(matches!(verdict_for(&hub, "/relay", &foreign), Verdict::WrongOrigin(_)));
     }
 
     #[test]
     fn all_host_headers_of_a_request_are_checked() {
         let hub = addresses(&["http://127.0.0.1:2379"]);
         let uri = "http://127.0.0.1:2379/etcdserverpb.KV/Put";
-        assert_eq!(judge(&hub, uri, &[]), Verdict::Serve);
-        let two = judge(&hub, uri, &[("host", "evil.example:2379")]);
+        assert_eq!(verdict_for(&hub, uri, &[]), Verdict::Serve);
+        let two = verdict_for(&hub, uri, &[("host", "evil.example:2379")]);
         assert!(matches!(two, Verdict::WrongHost(_)));
         let two = [("host", "127.0.0.1:2379"), ("host", "evil.example:2379")];
-        assert!(matches!(judge(&hub, "/", &two), Verdict::WrongHost(_)));
-        let foreign = judge(&hub, "http://evil.example/", &[]);
+        assert!(matches!(verdict_for(&hub, "/", &two), Verdict::WrongHost(_)));
+        let foreign = verdict_for(&hub, "http://evil.example/", &[]);
         assert!(matches!(foreign, Verdict::WrongHost(_)));
     }
 
@@ -537,7 +542,7 @@ mod tests {
     fn an_origin_must_be_the_host() {
         let hub = addresses(&["http://127.0.0.1:2379"]);
         let from =
-            |origin| judge(&hub, "/relay", &[("host", "127.0.0.1:2379"), ("origin", origin)]);
+            |origin| verdict_for(&hub, "/relay", &[("host", "127.0.0.1:2379"), ("origin", origin)]);
         assert_eq!(from("http://127.0.0.1:2379"), Verdict::Serve);
         let foreign = [
             "http://evil.example",
@@ -553,50 +558,50 @@ mod tests {
         }
         let any = addresses(&["http://0.0.0.0:2379"]);
         let headers = [("host", "10.0.0.1:2379"), ("origin", "http://10.0.0.2:2379")];
-        assert!(matches!(judge(&any, "/relay", &headers), Verdict::WrongOrigin(_)));
+        assert!(matches!(verdict_for(&any, "/relay", &headers), Verdict::WrongOrigin(_)));
     }
 
     #[test]
-    fn a_guest_may_only_use_the_api_and_the_relay() {
+    fn a_cors_origin_may_only_use_the_api_and_the_relay() {
         let hub = addresses(&["http://127.0.0.1:2379"]);
-        let ask = |hub: &Addresses, path, origin| {
-            judge(hub, path, &[("host", "127.0.0.1:2379"), ("origin", origin)])
+        let send = |hub: &Addresses, path, origin| {
+            verdict_for(hub, path, &[("host", "127.0.0.1:2379"), ("origin", origin)])
         };
         let named = hub.clone().with_guests(vec!["https://my.page".into()]);
-        assert_eq!(ask(&named, "/v3/kv/put", "https://my.page"), Verdict::Serve);
-        assert_eq!(ask(&named, "/relay", "https://my.page"), Verdict::Serve);
-        assert!(matches!(ask(&named, "/build.json", "https://my.page"), Verdict::WrongOrigin(_)));
-        assert!(matches!(ask(&named, "/relay", "http://my.page"), Verdict::WrongOrigin(_)));
-        assert!(matches!(ask(&named, "/v3/kv/put", "http://my.page"), Verdict::WrongOrigin(_)));
+        assert_eq!(send(&named, "/v3/kv/put", "https://my.page"), Verdict::Serve);
+        assert_eq!(send(&named, "/relay", "https://my.page"), Verdict::Serve);
+        assert!(matches!(send(&named, "/build.json", "https://my.page"), Verdict::WrongOrigin(_)));
+        assert!(matches!(send(&named, "/relay", "http://my.page"), Verdict::WrongOrigin(_)));
+        assert!(matches!(send(&named, "/v3/kv/put", "http://my.page"), Verdict::WrongOrigin(_)));
         let any = hub.with_guests(vec!["*".into()]);
-        assert_eq!(ask(&any, "/v3/kv/put", "null"), Verdict::Serve);
-        assert_eq!(ask(&any, "/health", "https://my.page"), Verdict::Serve);
-        assert!(matches!(ask(&any, "/", "null"), Verdict::WrongOrigin(_)));
+        assert_eq!(send(&any, "/v3/kv/put", "null"), Verdict::Serve);
+        assert_eq!(send(&any, "/health", "https://my.page"), Verdict::Serve);
+        assert!(matches!(send(&any, "/", "null"), Verdict::WrongOrigin(_)));
     }
 
     #[test]
     fn a_page_has_one_address() {
         let hub = addresses(&["http://127.0.0.1:2379"]);
         let page = [("host", "localhost:2379"), ("accept", "text/html,*/*")];
-        let there = Verdict::Redirect("http://127.0.0.1:2379/?member=2&cluster=a%20b".into());
-        assert_eq!(judge(&hub, "/?member=2&cluster=a%20b", &page), there);
+        let redirect = Verdict::Redirect("http://127.0.0.1:2379/?member=2&cluster=a%20b".into());
+        assert_eq!(verdict_for(&hub, "/?member=2&cluster=a%20b", &page), redirect);
         let page = [("host", "[::1]:2379"), ("accept", "text/html")];
-        let there = Verdict::Redirect("http://127.0.0.1:2379/".into());
-        assert_eq!(judge(&hub, "/", &page), there);
+        let redirect = Verdict::Redirect("http://127.0.0.1:2379/".into());
+        assert_eq!(verdict_for(&hub, "/", &page), redirect);
         let page = [("host", "127.0.0.1:2379"), ("accept", "text/html")];
-        assert_eq!(judge(&hub, "/", &page), Verdict::Serve);
+        assert_eq!(verdict_for(&hub, "/", &page), Verdict::Serve);
         let tool = [("host", "localhost:2379"), ("accept", "*/*")];
-        assert_eq!(judge(&hub, "/build.json", &tool), Verdict::Serve);
-        let bare = addresses(&["http://127.0.0.1:80"]);
+        assert_eq!(verdict_for(&hub, "/build.json", &tool), Verdict::Serve);
+        let port_80 = addresses(&["http://127.0.0.1:80"]);
         let page = [("host", "127.0.0.1"), ("accept", "text/html")];
-        assert_eq!(judge(&bare, "/", &page), Verdict::Serve);
+        assert_eq!(verdict_for(&port_80, "/", &page), Verdict::Serve);
         let lan = addresses(&["http://0.0.0.0:2379"]);
         let page = [("host", "192.168.0.7:2379"), ("accept", "text/html")];
-        assert_eq!(judge(&lan, "/", &page), Verdict::Serve);
+        assert_eq!(verdict_for(&lan, "/", &page), Verdict::Serve);
     }
 
     #[test]
-    fn the_page_accepts_its_name_as_people_type_it() {
+    fn the_page_address_is_canonical() {
         assert_eq!(addresses(&["http://0.0.0.0:1"]).page(), "http://127.0.0.1:1/");
         assert_eq!(addresses(&["http://localhost:1"]).page(), "http://127.0.0.1:1/");
         assert_eq!(addresses(&["http://[::1]:1"]).page(), "http://[::1]:1/");

@@ -1,4 +1,4 @@
-//! Pings that contain the time at which they were sent. The answer returns it unchanged.
+//! WebSocket pings that measure the round-trip time: the pong echoes the ping's timestamp.
 
 use std::time::Duration;
 
@@ -38,13 +38,13 @@ mod tests {
     #[test]
     fn a_pong_gives_the_round_trip_time() {
         let pings = Pings { opened: Instant::now() - Duration::from_secs(1) };
-        let took = |bytes| pings.took(Some(&Ok(Message::Pong(bytes))));
-        let first = took(vec![0; 8].into()).expect("it was the first");
+        let round_trip = |bytes| pings.took(Some(&Ok(Message::Pong(bytes))));
+        let first = round_trip(vec![0; 8].into()).expect("a valid timestamp");
         assert!(first >= Duration::from_secs(1));
         let Message::Ping(sent) = pings.next() else { panic!("a ping") };
-        assert!(took(sent).expect("it was sent") < Duration::from_secs(1));
-        assert_eq!(took(Bytes::new()), None, "a browser may send one by itself");
-        assert_eq!(took(vec![255; 8].into()), None, "no ping was sent in the future");
+        assert!(round_trip(sent).expect("a valid timestamp") < Duration::from_secs(1));
+        assert_eq!(round_trip(Bytes::new()), None, "a browser may send an unsolicited pong");
+        assert_eq!(round_trip(vec![255; 8].into()), None, "no ping was sent in the future");
         assert_eq!(pings.took(None), None);
     }
 }

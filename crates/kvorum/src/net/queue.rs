@@ -1,9 +1,9 @@
 //! The send queue of a link. Sending never waits, so the queue reports how full it is:
 //!
 //! ```text
-//!  above LINK_QUEUE_BYTES   Fill::Slow    the link has to be closed
-//!  above full_bytes         Fill::Full    the sender has to send less
-//!  down to half of that     Taken::room   the queue has space again
+//!  above LINK_QUEUE_BYTES   Fill::Slow        the link has to be closed
+//!  above full_bytes         Fill::Full        the sender has to send less
+//!  down to half of that     became_writable   the queue has space again
 //! ```
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -29,7 +29,7 @@ pub(crate) enum Outgoing {
 /// The state of a queue after a frame was added.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fill {
-    /// The queue has space, or its sender already knows that it is full.
+    /// The queue has space, or `Full` was already reported.
     Unchanged,
     /// The queue has just become full. The sender is notified once there is space again.
     Full,
@@ -40,13 +40,13 @@ pub(crate) enum Fill {
 /// The sending end. Dropping it ends the link without a reason.
 pub(crate) struct Queue {
     sender: mpsc::UnboundedSender<Outgoing>,
-    waiting: Waiting,
+    usage: SharedUsage,
 }
 
 /// The receiving end.
 pub(super) struct QueueReceiver {
     receiver: mpsc::UnboundedReceiver<Outgoing>,
-    waiting: Waiting,
+    usage: SharedUsage,
 }
 
 /// An item that was taken from a queue.
@@ -56,14 +56,14 @@ pub(super) struct Dequeued {
     pub(super) became_writable: bool,
 }
 
-/// The number of bytes in the queue, which both ends share.
+/// The fill level of the queue, which both ends share.
 #[derive(Clone)]
-struct Waiting(Arc<Mutex<Amount>>);
+struct SharedUsage(Arc<Mutex<Usage>>);
 
-struct Amount {
+struct Usage {
     bytes: usize,
     full_bytes: usize,
-    /// Whether the sender knows that the queue is full.
+    /// Whether `Fill::Full` was reported.
     full: bool,
     /// Whether the sender was notified of free space, and has not checked it yet.
     notified: bool,
@@ -72,15 +72,15 @@ struct Amount {
 /// Creates both ends of a queue that is full above `full_bytes`.
 pub(super) fn queue(full_bytes: usize) -> (Queue, QueueReceiver) {
     let (sender, receiver) = mpsc::unbounded_channel();
-    let amount = Amount { bytes: 0, full_bytes, full: false, notified: false };
-    let waiting = Waiting(Arc::new(Mutex::new(amount)));
-    (Queue { sender, waiting: waiting.clone() }, QueueReceiver { receiver, waiting })
+    let usage = Usage { bytes: 0, full_bytes, full: false, notified: false };
+    let usage = SharedUsage(Arc::new(Mutex::new(usage)));
+    (Queue { sender, usage: usage.clone() }, QueueReceiver { receiver, usage })
 }
 
 impl Queue {
     /// Adds a frame.
     pub(crate) fn send(&self, frame: Bytes) -> Fill {
-        let fill = self.waiting.add(frame.len());
+        let fill = self.usage.add(frame.len());
         // This fails if the link has ended, which is reported separately.
         let _ = self.sender.send(Outgoing::Frame(frame));
         fill
@@ -89,10 +89,10 @@ impl Queue {
     /// Whether a full queue has space again. If it has filled up since the notification, another
     /// one will follow.
     pub(crate) fn is_writable(&self) -> bool {
-        let mut amount = self.waiting.lock();
-        amount.notified = false;
-        amount.full = amount.full && !amount.is_low();
-        !amount.full
+        let mut usage = self.usage.lock();
+        usage.notified = false;
+        usage.full = usage.full && !usage.is_low();
+        !usage.full
     }
 
     /// Ends the link after all items that were added before.
@@ -112,36 +112,36 @@ impl QueueReceiver {
     /// The next item; `None` once the sending end is dropped.
     pub(super) async fn next(&mut self) -> Option<Dequeued> {
         let next = self.receiver.recv().await?;
-        Some(self.taken(next))
+        Some(self.dequeued(next))
     }
 
     /// The next item, if there is one already.
     pub(super) fn try_next(&mut self) -> Option<Dequeued> {
         let next = self.receiver.try_recv().ok()?;
-        Some(self.taken(next))
+        Some(self.dequeued(next))
     }
 
-    fn taken(&self, next: Outgoing) -> Dequeued {
+    fn dequeued(&self, next: Outgoing) -> Dequeued {
         let became_writable = match &next {
-            Outgoing::Frame(frame) => self.waiting.take(frame.len()),
+            Outgoing::Frame(frame) => self.usage.subtract(frame.len()),
             Outgoing::Close { .. } => false,
         };
         Dequeued { next, became_writable }
     }
 }
 
-impl Waiting {
-    fn lock(&self) -> MutexGuard<'_, Amount> {
+impl SharedUsage {
+    fn lock(&self) -> MutexGuard<'_, Usage> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn add(&self, bytes: usize) -> Fill {
-        let mut amount = self.lock();
-        amount.bytes += bytes;
-        if amount.bytes > limits::LINK_QUEUE_BYTES {
+        let mut usage = self.lock();
+        usage.bytes += bytes;
+        if usage.bytes > limits::LINK_QUEUE_BYTES {
             Fill::Slow
-        } else if amount.bytes > amount.full_bytes && !amount.full {
-            amount.full = true;
+        } else if usage.bytes > usage.full_bytes && !usage.full {
+            usage.full = true;
             Fill::Full
         } else {
             Fill::Unchanged
@@ -149,16 +149,16 @@ impl Waiting {
     }
 
     /// Subtracts bytes. Returns whether to notify the sender of free space.
-    fn take(&self, bytes: usize) -> bool {
-        let mut amount = self.lock();
-        amount.bytes -= bytes;
-        let notify = amount.full && !amount.notified && amount.is_low();
-        amount.notified |= notify;
+    fn subtract(&self, bytes: usize) -> bool {
+        let mut usage = self.lock();
+        usage.bytes -= bytes;
+        let notify = usage.full && !usage.notified && usage.is_low();
+        usage.notified |= notify;
         notify
     }
 }
 
-impl Amount {
+impl Usage {
     fn is_low(&self) -> bool {
         self.bytes <= self.full_bytes / 2
     }
@@ -176,28 +176,28 @@ mod tests {
 
     #[test]
     fn an_overfull_queue_is_slow() {
-        let (queue, mut queued) = queue(FULL);
+        let (queue, mut receiver) = queue(FULL);
         let half = bytes(limits::LINK_QUEUE_BYTES / 2);
         assert_eq!(queue.send(half.clone()), Fill::Full);
-        assert_eq!(queue.send(half.clone()), Fill::Unchanged, "it is known to be full");
+        assert_eq!(queue.send(half.clone()), Fill::Unchanged, "Full is reported only once");
         assert_eq!(queue.send(bytes(1)), Fill::Slow);
         // Written frames no longer count.
-        queued.try_next().expect("a frame");
+        receiver.try_next().expect("a frame");
         assert_eq!(queue.send(bytes(1)), Fill::Unchanged);
     }
 
     #[test]
     fn a_full_queue_reports_when_it_has_space_again() {
-        let (queue, mut queued) = queue(FULL);
-        let mut became_writable = || queued.try_next().expect("a frame").became_writable;
+        let (queue, mut receiver) = queue(FULL);
+        let mut became_writable = || receiver.try_next().expect("a frame").became_writable;
         assert_eq!(queue.send(bytes(FULL / 2)), Fill::Unchanged);
         assert_eq!(queue.send(bytes(FULL / 2)), Fill::Unchanged, "exactly at the limit");
         assert_eq!(queue.send(bytes(1)), Fill::Full);
-        assert!(!became_writable(), "more than half is there");
+        assert!(!became_writable(), "still more than half full");
         assert!(became_writable() && !became_writable(), "it is reported only once");
 
         // A frame that is added later makes the notification obsolete.
-        assert_eq!(queue.send(bytes(FULL)), Fill::Unchanged, "nobody has looked yet");
+        assert_eq!(queue.send(bytes(FULL)), Fill::Unchanged, "is_writable was not called yet");
         assert!(!queue.is_writable());
         assert!(became_writable() && queue.is_writable());
         assert_eq!(queue.send(bytes(FULL + 1)), Fill::Full);
@@ -205,10 +205,10 @@ mod tests {
 
     #[test]
     fn the_close_message_is_sent_last() {
-        let (queue, mut queued) = queue(FULL);
+        let (queue, mut receiver) = queue(FULL);
         queue.send(Bytes::from_static(b"x"));
         queue.refuse(CloseCode::Malformed, "why".into());
-        let mut next = || queued.try_next().map(|taken| taken.next);
+        let mut next = || receiver.try_next().map(|dequeued| dequeued.next);
         assert!(matches!(next(), Some(Outgoing::Frame(frame)) if frame == "x"));
         let Some(Outgoing::Frame(frame)) = next() else { panic!("a frame") };
         assert!(matches!(Frame::decode(&frame), Ok(Frame::Refused { .. })));

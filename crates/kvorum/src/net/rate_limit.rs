@@ -1,46 +1,46 @@
-//! Limits the rate at which a sender may send bytes, but allows bursts.
+//! A leaky bucket that limits the bytes per second from one client address, but allows bursts.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-/// The limit. Thirty members behind one router use a tenth of it.
+/// For scale: thirty members behind one NAT router use a tenth of this.
 const BYTES_PER_SECOND: u64 = 8 * 1024 * 1024;
 
-/// The size of a burst, as the time in which the rate allows as many bytes.
+/// The size of a burst, in seconds of traffic at the full rate.
 const BURST: Duration = Duration::from_secs(8);
 
-/// The limit of a sender for all of its connections.
+/// The bucket of one address, which all its connections share.
 pub(crate) struct RateLimit {
     /// The time at which all bytes so far would have been sent at the rate limit.
-    paid_at: Mutex<Instant>,
+    drained_at: Mutex<Instant>,
 }
 
 impl RateLimit {
     pub(crate) fn new() -> Self {
-        Self { paid_at: Mutex::new(Instant::now()) }
+        Self { drained_at: Mutex::new(Instant::now()) }
     }
 
     /// Whether the sender may send a full burst again.
     pub(crate) fn is_idle(&self) -> bool {
-        *self.paid_at.lock().unwrap_or_else(PoisonError::into_inner) <= Instant::now()
+        *self.drained_at.lock().unwrap_or_else(PoisonError::into_inner) <= Instant::now()
     }
 
     /// Counts bytes that have been read, and waits until more may be read.
     pub(crate) async fn charge(&self, bytes: usize) {
-        let pause = self.pause_after(Instant::now(), bytes);
+        let delay = self.delay_after(Instant::now(), bytes);
         // Even a timer of length zero takes a millisecond.
-        if !pause.is_zero() {
-            sleep(pause).await;
+        if !delay.is_zero() {
+            sleep(delay).await;
         }
     }
 
-    fn pause_after(&self, now: Instant, bytes: usize) -> Duration {
+    fn delay_after(&self, now: Instant, bytes: usize) -> Duration {
         let cost = Duration::from_micros(bytes as u64 * 1_000_000 / BYTES_PER_SECOND);
-        let mut paid_at = self.paid_at.lock().unwrap_or_else(PoisonError::into_inner);
-        *paid_at = (*paid_at).max(now) + cost;
-        paid_at.duration_since(now).saturating_sub(BURST)
+        let mut drained_at = self.drained_at.lock().unwrap_or_else(PoisonError::into_inner);
+        *drained_at = (*drained_at).max(now) + cost;
+        drained_at.duration_since(now).saturating_sub(BURST)
     }
 }
 
@@ -53,13 +53,13 @@ mod tests {
         let (limit, second) = (RateLimit::new(), BYTES_PER_SECOND as usize);
         let now = Instant::now();
         for _ in 0..BURST.as_secs() {
-            assert_eq!(limit.pause_after(now, second), Duration::ZERO);
+            assert_eq!(limit.delay_after(now, second), Duration::ZERO);
         }
-        assert_eq!(limit.pause_after(now, second), Duration::from_secs(1));
+        assert_eq!(limit.delay_after(now, second), Duration::from_secs(1));
         assert!(!limit.is_idle());
         let later = now + Duration::from_secs(60);
         assert_eq!(
-            limit.pause_after(later, second),
+            limit.delay_after(later, second),
             Duration::ZERO,
             "a pause restores the whole burst"
         );

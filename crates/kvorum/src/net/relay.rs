@@ -1,4 +1,4 @@
-//! The task that owns the [`Relay`].
+//! The task that owns the [`Relay`], and the HTTP route that accepts WebSockets for it.
 //!
 //! ```text
 //!  links ──Frame──► inbox ──► one task: Relay ──► their queues
@@ -37,12 +37,12 @@ const INBOX_EVENTS: usize = 64;
 /// member at once, and less than the size at which a link is closed.
 const FULL_BYTES: usize = LINK_QUEUE_BYTES / 4 * 3;
 
-/// The interval at which the relay looks for members that no longer answer. Members answer their
-/// peers within a heartbeat, and a silent leader is replaced within an election timeout. The
-/// interval is long enough for members on a busy machine.
+/// The interval at which the relay checks for unresponsive members. Members answer their peers
+/// within a heartbeat, and a silent leader is replaced within an election timeout. The interval is
+/// long enough for members on a busy machine.
 const CHECK_INTERVAL: Duration = Duration::from_millis(1500);
 
-/// The most sockets of one address. A school class behind one router needs fewer.
+/// The most sockets from one IP address. Enough for a school class behind one NAT router.
 const SOCKETS_PER_ADDRESS: usize = 256;
 
 /// Saves durably which cluster owns a name; `None` releases the name.
@@ -63,7 +63,7 @@ pub(crate) enum Event {
         queue: Queue,
     },
     Link(LinkEvent),
-    /// A binding was saved, or could not be.
+    /// The result of saving a binding.
     Saver(Input),
 }
 
@@ -103,22 +103,22 @@ pub(crate) struct RelayRoute {
     pub(crate) sockets: Sockets,
 }
 
-/// Counts the sockets of each address. This machine may have any number of them, and so may a proxy
-/// on it that does not report the addresses of its clients.
+/// Counts the sockets of each IP address. Loopback has no limit, and so neither has a local proxy
+/// that omits `X-Forwarded-For`.
 #[derive(Clone, Default)]
 pub(crate) struct Sockets {
-    addresses: Arc<Mutex<BTreeMap<IpAddr, Address>>>,
+    addresses: Arc<Mutex<BTreeMap<IpAddr, AddressUsage>>>,
     /// Whether the bytes from each address are limited as well.
     is_public: bool,
 }
 
-struct Address {
+struct AddressUsage {
     sockets: usize,
     limit: Arc<RateLimit>,
 }
 
 /// A counted socket. Dropping it reduces the count.
-struct Socket {
+struct SocketPermit {
     all: Sockets,
     from: IpAddr,
     limit: Option<Arc<RateLimit>>,
@@ -131,12 +131,12 @@ impl Sockets {
     }
 
     /// Counts a new socket from this address; `None` if the address has too many.
-    fn take(&self, from: IpAddr) -> Option<Socket> {
+    fn acquire(&self, from: IpAddr) -> Option<SocketPermit> {
         let mut addresses = self.addresses.lock().unwrap_or_else(PoisonError::into_inner);
         // An address is kept until it may send a full burst again, so that reconnecting does not
         // reset its limit.
         addresses.retain(|_, address| address.sockets > 0 || !address.limit.is_idle());
-        let new = || Address { sockets: 0, limit: Arc::new(RateLimit::new()) };
+        let new = || AddressUsage { sockets: 0, limit: Arc::new(RateLimit::new()) };
         let address = addresses.entry(from).or_insert_with(new);
         if address.sockets >= SOCKETS_PER_ADDRESS && !from.is_loopback() {
             return None;
@@ -144,11 +144,11 @@ impl Sockets {
         address.sockets += 1;
         let is_limited = self.is_public && !from.is_loopback();
         let limit = is_limited.then(|| address.limit.clone());
-        Some(Socket { all: self.clone(), from, limit })
+        Some(SocketPermit { all: self.clone(), from, limit })
     }
 }
 
-impl Drop for Socket {
+impl Drop for SocketPermit {
     fn drop(&mut self) {
         let mut addresses = self.all.addresses.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(address) = addresses.get_mut(&self.from) {
@@ -159,23 +159,23 @@ impl Drop for Socket {
 
 /// The address of the client. Behind a proxy on this machine it is the last one in
 /// `X-Forwarded-For`, which the proxy itself has added.
-fn caller(from: IpAddr, headers: &HeaderMap) -> IpAddr {
+fn client_ip(from: IpAddr, headers: &HeaderMap) -> IpAddr {
     let forwarded = headers.get_all("x-forwarded-for").iter().next_back();
     let forwarded = forwarded.and_then(|names| names.to_str().ok()?.rsplit(',').next());
-    let behind = forwarded.and_then(|name| name.trim().parse().ok());
-    behind.filter(|_| from.is_loopback()).unwrap_or(from)
+    let forwarded_ip = forwarded.and_then(|name| name.trim().parse().ok());
+    forwarded_ip.filter(|_| from.is_loopback()).unwrap_or(from)
 }
 
 /// Accepts a socket and connects it to the relay.
 pub(crate) async fn enter(
-    State(entrance): State<RelayRoute>,
+    State(route): State<RelayRoute>,
     Extension(Caller(from)): Extension<Caller>,
     request: Request,
 ) -> Response {
-    let RelayRoute { relay, policy, stop, sockets } = entrance;
-    let from = caller(from.ip(), request.headers());
-    let Some(taken) = sockets.take(from) else {
-        let text = format!("{from} has {SOCKETS_PER_ADDRESS} sockets here already\n");
+    let RelayRoute { relay, policy, stop, sockets } = route;
+    let from = client_ip(from.ip(), request.headers());
+    let Some(counted) = sockets.acquire(from) else {
+        let text = format!("{from} has {SOCKETS_PER_ADDRESS} open sockets already\n");
         return (StatusCode::TOO_MANY_REQUESTS, text).into_response();
     };
     let policy = match (policy(), request.uri().query().and_then(page_secret)) {
@@ -187,11 +187,11 @@ pub(crate) async fn enter(
     upgrade(request, async move |socket| {
         // This fails only if the process is stopping.
         if let Ok(link) = relay.open(policy).await {
-            let options = socket::Options { limit: taken.limit.as_deref(), keepalive };
+            let options = socket::Options { limit: counted.limit.as_deref(), keepalive };
             let ended = socket::serve(socket, link, options, stop).await;
             tracing::info!("a socket at the relay has ended: {ended:?}");
         }
-        drop(taken);
+        drop(counted);
     })
 }
 
@@ -211,7 +211,7 @@ fn start_saver(mut save: Save, inbox: mpsc::WeakSender<Event>) -> mpsc::Unbounde
     let (saver, mut bindings) = mpsc::unbounded_channel::<Binding>();
     std::thread::spawn(move || {
         while let Some(Binding { name, cluster }) = bindings.blocking_recv() {
-            let done = match save(&name, cluster) {
+            let result = match save(&name, cluster) {
                 Ok(()) => Input::Saved { name },
                 Err(error) => {
                     tracing::error!("{error:#}");
@@ -219,7 +219,7 @@ fn start_saver(mut save: Save, inbox: mpsc::WeakSender<Event>) -> mpsc::Unbounde
                 }
             };
             let Some(inbox) = inbox.upgrade() else { break };
-            if inbox.blocking_send(Event::Saver(done)).is_err() {
+            if inbox.blocking_send(Event::Saver(result)).is_err() {
                 break;
             }
         }
@@ -235,13 +235,13 @@ struct RelayTask {
 
 impl RelayTask {
     async fn run(mut self, mut events: mpsc::Receiver<Event>) {
-        let mut look = interval(CHECK_INTERVAL);
+        let mut check = interval(CHECK_INTERVAL);
         // After the computer has slept, members still get a full interval to answer.
-        look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        check.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let event = tokio::select! {
                 event = events.recv() => event,
-                _ = look.tick() => {
+                _ = check.tick() => {
                     self.handle(Input::Look);
                     continue;
                 }
@@ -265,7 +265,7 @@ impl RelayTask {
                     self.handle(Input::Closed { conn: link });
                 }
                 Event::Link(LinkEvent::Answered { .. }) => {}
-                Event::Saver(done) => self.handle(done),
+                Event::Saver(result) => self.handle(result),
             }
         }
     }
@@ -282,8 +282,8 @@ impl RelayTask {
         }
     }
 
-    /// Handles an output of the relay. Returns another input if a link turns out to be full or
-    /// slow, or if the output is already done.
+    /// Handles an output of the relay. Returns a follow-up input if a link is full or slow, or if a
+    /// binding needs no saving.
     fn handle_output(&mut self, output: Output) -> Option<Input> {
         match output {
             Output::Send { conn, frame } => match self.queues.get(&conn)?.send(frame) {
@@ -314,30 +314,36 @@ mod tests {
 
     #[test]
     fn sockets_are_limited_for_each_address_but_not_for_this_machine() {
-        let (sockets, far) = (Sockets::default(), IpAddr::from([192, 0, 2, 1]));
-        let mut taken: Vec<_> = (0..SOCKETS_PER_ADDRESS).map(|_| sockets.take(far)).collect();
-        assert!(taken.iter().all(Option::is_some) && sockets.take(far).is_none());
-        assert!(sockets.take(IpAddr::from([192, 0, 2, 2])).is_some(), "another one");
-        taken.pop();
-        assert!(sockets.take(far).is_some(), "one has ended");
-        let near = IpAddr::from([127, 0, 0, 1]);
-        let all: Vec<_> = (0..=SOCKETS_PER_ADDRESS).map(|_| sockets.take(near)).collect();
+        let (sockets, remote) = (Sockets::default(), IpAddr::from([192, 0, 2, 1]));
+        let mut acquired: Vec<_> =
+            (0..SOCKETS_PER_ADDRESS).map(|_| sockets.acquire(remote)).collect();
+        assert!(acquired.iter().all(Option::is_some) && sockets.acquire(remote).is_none());
+        assert!(sockets.acquire(IpAddr::from([192, 0, 2, 2])).is_some(), "another address");
+        acquired.pop();
+        assert!(sockets.acquire(remote).is_some(), "a socket was closed");
+        let local = IpAddr::from([127, 0, 0, 1]);
+        let all: Vec<_> = (0..=SOCKETS_PER_ADDRESS).map(|_| sockets.acquire(local)).collect();
         assert!(all.iter().all(Option::is_some));
     }
 
     #[test]
     fn a_proxy_on_this_machine_reports_the_clients_address() {
-        let [near, far, other] = [[127, 0, 0, 1], [192, 0, 2, 1], [192, 0, 2, 2]].map(IpAddr::from);
+        let [local, remote, other] =
+            [[127, 0, 0, 1], [192, 0, 2, 1], [192, 0, 2, 2]].map(IpAddr::from);
         let headers = |names: &'static str| {
             HeaderMap::from_iter([("x-forwarded-for".parse().unwrap(), names.parse().unwrap())])
         };
         assert_eq!(
-            caller(near, &headers("192.0.2.2, 192.0.2.1")),
-            far,
+            client_ip(local, &headers("192.0.2.2, 192.0.2.1")),
+            remote,
             "the last address is the one from the proxy"
         );
-        assert_eq!(caller(other, &headers("192.0.2.1")), other, "any client can forge this header");
-        assert_eq!(caller(near, &headers("nobody")), near);
-        assert_eq!(caller(near, &HeaderMap::new()), near);
+        assert_eq!(
+            client_ip(other, &headers("192.0.2.1")),
+            other,
+            "any client can forge this header"
+        );
+        assert_eq!(client_ip(local, &headers("nobody")), local);
+        assert_eq!(client_ip(local, &HeaderMap::new()), local);
     }
 }

@@ -21,7 +21,7 @@ use tower_http::services::ServeDir;
 use super::embedded;
 
 /// The page's Content-Security-Policy: it may load and run only files from this server, including
-/// WebAssembly. `protect` adds the addresses of WebSockets, and the sites that may frame the page.
+/// WebAssembly. [`add_security_headers`] appends the WebSocket addresses and `frame-ancestors`.
 const POLICY: &str = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; \
     style-src 'self' 'unsafe-inline'; img-src 'self' data:; font-src 'self'; frame-src 'self'; \
     worker-src 'self'; manifest-src 'self'; base-uri 'none'; form-action 'self'; \
@@ -57,17 +57,17 @@ impl FromStr for Site {
 impl Site {
     /// The site that a flag names, or the page in the program if there is one.
     pub(crate) fn or_embedded(flag: Option<&Self>) -> Self {
-        let ours = if embedded::has_page() { Self::Embedded } else { Self::None };
-        flag.cloned().unwrap_or(ours)
+        let default = if embedded::has_page() { Self::Embedded } else { Self::None };
+        flag.cloned().unwrap_or(default)
     }
 
     /// The id of the page's build; empty without a page.
     pub(crate) fn build(&self) -> Result<String> {
         let (bytes, path) = match self {
             Self::None => return Ok(String::new()),
-            Self::Embedded => (embedded::read(Path::new(BUILD))?, BUILD.into()),
+            Self::Embedded => (embedded::read(Path::new(BUILD_FILE))?, BUILD_FILE.into()),
             Self::Dir(dir) => {
-                let path = dir.join(BUILD);
+                let path = dir.join(BUILD_FILE);
                 let bytes = std::fs::read(&path).with_context(|| {
                     format!("no page in --site {}: {}", dir.display(), path.display())
                 })?;
@@ -81,20 +81,20 @@ impl Site {
 }
 
 /// The file that names the build.
-const BUILD: &str = "build.json";
+const BUILD_FILE: &str = "build.json";
 
 /// The file `build.json` with additional fields, which describe the server to the page.
-pub(crate) fn build_file(build: &str, more: &Value) -> impl IntoResponse + Clone + use<> {
-    let mut file = more.clone();
+pub(crate) fn build_file(build: &str, fields: &Value) -> impl IntoResponse + Clone + use<> {
+    let mut file = fields.clone();
     file["build"] = build.into();
     ([(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-cache")], format!("{file}\n"))
 }
 
-/// The routes of the page's files; without a page, of an error. The sites in `framers` may show the
-/// page in a frame, and so may the manual.
-pub(crate) fn router(site: &Site, framers: &[String]) -> Router {
-    let framers = ["'self'"].into_iter().chain(framers.iter().map(String::as_str));
-    let framers: String = framers.collect::<Vec<_>>().join(" ");
+/// Serves the page's files, or an error if there is no page. The sites in `frame_ancestors` may
+/// show the page in a frame, and so may this site itself, for the manual.
+pub(crate) fn router(site: &Site, frame_ancestors: &[String]) -> Router {
+    let frame_ancestors = ["'self'"].into_iter().chain(frame_ancestors.iter().map(String::as_str));
+    let frame_ancestors: String = frame_ancestors.collect::<Vec<_>>().join(" ");
     let files = match site {
         Site::None => return Router::new().fallback(no_page),
         Site::Embedded => Router::new().fallback_service(
@@ -105,25 +105,31 @@ pub(crate) fn router(site: &Site, framers: &[String]) -> Router {
     files
         .layer(CompressionLayer::new())
         .layer(middleware::map_response(revalidate))
-        .layer(middleware::from_fn_with_state(Arc::from(framers), protect))
+        .layer(middleware::from_fn_with_state(Arc::from(frame_ancestors), add_security_headers))
 }
 
 async fn no_page() -> impl IntoResponse {
     (StatusCode::NOT_FOUND, "there is no page here; give one with --site DIR\n")
 }
 
-/// Allows browsers to cache the files if they check each time whether they have changed.
+/// Lets browsers cache the files, but makes them revalidate on each use.
 async fn revalidate(mut response: Response) -> Response {
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     response
 }
 
-async fn protect(State(framers): State<Arc<str>>, request: Request, next: Next) -> Response {
+async fn add_security_headers(
+    State(frame_ancestors): State<Arc<str>>,
+    request: Request,
+    next: Next,
+) -> Response {
     // In some browsers 'self' does not include WebSockets to the same host. The host has been
     // checked before.
     let policy = match request.headers().get(HOST).and_then(|host| host.to_str().ok()) {
-        Some(host) => format!("{POLICY} ws://{host} wss://{host}; frame-ancestors {framers}"),
-        None => format!("{POLICY}; frame-ancestors {framers}"),
+        Some(host) => {
+            format!("{POLICY} ws://{host} wss://{host}; frame-ancestors {frame_ancestors}")
+        }
+        None => format!("{POLICY}; frame-ancestors {frame_ancestors}"),
     };
     let mut response = next.run(request).await;
     let headers = response.headers_mut();

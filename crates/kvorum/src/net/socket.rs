@@ -5,8 +5,8 @@
 //!  another process ◄──WebSocket──► serve ◄──Link──► the task of the relay or the node
 //! ```
 //!
-//! A socket seems to be open for minutes after the other end has disappeared. So each end sends
-//! pings, and closes the socket after [`SILENCE_MAX`] without a message.
+//! TCP may take minutes to notice a dead peer. So each end sends pings, and closes the socket after
+//! [`IDLE_TIMEOUT`] without a message.
 
 use std::time::Duration;
 
@@ -26,18 +26,16 @@ use super::queue::Outgoing;
 use super::rate_limit::RateLimit;
 use super::stop::Stop;
 
-/// The interval between pings.
-const PING_EVERY: Duration = Duration::from_secs(2);
+const PING_INTERVAL: Duration = Duration::from_secs(2);
 /// The silence after which the other end counts as disconnected. Browsers answer pings at once,
 /// even in a hidden tab.
-const SILENCE_MAX: Duration = Duration::from_secs(8);
-/// The time limit for writing a frame.
-const WRITE_MAX: Duration = Duration::from_secs(8);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(8);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(8);
 /// The time limit for the other end to answer a close.
-const CLOSE_MAX: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The largest message that is read completely, so that it can be refused with a reason. For a
 /// larger one the connection is closed.
-const READ_BYTES: usize = 2 * limits::FRAME_BYTES;
+const MAX_READ_BYTES: usize = 2 * limits::FRAME_BYTES;
 /// Frames that are written before the socket is flushed.
 const WRITE_BATCH: usize = 128;
 /// The most bytes of a reason that fit into a close frame.
@@ -45,7 +43,7 @@ const CLOSE_REASON_BYTES: usize = 123;
 /// WebSocket's close code for "going away": this process ends.
 const GOING_AWAY: u16 = 1001;
 
-/// The reason why a socket has ended.
+/// Why a socket has ended, as reported to the caller of [`serve`].
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Ended {
     /// This process is stopping.
@@ -58,27 +56,29 @@ pub(crate) enum Ended {
     Refused(String),
 }
 
-/// The way in which a socket ends.
-enum End {
+/// Why reading or writing has stopped. This determines how the socket is closed.
+enum EndCause {
     /// The connection is lost, or the other end no longer reacts.
-    Gone(String),
+    Disconnected(String),
     /// The other end has replaced this socket by a newer one.
     Replaced,
     /// The other end has refused this one.
-    Unwanted(String),
+    RefusedByPeer(String),
     /// This end closes the socket. The reason fits in the close frame.
     Closed { code: CloseCode, reason: String },
     /// This end refuses the other. The reason is sent in a frame and in the close frame.
     Refused { code: CloseCode, reason: String },
     /// The other end has sent a message that is too large to read.
-    CutOff,
+    Oversized,
     /// This process is stopping.
     Stopped,
 }
 
 /// The limits of a socket.
 pub(crate) fn config() -> WebSocketConfig {
-    WebSocketConfig::default().max_message_size(Some(READ_BYTES)).max_frame_size(Some(READ_BYTES))
+    WebSocketConfig::default()
+        .max_message_size(Some(MAX_READ_BYTES))
+        .max_frame_size(Some(MAX_READ_BYTES))
 }
 
 /// How a socket is served.
@@ -86,8 +86,8 @@ pub(crate) fn config() -> WebSocketConfig {
 pub(crate) struct Options<'a> {
     /// Restricts how fast the socket is read.
     pub(crate) limit: Option<&'a RateLimit>,
-    /// Whether an empty text goes with each ping. Scripts in browsers see no pings, and could not
-    /// tell a quiet socket from a dead one.
+    /// Whether to send an empty text message with each ping. Scripts in browsers cannot see pings,
+    /// and could not otherwise distinguish an idle socket from a dead one.
     pub(crate) keepalive: bool,
 }
 
@@ -105,33 +105,33 @@ pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin, E: Event>(
     let end = tokio::select! {
         end = read(&mut stream, link.sender(), limit, pings) => end,
         end = write(&mut sink, &mut link, pings, keepalive) => end,
-        () = stop.ordered() => End::Stopped,
+        () = stop.ordered() => EndCause::Stopped,
     };
-    // The task learns that the link is down before the other end has answered the close.
+    // Notify the task now, without waiting for the close handshake.
     drop(link);
-    let mut socket = sink.reunite(stream).expect("they are of one socket");
-    let cut_off = matches!(end, End::CutOff);
+    let mut socket = sink.reunite(stream).expect("halves of the same socket");
+    let is_oversized = matches!(end, EndCause::Oversized);
     let (code, reason, ended) = match end {
-        End::Gone(reason) => return Ended::Lost(reason),
-        End::Unwanted(reason) => return Ended::Refused(reason),
-        End::Replaced => return Ended::Replaced,
-        End::Stopped => (GOING_AWAY, stop.reason().into(), Ended::Stopped),
-        End::Closed { code: code @ CloseCode::Replaced, reason } => {
+        EndCause::Disconnected(reason) => return Ended::Lost(reason),
+        EndCause::RefusedByPeer(reason) => return Ended::Refused(reason),
+        EndCause::Replaced => return Ended::Replaced,
+        EndCause::Stopped => (GOING_AWAY, stop.reason().into(), Ended::Stopped),
+        EndCause::Closed { code: code @ CloseCode::Replaced, reason } => {
             (code as u16, reason.clone(), Ended::Lost(reason))
         }
-        End::Closed { code, reason } => (code as u16, reason.clone(), Ended::Refused(reason)),
-        End::Refused { code, reason } => refuse(&mut socket, code, reason).await,
-        End::CutOff => {
-            let reason = format!("a message of more than {READ_BYTES} bytes");
+        EndCause::Closed { code, reason } => (code as u16, reason.clone(), Ended::Refused(reason)),
+        EndCause::Refused { code, reason } => refuse(&mut socket, code, reason).await,
+        EndCause::Oversized => {
+            let reason = format!("a message of more than {MAX_READ_BYTES} bytes");
             refuse(&mut socket, CloseCode::TooLarge, reason).await
         }
     };
     // This fails if the other end has disconnected.
-    let _ = timeout(CLOSE_MAX, close(&mut socket, code, &reason)).await;
-    if cut_off {
+    let _ = timeout(CLOSE_TIMEOUT, close(&mut socket, code, &reason)).await;
+    if is_oversized {
         // There are unread bytes. Closing now would reset the connection, and the other end might
         // not receive the reason.
-        sleep(CLOSE_MAX).await;
+        sleep(CLOSE_TIMEOUT).await;
     }
     ended
 }
@@ -142,30 +142,29 @@ async fn read<E: Event>(
     sender: LinkSender<E>,
     limit: Option<&RateLimit>,
     pings: Pings,
-) -> End {
-    let (opened, mut spoke) = (Instant::now(), false);
+) -> EndCause {
+    let (opened, mut has_sent_frame) = (Instant::now(), false);
     loop {
-        let Ok(message) = timeout(SILENCE_MAX, stream.next()).await else {
-            return End::Gone("it is silent".into());
+        let Ok(message) = timeout(IDLE_TIMEOUT, stream.next()).await else {
+            return EndCause::Disconnected("idle timeout".into());
         };
-        if let Some(took) = pings.took(message.as_ref()) {
-            sender.answered(took);
+        if let Some(round_trip) = pings.took(message.as_ref()) {
+            sender.answered(round_trip);
         }
-        match frame_of(message) {
+        match parse_frame(message) {
             Ok(Some(frame)) => {
-                spoke = true;
+                has_sent_frame = true;
                 let bytes = frame.len();
                 if sender.send(frame).await.is_err() {
-                    return End::Stopped;
+                    return EndCause::Stopped;
                 }
                 if let Some(limit) = limit {
                     limit.charge(bytes).await;
                 }
             }
-            // Answers to pings do not count here, because browsers send them even for a page that
-            // never registers.
-            Ok(None) if !spoke && opened.elapsed() > SILENCE_MAX => {
-                return End::Gone("it does not say who it is".into());
+            // Pongs are not enough: browsers send them even for a page that never registers.
+            Ok(None) if !has_sent_frame && opened.elapsed() > IDLE_TIMEOUT => {
+                return EndCause::Disconnected("no first frame within the timeout".into());
             }
             Ok(None) => {}
             Err(end) => return end,
@@ -179,16 +178,16 @@ async fn write<E: Event>(
     link: &mut Link<E>,
     pings: Pings,
     keepalive: bool,
-) -> End {
-    let mut ping = interval(PING_EVERY);
+) -> EndCause {
+    let mut ping = interval(PING_INTERVAL);
     ping.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let written = tokio::select! {
             next = link.next() => match next {
-                None => return End::Stopped,
+                None => return EndCause::Stopped,
                 Some(next) => write_all(sink, link, next).await,
             },
-            _ = ping.tick() => in_time(async {
+            _ = ping.tick() => with_write_timeout(async {
                 if keepalive {
                     sink.feed(Message::text("")).await?;
                 }
@@ -206,37 +205,37 @@ async fn write_all<E: Event>(
     sink: &mut (impl Sink<Message, Error = Error> + Unpin),
     link: &mut Link<E>,
     first: Outgoing,
-) -> Result<(), End> {
+) -> Result<(), EndCause> {
     let mut next = Some(first);
     let mut written = 0;
     while let Some(outgoing) = next {
         match outgoing {
             Outgoing::Close { code, reason } => {
                 // Earlier frames should be sent first, if the other end reads them in time.
-                let _ = timeout(CLOSE_MAX, sink.flush()).await;
-                return Err(End::Closed { code, reason });
+                let _ = timeout(CLOSE_TIMEOUT, sink.flush()).await;
+                return Err(EndCause::Closed { code, reason });
             }
-            Outgoing::Frame(frame) => in_time(sink.feed(Message::Binary(frame))).await?,
+            Outgoing::Frame(frame) => with_write_timeout(sink.feed(Message::Binary(frame))).await?,
         }
         written += 1;
         next = if written < WRITE_BATCH { link.try_next() } else { None };
     }
-    in_time(sink.flush()).await
+    with_write_timeout(sink.flush()).await
 }
 
 /// The frame in a message; `None` for WebSocket's own messages, such as pings.
-fn frame_of(message: Option<Result<Message, Error>>) -> Result<Option<Bytes>, End> {
-    let refused = |code, reason| Err(End::Refused { code, reason });
+fn parse_frame(message: Option<Result<Message, Error>>) -> Result<Option<Bytes>, EndCause> {
+    let refused = |code, reason| Err(EndCause::Refused { code, reason });
     match message {
         Some(Ok(Message::Binary(frame))) if frame.len() > limits::FRAME_BYTES => {
             let (found, max) = (frame.len(), limits::FRAME_BYTES);
             refused(CloseCode::TooLarge, format!("frame of {found} bytes; the limit is {max}"))
         }
         Some(Ok(Message::Binary(frame))) => match Frame::decode(&frame) {
-            Ok(Frame::Refused { code: CloseCode::Replaced, .. }) => Err(End::Replaced),
-            Ok(Frame::Refused { code, reason }) => {
-                Err(End::Unwanted(format!("it refuses this end ({code:?}): {reason}")))
-            }
+            Ok(Frame::Refused { code: CloseCode::Replaced, .. }) => Err(EndCause::Replaced),
+            Ok(Frame::Refused { code, reason }) => Err(EndCause::RefusedByPeer(format!(
+                "refused by the other end ({code:?}): {reason}"
+            ))),
             // The task checks all other frames.
             _ => Ok(Some(frame)),
         },
@@ -244,20 +243,24 @@ fn frame_of(message: Option<Result<Message, Error>>) -> Result<Option<Bytes>, En
             refused(CloseCode::Malformed, "a text message; frames are binary".into())
         }
         Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => Ok(None),
-        Some(Ok(Message::Close(Some(close)))) => {
-            Err(End::Gone(format!("closed ({}): {}", u16::from(close.code), close.reason)))
+        Some(Ok(Message::Close(Some(close)))) => Err(EndCause::Disconnected(format!(
+            "closed ({}): {}",
+            u16::from(close.code),
+            close.reason
+        ))),
+        Some(Ok(Message::Close(None))) | None => Err(EndCause::Disconnected("closed".into())),
+        Some(Err(Error::Capacity(CapacityError::MessageTooLong { .. }))) => {
+            Err(EndCause::Oversized)
         }
-        Some(Ok(Message::Close(None))) | None => Err(End::Gone("closed".into())),
-        Some(Err(Error::Capacity(CapacityError::MessageTooLong { .. }))) => Err(End::CutOff),
-        Some(Err(error)) => Err(End::Gone(error.to_string())),
+        Some(Err(error)) => Err(EndCause::Disconnected(error.to_string())),
     }
 }
 
-async fn in_time(work: impl Future<Output = Result<(), Error>>) -> Result<(), End> {
-    match timeout(WRITE_MAX, work).await {
+async fn with_write_timeout(work: impl Future<Output = Result<(), Error>>) -> Result<(), EndCause> {
+    match timeout(WRITE_TIMEOUT, work).await {
         Ok(Ok(())) => Ok(()),
-        Ok(Err(error)) => Err(End::Gone(error.to_string())),
-        Err(_) => Err(End::Gone("it does not read".into())),
+        Ok(Err(error)) => Err(EndCause::Disconnected(error.to_string())),
+        Err(_) => Err(EndCause::Disconnected("write timeout".into())),
     }
 }
 
@@ -269,7 +272,7 @@ async fn refuse<S: AsyncRead + AsyncWrite + Unpin>(
 ) -> (u16, String, Ended) {
     let frame = Frame::Refused { code, reason: reason.clone() }.encode();
     // If this fails, the following close fails as well.
-    let _ = timeout(CLOSE_MAX, socket.feed(Message::binary(frame))).await;
+    let _ = timeout(CLOSE_TIMEOUT, socket.feed(Message::binary(frame))).await;
     (code as u16, reason.clone(), Ended::Refused(reason))
 }
 

@@ -1,4 +1,4 @@
-//! Tells all parts of the process to stop, and waits until they have stopped.
+//! Graceful shutdown: signals all tasks to stop, and waits until they have stopped.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -9,12 +9,12 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
 /// The time limit for sockets and calls to end.
-const STOP_MAX: Duration = Duration::from_secs(2);
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Tells all holders of a [`Stop`] to stop.
+/// Signals all holders of a [`Stop`] to stop.
 pub(crate) struct Stopper {
     order: watch::Sender<bool>,
-    /// Is closed once all [`Stop`]s are dropped.
+    /// Closes once every [`Stop`] is dropped.
     ended: mpsc::Receiver<Infallible>,
 }
 
@@ -23,38 +23,38 @@ pub(crate) struct Stopper {
 pub(crate) struct Stop {
     order: watch::Receiver<bool>,
     reason: &'static str,
-    /// Shows the [`Stopper`] that this still exists.
-    _open: mpsc::Sender<Infallible>,
+    /// Keeps `Stopper::ended` open.
+    _alive: mpsc::Sender<Infallible>,
 }
 
 /// Creates both ends. `reason` is sent to clients and peers when their connections close.
 pub(crate) fn stop(reason: &'static str) -> (Stopper, Stop) {
-    let (give, order) = watch::channel(false);
-    let (open, ended) = mpsc::channel(1);
-    (Stopper { order: give, ended }, Stop { order, reason, _open: open })
+    let (sender, order) = watch::channel(false);
+    let (alive, ended) = mpsc::channel(1);
+    (Stopper { order: sender, ended }, Stop { order, reason, _alive: alive })
 }
 
 impl Stopper {
-    /// Tells all holders to stop, and waits for up to `patience` until they have. Slower ones
-    /// continue.
-    pub(crate) async fn order(&mut self, patience: Duration) {
+    /// Signals all holders to stop, and waits for them for up to `grace_period`. Slower holders
+    /// keep running.
+    pub(crate) async fn order(&mut self, grace_period: Duration) {
         self.order.send_replace(true);
-        let _ = timeout(patience, self.ended.recv()).await;
+        let _ = timeout(grace_period, self.ended.recv()).await;
     }
 
-    /// Tells all holders to stop, and waits until they have, at most for [`STOP_MAX`].
+    /// Signals all holders to stop, and waits for them for up to [`STOP_TIMEOUT`].
     pub(crate) async fn stop(mut self) {
-        self.order(STOP_MAX).await;
+        self.order(STOP_TIMEOUT).await;
     }
 }
 
 impl Stop {
-    /// Waits until told to stop. This also returns if the [`Stopper`] was dropped.
+    /// Waits for the signal to stop. Also returns if the [`Stopper`] was dropped.
     pub(crate) async fn ordered(&mut self) {
         let _ = self.order.wait_for(|ordered| *ordered).await;
     }
 
-    /// Whether the process was told to stop.
+    /// Whether the signal to stop has been sent.
     pub(crate) fn is_ordered(&self) -> bool {
         *self.order.borrow()
     }

@@ -15,9 +15,8 @@ use api::watch::{WatchRequest, WatchResponse};
 use api::{Error, Result};
 use tokio::sync::{mpsc, oneshot};
 
-/// The most bytes that may wait for the client of a watch stream. The stream of a slower client is
-/// ended.
-const WAITING_BYTES: usize = 32 * 1024 * 1024;
+/// The most bytes that are buffered for a watch stream. The stream of a slower client is ended.
+const MAX_BUFFERED_BYTES: usize = 32 * 1024 * 1024;
 
 /// A request to the task. Each call and each stream has an id of its own, from 1.
 pub(crate) enum TaskRequest {
@@ -41,7 +40,7 @@ pub(crate) struct CallOptions {
 }
 
 impl CallOptions {
-    /// The options for calls of this process itself.
+    /// The options for internal calls of this process.
     pub(crate) fn own() -> Self {
         Self { leader: false, credentials: Some(Credentials::own()) }
     }
@@ -50,30 +49,30 @@ impl CallOptions {
 /// A handle to the task.
 #[derive(Clone)]
 pub(crate) struct TaskHandle {
-    asks: mpsc::UnboundedSender<TaskRequest>,
-    last: Arc<AtomicU64>,
+    sender: mpsc::UnboundedSender<TaskRequest>,
+    last_id: Arc<AtomicU64>,
     learner: Arc<AtomicBool>,
 }
 
-/// Tells the task on drop that the caller no longer waits.
+/// Cancels the call if its future is dropped.
 struct CancelOnDrop<'a> {
     id: u64,
-    asks: &'a mpsc::UnboundedSender<TaskRequest>,
+    sender: &'a mpsc::UnboundedSender<TaskRequest>,
 }
 
 /// The caller's end of a watch stream. Dropping it ends the stream.
 pub(crate) struct Stream {
     id: u64,
-    asks: mpsc::UnboundedSender<TaskRequest>,
+    sender: mpsc::UnboundedSender<TaskRequest>,
     queue: mpsc::UnboundedReceiver<Result<WatchResponse>>,
-    waiting: Arc<AtomicUsize>,
+    buffered_bytes: Arc<AtomicUsize>,
     credentials: Option<Credentials>,
 }
 
 /// The task's end of a watch stream.
 pub(crate) struct Answers {
     queue: mpsc::UnboundedSender<Result<WatchResponse>>,
-    waiting: Arc<AtomicUsize>,
+    buffered_bytes: Arc<AtomicUsize>,
     /// Whether the stream ends when there is no leader.
     pub(super) leader: bool,
 }
@@ -81,8 +80,8 @@ pub(crate) struct Answers {
 impl TaskHandle {
     /// A handle to a task, and the requests that the task receives.
     pub(crate) fn new() -> (Self, mpsc::UnboundedReceiver<TaskRequest>) {
-        let (asks, asked) = mpsc::unbounded_channel();
-        (Self { asks, last: <_>::default(), learner: <_>::default() }, asked)
+        let (sender, receiver) = mpsc::unbounded_channel();
+        (Self { sender, last_id: <_>::default(), learner: <_>::default() }, receiver)
     }
 
     /// Whether the task's member is a learner, which refuses most requests.
@@ -95,31 +94,31 @@ impl TaskHandle {
         self.learner.store(is_learner, Ordering::Relaxed);
     }
 
-    fn next(&self) -> u64 {
-        self.last.fetch_add(1, Ordering::Relaxed) + 1
+    fn next_id(&self) -> u64 {
+        self.last_id.fetch_add(1, Ordering::Relaxed) + 1
     }
 
     /// Makes a call. If it requires a leader and there is none, it fails at once. Dropping the
     /// future abandons the call.
     pub(crate) async fn call(&self, request: Request, options: CallOptions) -> Result<Response> {
-        let (id, (reply, answer)) = (self.next(), oneshot::channel());
+        let (id, (reply, answer)) = (self.next_id(), oneshot::channel());
         let CallOptions { leader, credentials } = options;
         let call = Call { id, request, credentials };
-        self.asks.send(TaskRequest::Call { call, leader, reply }).map_err(|_| Error::Stopped)?;
-        let abandon = CancelOnDrop { id, asks: &self.asks };
+        self.sender.send(TaskRequest::Call { call, leader, reply }).map_err(|_| Error::Stopped)?;
+        let cancel = CancelOnDrop { id, sender: &self.sender };
         let answer = answer.await;
-        std::mem::forget(abandon);
+        std::mem::forget(cancel);
         answer.map_err(|_| Error::Stopped)?
     }
 
     /// Opens a watch stream. If it requires a leader, it ends when there is none for too long.
     pub(crate) fn watch(&self, options: CallOptions) -> Stream {
         let CallOptions { leader, credentials } = options;
-        let (id, waiting) = (self.next(), Arc::<AtomicUsize>::default());
+        let (id, buffered_bytes) = (self.next_id(), Arc::<AtomicUsize>::default());
         let (answers, queue) = mpsc::unbounded_channel();
-        let answers = Answers { queue: answers, waiting: waiting.clone(), leader };
-        let stream = Stream { id, asks: self.asks.clone(), queue, waiting, credentials };
-        stream.ask(TaskRequest::Open { id, answers });
+        let answers = Answers { queue: answers, buffered_bytes: buffered_bytes.clone(), leader };
+        let stream = Stream { id, sender: self.sender.clone(), queue, buffered_bytes, credentials };
+        stream.send_to_task(TaskRequest::Open { id, answers });
         stream
     }
 }
@@ -127,34 +126,34 @@ impl TaskHandle {
 impl Drop for CancelOnDrop<'_> {
     fn drop(&mut self) {
         // This fails if the task has ended.
-        let _ = self.asks.send(TaskRequest::End { id: self.id });
+        let _ = self.sender.send(TaskRequest::End { id: self.id });
     }
 }
 
 impl Stream {
-    fn ask(&self, ask: TaskRequest) {
+    fn send_to_task(&self, request: TaskRequest) {
         // This fails if the task has ended, which `next` reports.
-        let _ = self.asks.send(ask);
+        let _ = self.sender.send(request);
     }
 
     /// Sends a request to the member.
     pub(crate) fn send(&self, request: WatchRequest) {
         let call = WatchCall { request, credentials: self.credentials.clone() };
-        self.ask(TaskRequest::Send { id: self.id, call });
+        self.send_to_task(TaskRequest::Send { id: self.id, call });
     }
 
     /// The next response of the member. Nothing follows an error.
     pub(crate) async fn next(&mut self) -> Result<WatchResponse> {
         // Streams end with an error, except when the process ends.
         let response = self.queue.recv().await.unwrap_or(Err(Error::Stopped))?;
-        self.waiting.fetch_sub(size(&response), Ordering::Relaxed);
+        self.buffered_bytes.fetch_sub(size(&response), Ordering::Relaxed);
         Ok(response)
     }
 }
 
 impl Drop for Stream {
     fn drop(&mut self) {
-        self.ask(TaskRequest::End { id: self.id });
+        self.send_to_task(TaskRequest::End { id: self.id });
     }
 }
 
@@ -163,8 +162,8 @@ impl Answers {
     /// is an error or the caller reads too slowly.
     pub(super) fn send(&self, result: Result<WatchResponse>) -> bool {
         let size = result.as_ref().map_or(0, size);
-        let before = self.waiting.fetch_add(size, Ordering::Relaxed);
-        let result = match before > 0 && before + size > WAITING_BYTES {
+        let before = self.buffered_bytes.fetch_add(size, Ordering::Relaxed);
+        let result = match before > 0 && before + size > MAX_BUFFERED_BYTES {
             true => Err(Error::Unavailable(
                 "the watch stream is read too slowly; watch again from the last revision seen"
                     .into(),
@@ -172,8 +171,7 @@ impl Answers {
             false => result,
         };
         let is_open = result.is_ok();
-        // This fails if the caller has dropped its stream. Its request to end the stream will
-        // follow.
+        // This fails if the caller has dropped its stream; a `TaskRequest::End` then follows.
         let _ = self.queue.send(result);
         is_open
     }

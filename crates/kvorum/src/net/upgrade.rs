@@ -26,7 +26,7 @@ where
     let response = match create_response_with_body(&request, Body::empty) {
         Ok(response) => response,
         Err(error) => {
-            let text = format!("this is a place for WebSockets: {error}\n");
+            let text = format!("this path accepts only WebSockets: {error}\n");
             return (StatusCode::BAD_REQUEST, text).into_response();
         }
     };

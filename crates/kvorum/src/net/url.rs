@@ -122,10 +122,10 @@ mod tests {
             assert_eq!((url.is_file, url.to_string().as_str()), (true, file));
             assert_eq!((url.tls, url.server_name()), (tls, name));
         }
-        for wrong in
+        for invalid in
             ["127.0.0.1:2379", "unix://", "ftp://h:1", "http://h", "http://", "http://u@h:1"]
         {
-            assert!(wrong.parse::<ListenUrl>().is_err(), "{wrong}");
+            assert!(invalid.parse::<ListenUrl>().is_err(), "{invalid}");
         }
     }
 }

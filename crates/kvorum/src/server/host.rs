@@ -1,17 +1,18 @@
-//! The task that owns the node, and how others reach it.
+//! The task that owns the node, and the handle through which other tasks reach it.
 //!
 //! ```text
-//!  links ─── Frame ───────► inbox ─┐             ┌─► queues of the links
-//!  signal ── Leave ───────► inbox ─┼─► one task ─┼─► callers of gRPC, and their watch streams
-//!  gRPC ──── TaskRequest ─► asks ──┘     Node    └─► log thread, store thread
-//!                                        ▲                     │
-//!                                        └── durable, done ────┘
+//!  links ─── Frame ───────► inbox ────┐             ┌─► queues of the links
+//!  signal ── Leave ───────► inbox ────┼─► one task ─┼─► callers of gRPC, and their watch streams
+//!  gRPC ──── TaskRequest ─► requests ─┘     Node    └─► log thread, store thread
+//!                                           ▲                     │
+//!                                           └── durable, done ────┘
 //! ```
 //!
-//! The task gives the node a burst of inputs before it takes the node's outputs, so that a burst
-//! makes one batch for the log. The inbox is short, and senders wait when it is full. `asks` has no
-//! limit, because each caller waits for its answer anyway. Nothing makes this task wait, not even
-//! the disk: a node whose disk hangs takes no more writes, but still answers what needs no disk.
+//! The task feeds the node a burst of inputs before it polls the outputs, so that a burst becomes
+//! one batch for the log. The inbox is bounded, and senders wait when it is full. `requests` is
+//! unbounded, because each caller waits for its answer anyway. The task never blocks, not even on
+//! the disk: if the disk hangs, the node accepts no more writes, but still serves requests from
+//! memory.
 //!
 //! The task has no thread of its own. The tasks of connections exchange messages with it, and
 //! mostly run on the same thread; a switch between threads would cost as much as a put.
@@ -48,16 +49,16 @@ const INBOX_EVENTS: usize = 256;
 /// behind that link.
 const FULL_BYTES: usize = 4 * 1024 * 1024;
 /// The most events, and the most requests of gRPC calls, that make one burst.
-const BURST: usize = 256;
+const MAX_BURST: usize = 256;
 /// The session of all gRPC calls, which lasts as long as the node does. Each watch stream has a
 /// session of its own, with the stream's id as its number: so the member can choose watch ids.
-const CALLS: u64 = 0;
+const CALLS_SESSION: u64 = 0;
 
-/// What the log tells people to do about a full disk.
-const FULL_DISK_ADVICE: &str = "No write is taken until there is room: delete keys and compact, \
-    or make room on the disk, then `etcdctl alarm disarm`";
+/// The advice in log messages about a full disk.
+const FULL_DISK_ADVICE: &str = "Writes are refused until there is space: delete keys and compact, \
+    or free space on the disk, then run `etcdctl alarm disarm`";
 
-/// What the inbox of the node's task holds.
+/// An event in the inbox of the node's task.
 pub(crate) enum Event {
     Up { link: u64, kind: LinkKind, queue: Queue },
     Link(LinkEvent),
@@ -70,7 +71,7 @@ impl From<LinkEvent> for Event {
     }
 }
 
-/// The way to the node's task, for links and services.
+/// A handle to the node's task, for links and services.
 #[derive(Clone)]
 pub(crate) struct NodeHandle {
     inbox: mpsc::Sender<Event>,
@@ -99,11 +100,12 @@ pub(crate) struct Peers {
 /// A link to the node's task.
 pub(crate) type NodeLink = Link<Event>;
 
-/// Tells that the node's task has ended: in order, or with an error.
+/// Resolves when the node's task has ended, gracefully or with an error.
 pub(crate) type End = oneshot::Receiver<Result<()>>;
 
 impl NodeHandle {
-    /// Starts the node's task. Members stand for election after `election_ms` without a leader.
+    /// Starts the node's task. `started` is time zero of the node's clock, and `election_ms` its
+    /// election timeout.
     pub(crate) fn start(
         node: Node,
         started: Instant,
@@ -112,10 +114,10 @@ impl NodeHandle {
         election_ms: u64,
     ) -> (Self, End) {
         let (inbox, events) = mpsc::channel(INBOX_EVENTS);
-        let (task, asks) = TaskHandle::new();
+        let (task, requests) = TaskHandle::new();
         let (sender, end) = oneshot::channel();
-        let (shown, report) = watch::channel(None);
-        let (known, others) = watch::channel(None);
+        let (report_sender, report) = watch::channel(None);
+        let (peers_sender, peers_receiver) = watch::channel(None);
         let (queues, peers, last) = (BTreeMap::new(), PeerLinks::new(metrics.clone()), disk.last());
         let handle_metrics = metrics.clone();
         let (written, durable) = (last, last);
@@ -130,20 +132,20 @@ impl NodeHandle {
             disk,
             metrics,
             callers,
-            shown,
-            known,
+            report_sender,
+            peers_sender,
             queues,
             peers,
             hashings: JoinSet::new(),
-            processors: Arc::new(Semaphore::new(processors)),
+            hash_permits: Arc::new(Semaphore::new(processors)),
             from_sidecar,
             to_sidecar,
             written,
             durable,
         };
         tokio::spawn(async move {
-            // If nobody waits for the node's end, the process is ending, too.
-            let _ = sender.send(host.until_end(events, asks).await);
+            // This fails only if the process is exiting.
+            let _ = sender.send(host.run(events, requests).await);
         });
         (
             Self {
@@ -151,7 +153,7 @@ impl NodeHandle {
                 inbox,
                 task,
                 report,
-                peers: others,
+                peers: peers_receiver,
                 metrics: handle_metrics,
                 from_sidecar: sidecar_sender,
                 to_sidecar: Arc::new(Mutex::new(sidecar_receiver)),
@@ -175,7 +177,7 @@ impl NodeHandle {
         self.peers.clone()
     }
 
-    /// Asks the node to leave in order: to transfer leadership, if it leads, and to end.
+    /// Asks the node to shut down gracefully, after transferring leadership if it is the leader.
     pub(crate) async fn leave(&self) {
         // If the task has ended, the node has left already.
         let _ = self.inbox.send(Event::Leave).await;
@@ -185,22 +187,22 @@ impl NodeHandle {
 /// The host of the node: gives it inputs, and carries out its outputs.
 struct Host {
     node: Node,
-    /// The way to this very task. By it gRPC calls learn whether this member is a learner.
+    /// This task's own handle, through which it publishes whether the member is a learner.
     task: TaskHandle,
     started: Instant,
     disk: Disk,
     metrics: Metrics,
     callers: Callers,
-    /// Shows the member's report to all that hold a [`NodeHandle`].
-    shown: watch::Sender<Option<MemberReport>>,
-    /// Shows them the other members.
-    known: watch::Sender<Option<Peers>>,
-    /// What waits to be written to each link.
+    /// Publishes the member's report to every [`NodeHandle`].
+    report_sender: watch::Sender<Option<MemberReport>>,
+    /// Publishes the list of peers to every [`NodeHandle`].
+    peers_sender: watch::Sender<Option<Peers>>,
+    /// The send queue of each link.
     queues: BTreeMap<LinkId, Queue>,
     /// Passwords that are being hashed.
     hashings: JoinSet<Hashing>,
-    /// A permit for each processor: no more passwords are hashed at once.
-    processors: Arc<Semaphore>,
+    /// Limits concurrent password hashing to the number of processors.
+    hash_permits: Arc<Semaphore>,
     /// The direct links to peers, which the metrics count.
     peers: PeerLinks,
     from_sidecar: mpsc::UnboundedReceiver<FromSidecar>,
@@ -217,19 +219,19 @@ impl Host {
     }
 
     /// Runs the node until it has left or has failed.
-    async fn until_end(
+    async fn run(
         mut self,
         mut events: mpsc::Receiver<Event>,
-        mut asks: mpsc::UnboundedReceiver<TaskRequest>,
+        mut requests: mpsc::UnboundedReceiver<TaskRequest>,
     ) -> Result<()> {
         let mut due = Instant::now();
         loop {
             let began = Instant::now();
-            let left = self.drain()?;
+            let has_left = self.drain()?;
             self.metrics.turned((due, began), self.node.counts(), self.callers.streams());
-            if left {
-                // These may read the store's file, which is closed once they are gone.
-                drop((self.node, self.callers, asks));
+            if has_left {
+                // These may hold readers of the store's file, which keep it open.
+                drop((self.node, self.callers, requests));
                 self.disk.close().await;
                 return Ok(());
             }
@@ -238,12 +240,12 @@ impl Host {
             tokio::select! {
                 event = self.disk.next() => self.handle_disk_event(event?),
                 event = events.recv() => {
-                    self.handle_event(event.context("nobody holds the member any more")?);
-                    self.take_burst(&mut events, &mut asks).await;
+                    self.handle_event(event.context("all handles to the node were dropped")?);
+                    self.take_burst(&mut events, &mut requests).await;
                 }
-                Some(ask) = asks.recv() => {
-                    self.handle_request(ask);
-                    self.take_burst(&mut events, &mut asks).await;
+                Some(request) = requests.recv() => {
+                    self.handle_request(request);
+                    self.take_burst(&mut events, &mut requests).await;
                 }
                 Some(message) = self.from_sidecar.recv() => self.handle(Input::Sidecar(message)),
                 Some(hashed) = self.hashings.join_next() => {
@@ -281,30 +283,30 @@ impl Host {
         }
     }
 
-    /// Takes the other inputs that have come by now.
+    /// Handles the inputs that are already queued, up to [`MAX_BURST`].
     async fn take_burst(
         &mut self,
         events: &mut mpsc::Receiver<Event>,
-        asks: &mut mpsc::UnboundedReceiver<TaskRequest>,
+        requests: &mut mpsc::UnboundedReceiver<TaskRequest>,
     ) {
         if self.written > self.durable {
-            // The log is busy, so a batch made now would wait: others may still add to it.
+            // A sync is in flight, so a new batch would wait anyway. Let other tasks add to it.
             yield_now().await;
         }
-        for _ in 1..BURST {
-            let (event, ask) = (events.try_recv().ok(), asks.try_recv().ok());
-            if event.is_none() && ask.is_none() {
+        for _ in 1..MAX_BURST {
+            let (event, request) = (events.try_recv().ok(), requests.try_recv().ok());
+            if event.is_none() && request.is_none() {
                 return;
             }
             event.into_iter().for_each(|event| self.handle_event(event));
-            ask.into_iter().for_each(|ask| self.handle_request(ask));
+            request.into_iter().for_each(|request| self.handle_request(request));
         }
     }
 
     /// Passes a request of a gRPC call or a watch stream to the node.
-    fn handle_request(&mut self, ask: TaskRequest) {
-        let (session, message) = match self.callers.take(self.now(), ask) {
-            Some(ToMember::Call(call)) => (CALLS, ClientMessage::Request(call)),
+    fn handle_request(&mut self, request: TaskRequest) {
+        let (session, message) = match self.callers.take(self.now(), request) {
+            Some(ToMember::Call(call)) => (CALLS_SESSION, ClientMessage::Request(call)),
             Some(ToMember::Watch(id, call)) => (id, ClientMessage::Watch(call)),
             Some(ToMember::End(id)) => return self.end_session(id),
             None => return,
@@ -312,7 +314,7 @@ impl Host {
         self.handle(Input::Client { session, message });
     }
 
-    /// Tells the node that a watch stream is over.
+    /// Notifies the node that a watch stream has ended.
     fn end_session(&mut self, session: u64) {
         let message = ClientMessage::End(SessionEnd {});
         self.handle(Input::Client { session, message });
@@ -333,7 +335,7 @@ impl Host {
                 }
                 return self.callers.answer(id, result);
             }
-            ServerMessage::Lost(error) if session == CALLS => {
+            ServerMessage::Lost(error) if session == CALLS_SESSION => {
                 return self.callers.fail_calls(&error);
             }
             ServerMessage::Watch(response) => Ok(response),
@@ -348,7 +350,7 @@ impl Host {
     fn handle_event(&mut self, event: Event) {
         match event {
             Event::Up { link, kind, queue } => {
-                let link = id(link);
+                let link = link_id(link);
                 self.queues.insert(link, queue);
                 if kind == LinkKind::Peer {
                     self.peers.insert(link);
@@ -356,16 +358,18 @@ impl Host {
                 self.handle(Input::LinkUp { link, kind });
             }
             Event::Link(LinkEvent::Writable { link }) => {
-                let link = id(link);
+                let link = link_id(link);
                 if self.queues.get(&link).is_some_and(Queue::is_writable) {
                     self.handle(Input::LinkWritable { link });
                 }
             }
-            Event::Link(LinkEvent::Down { link }) => self.down(id(link)),
-            Event::Link(LinkEvent::Answered { link, took }) => self.peers.answered(id(link), took),
+            Event::Link(LinkEvent::Down { link }) => self.handle_link_down(link_id(link)),
+            Event::Link(LinkEvent::Answered { link, round_trip }) => {
+                self.peers.answered(link_id(link), round_trip)
+            }
             Event::Link(LinkEvent::Frame { link, bytes }) => {
-                self.peers.received(id(link), &bytes);
-                self.handle(Input::Frame { link: id(link), bytes: &bytes });
+                self.peers.received(link_id(link), &bytes);
+                self.handle(Input::Frame { link: link_id(link), bytes: &bytes });
             }
             Event::Leave => self.handle(Input::Leave),
         }
@@ -375,7 +379,7 @@ impl Host {
         self.node.handle(self.now(), input);
     }
 
-    fn down(&mut self, link: LinkId) {
+    fn handle_link_down(&mut self, link: LinkId) {
         self.peers.remove(link);
         if self.queues.remove(&link).is_some() {
             self.handle(Input::LinkDown { link });
@@ -399,12 +403,12 @@ impl Host {
                 Output::Sidecar(message) => drop(self.to_sidecar.send(message)),
                 Output::Report(report) => self.report(report),
                 Output::Peers { urls, has_relayed, attends_relays } => {
-                    // The node says this whenever the members have changed. This one may now be a
-                    // learner, or none any more.
+                    // The membership has changed, so this member's learner status may have changed
+                    // too.
                     self.task.set_learner(self.node.refuses_clients_as_learner());
                     let urls = urls.into_iter().collect();
                     let peers = Peers { urls, has_relayed, attends_relays };
-                    self.known.send_replace(Some(peers));
+                    self.peers_sender.send_replace(Some(peers));
                 }
                 Output::Formed(cluster) => tracing::info!("this is cluster {cluster}"),
                 Output::Left => return Ok(true),
@@ -414,16 +418,16 @@ impl Host {
         Ok(false)
     }
 
-    /// Hashes a password on a thread beside this task, as soon as a processor is free for it.
+    /// Hashes a password on a blocking thread, once a permit is available.
     fn hash(&mut self, mut hashing: Hashing) {
-        let processors = self.processors.clone();
+        let hash_permits = self.hash_permits.clone();
         self.hashings.spawn(async move {
-            let _permit = processors.acquire().await;
+            let _permit = hash_permits.acquire().await;
             let work = move || {
                 while !hashing.step(u64::MAX) {}
                 hashing
             };
-            spawn_blocking(work).await.expect("no password makes it panic")
+            spawn_blocking(work).await.expect("hashing does not panic")
         });
     }
 
@@ -442,7 +446,7 @@ impl Host {
     fn close(&mut self, link: LinkId, code: CloseCode, reason: String) {
         let Some(queue) = self.queues.remove(&link) else { return };
         match code {
-            // The other end has done nothing wrong, and needs no frame that says why.
+            // This is not an error, so no `Refused` frame is needed.
             CloseCode::Replaced => queue.close(code, reason),
             _ => queue.refuse(code, reason),
         }
@@ -452,7 +456,7 @@ impl Host {
     /// Publishes the member's report, and logs its role when that has changed.
     fn report(&mut self, report: MemberReport) {
         self.callers.leaders.reported(self.now(), &report);
-        let last = self.shown.send_replace(Some(report.clone()));
+        let last = self.report_sender.send_replace(Some(report.clone()));
         self.metrics.reported(&report, last.as_ref());
         if last.is_some_and(|last| last.role == report.role) {
             return;
@@ -469,9 +473,9 @@ impl Host {
     }
 }
 
-/// The node's number for a link. It has 32 bits, and comes again only after four billion other
-/// links: the old link is closed by then.
-fn id(link: u64) -> LinkId {
+/// Truncates a link's number to the node's 32 bits. An id repeats only after four billion links,
+/// and the old link is closed by then.
+fn link_id(link: u64) -> LinkId {
     link as LinkId
 }
 

@@ -17,17 +17,17 @@ pub(crate) struct Rules {
     pub(super) versions: Vec<&'static SupportedProtocolVersion>,
 }
 
-/// The crypto provider ring, which needs only a C compiler to build, and the curve P-521.
+/// The provider from ring, which needs only a C compiler to build, extended with the curve P-521.
 fn provider() -> CryptoProvider {
     CryptoProvider {
         signature_verification_algorithms: *ALGORITHMS,
-        key_provider: &Keys,
-        ..of_ring()
+        key_provider: &KeyLoader,
+        ..ring_provider()
     }
 }
 
-#[expect(deprecated, reason = "what replaces it takes minutes to build")]
-fn of_ring() -> CryptoProvider {
+#[expect(deprecated, reason = "its replacement takes minutes to build")]
+fn ring_provider() -> CryptoProvider {
     ring::default_provider()
 }
 
@@ -35,15 +35,15 @@ fn of_ring() -> CryptoProvider {
 /// the curve, and clients may use any that is offered. In TLS 1.3 the first algorithm of each
 /// scheme is used.
 static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
-    let ring = of_ring().signature_verification_algorithms;
+    let ring = ring_provider().signature_verification_algorithms;
     let mut mapping = ring.mapping.to_vec();
     for (scheme, all) in &mut mapping {
-        let more: &'static dyn SignatureVerificationAlgorithm = match *scheme {
+        let extra: &'static dyn SignatureVerificationAlgorithm = match *scheme {
             SignatureScheme::ECDSA_NISTP256_SHA256 => &ecdsa::P521_SHA256,
             SignatureScheme::ECDSA_NISTP384_SHA384 => &ecdsa::P521_SHA384,
             _ => continue,
         };
-        *all = [*all, &[more]].concat().leak();
+        *all = [*all, &[extra]].concat().leak();
     }
     let with_sha512: Vec<&dyn SignatureVerificationAlgorithm> =
         vec![&ecdsa::P521_SHA512, &ecdsa::P384_SHA512, &ecdsa::P256_SHA512];
@@ -56,15 +56,15 @@ static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
 
 /// Reads private keys.
 #[derive(Debug)]
-struct Keys;
+struct KeyLoader;
 
-impl KeyProvider for Keys {
+impl KeyProvider for KeyLoader {
     fn load_private_key(
         &self,
         key: PrivateKeyDer<'static>,
     ) -> Result<Arc<dyn SigningKey>, rustls::Error> {
-        let of_ring = of_ring().key_provider.load_private_key(key.clone_key());
-        of_ring.or_else(|error| match ecdsa::PrivateKey::read(&key) {
+        let loaded = ring_provider().key_provider.load_private_key(key.clone_key());
+        loaded.or_else(|error| match ecdsa::PrivateKey::read(&key) {
             Some(key) => Ok(Arc::new(key)),
             None => Err(error),
         })
@@ -86,18 +86,18 @@ impl Rules {
         let rank = |version: &str| match version {
             "TLS1.2" => Ok(2),
             "TLS1.3" => Ok(3),
-            other => bail!("unexpected TLS version {other:?}; there are TLS1.2 and TLS1.3"),
+            other => bail!("unexpected TLS version {other:?}; use TLS1.2 or TLS1.3"),
         };
         let min = rank(if min.is_empty() { "TLS1.2" } else { min })?;
         let max = rank(if max.is_empty() { "TLS1.3" } else { max })?;
         if min > max {
             bail!("min version (TLS1.{min}) is greater than max version (TLS1.{max})");
         }
-        let is_in = |version: &&SupportedProtocolVersion| {
+        let is_allowed = |version: &&SupportedProtocolVersion| {
             let rank = if version.version == rustls::ProtocolVersion::TLSv1_3 { 3 } else { 2 };
             (min..=max).contains(&rank)
         };
-        rules.versions.retain(is_in);
+        rules.versions.retain(is_allowed);
         if suites.is_empty() {
             return Ok(rules);
         }
@@ -106,24 +106,25 @@ impl Rules {
         }
         let mut provider = provider();
         let name = |suite: &SupportedCipherSuite| format!("{:?}", suite.suite());
-        let is_new = |suite: &SupportedCipherSuite| suite.tls13().is_some();
+        let is_tls13 = |suite: &SupportedCipherSuite| suite.tls13().is_some();
         let offered: Vec<String> = provider.cipher_suites.iter().map(name).collect();
         // Go's older names of two suites omit the suffix `_SHA256`.
-        let matches =
-            |wanted: &str, name: &str| name == wanted || name == format!("{wanted}_SHA256");
-        for wanted in suites {
-            let wanted = wanted.replacen("TLS_AES", "TLS13_AES", 1);
-            let wanted = wanted.replacen("TLS_CHACHA20", "TLS13_CHACHA20", 1);
-            if !offered.iter().any(|name| matches(&wanted, name)) {
+        let matches = |requested: &str, name: &str| {
+            name == requested || name == format!("{requested}_SHA256")
+        };
+        for requested in suites {
+            let requested = requested.replacen("TLS_AES", "TLS13_AES", 1);
+            let requested = requested.replacen("TLS_CHACHA20", "TLS13_CHACHA20", 1);
+            if !offered.iter().any(|name| matches(&requested, name)) {
                 tracing::warn!(
-                    "the cipher suite {wanted} is too weak, or unknown, and not offered"
+                    "the cipher suite {requested} is too weak, or unknown, and not offered"
                 );
             }
         }
         provider.cipher_suites.retain(|suite| {
-            is_new(suite) || suites.iter().any(|wanted| matches(wanted, &name(suite)))
+            is_tls13(suite) || suites.iter().any(|requested| matches(requested, &name(suite)))
         });
-        if max == 2 && provider.cipher_suites.iter().all(is_new) {
+        if max == 2 && provider.cipher_suites.iter().all(is_tls13) {
             bail!(
                 "none of the cipher suites {} can be used; there are {}",
                 suites.join(","),

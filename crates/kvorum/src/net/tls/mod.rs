@@ -41,7 +41,7 @@ use self::verifier::{Authorities, Clients, Servers};
 use super::url::ListenUrl;
 
 /// The time limit for a handshake, as in etcd.
-const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The names of HTTP/2 and HTTP/1 in ALPN, by which clients choose one.
 const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
@@ -81,7 +81,7 @@ pub(crate) struct Settings {
     /// The authorities that sign the certificates of clients and peers; by default those of the
     /// system.
     pub(crate) authority: Option<PathBuf>,
-    /// Whether clients must show a certificate.
+    /// Whether clients must present a certificate.
     pub(crate) wants_certificate: bool,
     /// The list of revoked certificates.
     pub(crate) revoked: Option<PathBuf>,
@@ -97,7 +97,7 @@ pub(crate) struct Settings {
 
 impl Settings {
     /// The certificate and key for outgoing connections.
-    fn shown(&self) -> &(PathBuf, PathBuf) {
+    fn outgoing_identity(&self) -> &(PathBuf, PathBuf) {
         self.dials_with.as_ref().unwrap_or(&self.own)
     }
 }
@@ -107,9 +107,9 @@ impl Settings {
 pub(crate) struct Tls {
     settings: Settings,
     /// The configuration for incoming connections, and the files from which it was made.
-    accepts: Mutex<Option<(Files, Arc<ServerConfig>)>>,
+    server_config: Mutex<Option<(Files, Arc<ServerConfig>)>>,
     /// The configuration for outgoing connections, and the files from which it was made.
-    dials: Mutex<Option<(Files, Arc<ClientConfig>)>>,
+    client_config: Mutex<Option<(Files, Arc<ClientConfig>)>>,
 }
 
 /// The contents of the files.
@@ -123,9 +123,10 @@ struct Files {
 impl Tls {
     /// Reads the files once, so that errors are reported at the start.
     pub(crate) fn new(settings: Settings) -> Result<Arc<Self>> {
-        let tls = Self { settings, accepts: Mutex::default(), dials: Mutex::default() };
-        tls.accepts()?;
-        tls.dials()?;
+        let tls =
+            Self { settings, server_config: Mutex::default(), client_config: Mutex::default() };
+        tls.server_config()?;
+        tls.client_config()?;
         Ok(Arc::new(tls))
     }
 
@@ -136,10 +137,10 @@ impl Tls {
         stream: impl Stream + 'static,
         from: SocketAddr,
     ) -> Result<(impl Stream + 'static, Option<String>)> {
-        let acceptor = TlsAcceptor::from(self.accepts()?);
-        let stream = timeout(HANDSHAKE_MAX, acceptor.accept(stream)).await??;
-        let shown = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
-        let name = self.check(&shown, from.ip())?;
+        let acceptor = TlsAcceptor::from(self.server_config()?);
+        let stream = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await??;
+        let presented = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+        let name = self.check(&presented, from.ip())?;
         Ok((stream, name.filter(|_| self.settings.wants_certificate)))
     }
 
@@ -150,17 +151,17 @@ impl Tls {
         url: &ListenUrl,
     ) -> Result<impl Stream + 'static> {
         let name = ServerName::try_from(url.server_name().to_owned())?;
-        let stream = TlsConnector::from(self.dials()?).connect(name, stream).await?;
-        let shown = stream.get_ref().1.peer_certificates().unwrap_or_default();
-        self.check_revoked(shown)?;
+        let stream = TlsConnector::from(self.client_config()?).connect(name, stream).await?;
+        let presented = stream.get_ref().1.peer_certificates().unwrap_or_default();
+        self.check_revoked(presented)?;
         Ok(stream)
     }
 
     /// Checks a certificate except for its signature, and returns its common name.
-    fn check(&self, shown: &[CertificateDer<'_>], from: IpAddr) -> Result<Option<String>> {
-        let Some(own) = shown.first() else { return Ok(None) };
-        self.check_revoked(shown)?;
-        let (_, certificate) = X509Certificate::from_der(own)?;
+    fn check(&self, presented: &[CertificateDer<'_>], from: IpAddr) -> Result<Option<String>> {
+        let Some(leaf) = presented.first() else { return Ok(None) };
+        self.check_revoked(presented)?;
+        let (_, certificate) = X509Certificate::from_der(leaf)?;
         let name = common_name_in(&certificate);
         let Settings { names, hosts, .. } = &self.settings;
         if !names.is_empty() && !names.iter().any(|allowed| allowed == name) {
@@ -169,15 +170,15 @@ impl Tls {
             );
         }
         // A certificate of version 1 cannot be parsed here. It contains no host.
-        let parsed = ParsedCertificate::try_from(own);
-        let is_of = |host: &str| {
+        let parsed = ParsedCertificate::try_from(leaf);
+        let is_valid_for = |host: &str| {
             ServerName::try_from(host).is_ok_and(|host| {
-                parsed.as_ref().is_ok_and(|own| verify_server_name(own, &host).is_ok())
+                parsed.as_ref().is_ok_and(|leaf| verify_server_name(leaf, &host).is_ok())
             })
         };
-        if !hosts.is_empty() && !hosts.iter().any(|host| is_of(host)) {
+        if !hosts.is_empty() && !hosts.iter().any(|host| is_valid_for(host)) {
             bail!(
-                "client certificate authentication failed: it is of none of {}",
+                "client certificate authentication failed: it is not valid for any of {}",
                 hosts.join(", ")
             );
         }
@@ -186,7 +187,7 @@ impl Tls {
     }
 
     /// Refuses revoked certificates. As in etcd, the list is read for each connection.
-    fn check_revoked(&self, shown: &[CertificateDer<'_>]) -> Result<()> {
+    fn check_revoked(&self, presented: &[CertificateDer<'_>]) -> Result<()> {
         let Some(path) = &self.settings.revoked else { return Ok(()) };
         let list = pem::read(path)?;
         let list = match CertificateRevocationListDer::from_pem_slice(&text(&list)) {
@@ -195,7 +196,7 @@ impl Tls {
         };
         let (_, list) = CertificateRevocationList::from_der(&list)
             .with_context(|| format!("{} is not a list of revoked certificates", path.display()))?;
-        for certificate in shown {
+        for certificate in presented {
             let (_, certificate) = X509Certificate::from_der(certificate)?;
             let serial = &certificate.serial;
             if list.iter_revoked_certificates().any(|revoked| revoked.serial() == serial) {
@@ -205,19 +206,19 @@ impl Tls {
         Ok(())
     }
 
-    fn accepts(&self) -> Result<Arc<ServerConfig>> {
+    fn server_config(&self) -> Result<Arc<ServerConfig>> {
         let (certificate, key) = &self.settings.own;
-        self.current(&self.accepts, certificate, key, |files| self.server(files))
+        self.load_config(&self.server_config, certificate, key, |files| self.server(files))
     }
 
-    fn dials(&self) -> Result<Arc<ClientConfig>> {
-        let (certificate, key) = self.settings.shown();
-        self.current(&self.dials, certificate, key, |files| self.client(files))
+    fn client_config(&self) -> Result<Arc<ClientConfig>> {
+        let (certificate, key) = self.settings.outgoing_identity();
+        self.load_config(&self.client_config, certificate, key, |files| self.client(files))
     }
 
-    /// The configuration for the current files. If they are invalid, this logs a warning and
-    /// returns the last valid one.
-    fn current<C>(
+    /// Returns the cached configuration, or rebuilds it if the files have changed. If the new files
+    /// are invalid, logs a warning and keeps the cached one.
+    fn load_config<C>(
         &self,
         last: &Mutex<Option<(Files, Arc<C>)>>,
         certificate: &Path,
@@ -230,12 +231,14 @@ impl Tls {
             Ok(Files { certificate, key, authority })
         });
         let mut last = last.lock().unwrap_or_else(PoisonError::into_inner);
-        let made = match (files, &mut *last) {
-            (Ok(files), Some((before, config))) if files == *before => return Ok(config.clone()),
+        let loaded = match (files, &mut *last) {
+            (Ok(files), Some((last_files, config))) if files == *last_files => {
+                return Ok(config.clone());
+            }
             (Ok(files), _) => make(&files).map(|config| (files, Arc::new(config))),
             (Err(error), _) => Err(error),
         };
-        match (made, &*last) {
+        match (loaded, &*last) {
             (Ok((files, config)), _) => {
                 *last = Some((files, config.clone()));
                 Ok(config)
@@ -269,7 +272,7 @@ impl Tls {
 
     fn client(&self, files: &Files) -> Result<ClientConfig> {
         let Settings { rules, self_signed, .. } = &self.settings;
-        let (certificate, key) = self.settings.shown();
+        let (certificate, key) = self.settings.outgoing_identity();
         let own = self.identity(files, certificate, key)?;
         client(rules, *self_signed, self.authority(files), Some(own))
     }
@@ -286,17 +289,16 @@ impl Tls {
     }
 }
 
-/// The configuration of a client. `authority` signs the certificates of servers; the default is the
-/// system's authorities.
+/// A client configuration that trusts the CA in `authority`, or by default the system's CAs.
 fn client(
     rules: &Rules,
-    takes_any: bool,
+    skip_verify: bool,
     authority: Option<File<'_>>,
     own: Option<CertifiedKey>,
 ) -> Result<ClientConfig> {
     let builder = ClientConfig::builder_with_provider(rules.provider.clone())
         .with_protocol_versions(&rules.versions)?;
-    let authorities = (!takes_any).then(|| Authorities::new(authority)).transpose()?;
+    let authorities = (!skip_verify).then(|| Authorities::new(authority)).transpose()?;
     let servers = Arc::new(Servers::new(rules.provider.clone(), authorities));
     let builder = builder.dangerous().with_custom_certificate_verifier(servers);
     Ok(match own {
@@ -308,9 +310,9 @@ fn client(
 /// The common name of the first certificate in a file; empty if it has none.
 pub(crate) fn common_name(path: &Path) -> Result<String> {
     let bytes = pem::read(path)?;
-    let own = CertificateDer::from_pem_slice(&text(&bytes))
+    let leaf = CertificateDer::from_pem_slice(&text(&bytes))
         .with_context(|| format!("{} is not a certificate", path.display()))?;
-    let (_, certificate) = X509Certificate::from_der(&own)?;
+    let (_, certificate) = X509Certificate::from_der(&leaf)?;
     Ok(common_name_in(&certificate).to_owned())
 }
 
@@ -319,12 +321,12 @@ fn common_name_in<'a>(certificate: &'a X509Certificate<'_>) -> &'a str {
     name.and_then(|name| name.as_str().ok()).unwrap_or_default()
 }
 
-/// The configuration of a client of etcd's API, from files: the authority that signs the members'
-/// certificates, and the client's own certificate and key.
+/// The TLS configuration for a client of etcd's API, from files: the CA, and the client's own
+/// certificate and key. With `skip_verify`, any server certificate is accepted.
 pub(crate) fn of_client(
     authority: Option<&Path>,
     own: Option<(&Path, &Path)>,
-    takes_any: bool,
+    skip_verify: bool,
 ) -> Result<ClientConfig> {
     let rules = Rules::default();
     let own = own.map(|(certificate, key)| {
@@ -332,9 +334,10 @@ pub(crate) fn of_client(
         let certificate = File { path: certificate, bytes: &bytes[0] };
         pem::identity(certificate, File { path: key, bytes: &bytes[1] }, &rules.provider)
     });
-    let signs = authority.map(pem::read).transpose()?;
-    let authority = authority.zip(signs.as_deref()).map(|(path, bytes)| File { path, bytes });
-    let mut config = client(&rules, takes_any, authority, own.transpose()?)?;
+    let authority_bytes = authority.map(pem::read).transpose()?;
+    let authority =
+        authority.zip(authority_bytes.as_deref()).map(|(path, bytes)| File { path, bytes });
+    let mut config = client(&rules, skip_verify, authority, own.transpose()?)?;
     config.alpn_protocols = vec![PROTOCOLS[0].into()];
     Ok(config)
 }

@@ -14,10 +14,10 @@ use super::version1::Version1;
 use crate::text::decode;
 
 /// The first byte of certificates and keys in DER.
-const DER: u8 = 0x30;
+const DER_SEQUENCE: u8 = 0x30;
 const BEGIN: &str = "-----BEGIN ";
 
-/// A file and its kind of content, for errors.
+/// The contents of a file, and its path for error messages.
 #[derive(Clone, Copy)]
 pub(super) struct File<'a> {
     pub(super) path: &'a Path,
@@ -28,29 +28,31 @@ pub(super) fn read(path: &Path) -> Result<Vec<u8>> {
     std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))
 }
 
-/// A certificate, its chain, and its key.
+/// Loads a certificate chain and its private key, and checks that they match.
 pub(super) fn identity(
     certificate: File<'_>,
     key: File<'_>,
     provider: &CryptoProvider,
 ) -> Result<CertifiedKey> {
     let chain = certificates(certificate)?;
-    let own = private_key(key)?;
-    let own = provider.key_provider.load_private_key(own).map_err(|_| {
+    let signing_key = private_key(key)?;
+    let signing_key = provider.key_provider.load_private_key(signing_key).map_err(|_| {
         anyhow!(
             "{} holds a private key of a kind that is not supported; there are RSA with 2048 to \
              4096 bits, ECDSA on P-256, P-384 and P-521, and Ed25519",
             key.path.display()
         )
     })?;
-    let Some(public) = own.public_key() else { return Ok(CertifiedKey::new(chain, own)) };
-    let is_its = |der| public_key(der).map(|of_certificate| of_certificate == public);
+    let Some(public) = signing_key.public_key() else {
+        return Ok(CertifiedKey::new(chain, signing_key));
+    };
+    let matches_key = |der| public_key(der).map(|certificate_key| certificate_key == public);
     let damaged = || format!("{} holds a damaged certificate", certificate.path.display());
-    if is_its(&chain[0]).with_context(damaged)? {
-        return Ok(CertifiedKey::new(chain, own));
+    if matches_key(&chain[0]).with_context(damaged)? {
+        return Ok(CertifiedKey::new(chain, signing_key));
     }
     let (certificate, key) = (certificate.path.display(), key.path.display());
-    let why = match chain.iter().any(|der| is_its(der).unwrap_or(false)) {
+    let why = match chain.iter().any(|der| matches_key(der).unwrap_or(false)) {
         true => format!("{certificate} has the certificate of {key} behind another; put it first"),
         false => format!("{key} is not the key of the certificate in {certificate}"),
     };
@@ -59,7 +61,7 @@ pub(super) fn identity(
 
 fn public_key(der: &CertificateDer<'_>) -> Result<SubjectPublicKeyInfoDer<'static>, rustls::Error> {
     match Version1::read(der) {
-        Some(old) => Ok(old.public_key()),
+        Some(version1) => Ok(version1.public_key()),
         None => Ok(ParsedCertificate::try_from(der)?.subject_public_key_info()),
     }
 }
@@ -71,7 +73,7 @@ pub(super) fn certificates(file: File<'_>) -> Result<Vec<CertificateDer<'static>
         CertificateDer::pem_slice_iter(&text).collect();
     let found =
         found.map_err(|error| format!("{error}")).and_then(|found| match found.is_empty() {
-            true => Err(instead(&text, "x509")),
+            true => Err(describe_content(&text, "x509")),
             false => Ok(found),
         });
     found.map_err(|why| anyhow!("{} holds no certificate in PEM: {why}", file.path.display()))
@@ -80,34 +82,34 @@ pub(super) fn certificates(file: File<'_>) -> Result<Vec<CertificateDer<'static>
 fn private_key(file: File<'_>) -> Result<PrivateKeyDer<'static>> {
     let text = text(file.bytes);
     let key = match is_encrypted(&text) {
-        true => Err("it wants a passphrase; `openssl pkey -in FILE -out NEW` takes it away".into()),
+        true => Err("it needs a passphrase; `openssl pkey -in FILE -out NEW` removes it".into()),
         false => PrivateKeyDer::from_pem_slice(&text).map_err(|error| match error {
-            rustls::pki_types::pem::Error::NoItemsFound => instead(&text, "pkey"),
+            rustls::pki_types::pem::Error::NoItemsFound => describe_content(&text, "pkey"),
             error => error.to_string(),
         }),
     };
     let key =
         key.map_err(|why| anyhow!("{} holds no private key in PEM: {why}", file.path.display()))?;
-    // Some programs write a key in another format than its label says.
-    let seen = PrivateKeyDer::try_from(key.secret_der()).map(|key| key.clone_key());
-    Ok(seen.unwrap_or(key))
+    // Some programs label a key with the wrong format, so detect the format from the bytes.
+    let detected = PrivateKeyDer::try_from(key.secret_der()).map(|key| key.clone_key());
+    Ok(detected.unwrap_or(key))
 }
 
 fn is_encrypted(text: &[u8]) -> bool {
     let text = String::from_utf8_lossy(text);
-    let is_so = |line: &str| {
+    let is_marker = |line: &str| {
         line == "-----BEGIN ENCRYPTED PRIVATE KEY-----" || line == "Proc-Type: 4,ENCRYPTED"
     };
-    text.lines().any(|line| is_so(line.trim_end()))
+    text.lines().any(|line| is_marker(line.trim_end()))
 }
 
 /// Describes the content of a file that is not PEM. `command` is the command of OpenSSL that
 /// converts such a file.
-fn instead(text: &[u8], command: &str) -> String {
+fn describe_content(text: &[u8], command: &str) -> String {
     if text.trim_ascii().is_empty() {
         return "it is empty".into();
     }
-    if text[0] == DER {
+    if text[0] == DER_SEQUENCE {
         return format!(
             "it is in DER; `openssl {command} -inform der -in FILE -out NEW` makes PEM"
         );
@@ -121,12 +123,12 @@ fn instead(text: &[u8], command: &str) -> String {
     }
 }
 
-/// The text of a file without the changes of editors: byte order marks, UTF-16 and indentation.
+/// Normalizes a PEM file: removes byte order marks and indentation, and converts UTF-16.
 pub(crate) fn text(file: &[u8]) -> Cow<'_, [u8]> {
     // Bytes that are not text are kept, and the caller refuses them.
     let text = decode(file).map_or(Cow::Borrowed(file), |text| Cow::Owned(text.into_bytes()));
     let is_indented = |line: &[u8]| line.first().is_some_and(|b| b" \t".contains(b));
-    if text.first() == Some(&DER) || !text.split(|b| *b == b'\n').any(is_indented) {
+    if text.first() == Some(&DER_SEQUENCE) || !text.split(|b| *b == b'\n').any(is_indented) {
         return text;
     }
     let lines: Vec<&[u8]> = text.split(|b| *b == b'\n').map(<[u8]>::trim_ascii).collect();

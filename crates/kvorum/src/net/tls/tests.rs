@@ -25,68 +25,71 @@ const HOST: &str = "127.0.0.1";
 /// An authority that signs certificates.
 struct Authority {
     certificate: Vec<u8>,
-    about: CertificateParams,
+    params: CertificateParams,
     key: KeyPair,
 }
 
 /// Changes the contents of a certificate.
 type Edit = fn(&mut CertificateParams);
 
-fn about(name: &str, edit: Edit) -> CertificateParams {
-    let mut about = CertificateParams::new([]).expect("no names");
-    about.distinguished_name.push(DnType::CommonName, name);
-    edit(&mut about);
-    about
+fn certificate_params(name: &str, edit: Edit) -> CertificateParams {
+    let mut params = CertificateParams::new([]).expect("no names");
+    params.distinguished_name.push(DnType::CommonName, name);
+    edit(&mut params);
+    params
 }
 
-fn authority(about: &mut CertificateParams) {
-    about.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+fn authority(params: &mut CertificateParams) {
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
 }
 
-fn of_host(about: &mut CertificateParams) {
-    about.subject_alt_names = vec![rcgen::SanType::IpAddress([127, 0, 0, 1].into())];
+fn for_localhost(params: &mut CertificateParams) {
+    params.subject_alt_names = vec![rcgen::SanType::IpAddress([127, 0, 0, 1].into())];
 }
 
-fn expired(about: &mut CertificateParams) {
-    (about.not_before, about.not_after) = (date_time_ymd(2020, 1, 1), date_time_ymd(2021, 1, 1));
+fn expired(params: &mut CertificateParams) {
+    (params.not_before, params.not_after) = (date_time_ymd(2020, 1, 1), date_time_ymd(2021, 1, 1));
 }
 
-fn early(about: &mut CertificateParams) {
-    about.not_before = date_time_ymd(4000, 1, 1);
+fn not_yet_valid(params: &mut CertificateParams) {
+    params.not_before = date_time_ymd(4000, 1, 1);
 }
 
 impl Authority {
     fn new(name: &str) -> Self {
-        let (about, key) = (about(name, authority), KeyPair::generate().expect("a key"));
-        let certificate = about.self_signed(&key).expect("signs").der().to_vec();
-        Self { certificate, about, key }
+        let (params, key) =
+            (certificate_params(name, authority), KeyPair::generate().expect("a key"));
+        let certificate = params.self_signed(&key).expect("sign").der().to_vec();
+        Self { certificate, params, key }
     }
 
-    /// An authority whose certificate this one has signed.
-    fn below(&self, name: &str, edit: Edit) -> Self {
-        let (about, key) = (about(name, edit), KeyPair::generate().expect("a key"));
-        let certificate = self.sign(&about, &key);
-        Self { certificate, about, key }
+    /// An intermediate authority, signed by this one.
+    fn intermediate(&self, name: &str, edit: Edit) -> Self {
+        let (params, key) = (certificate_params(name, edit), KeyPair::generate().expect("a key"));
+        let certificate = self.sign(&params, &key);
+        Self { certificate, params, key }
     }
 
-    fn sign(&self, about: &CertificateParams, key: &KeyPair) -> Vec<u8> {
-        let issuer = Issuer::from_params(&self.about, &self.key);
-        about.signed_by(key, &issuer).expect("signs").der().to_vec()
+    fn sign(&self, params: &CertificateParams, key: &KeyPair) -> Vec<u8> {
+        let issuer = Issuer::from_params(&self.params, &self.key);
+        params.signed_by(key, &issuer).expect("sign").der().to_vec()
     }
 
     /// A certificate of version 3, and its key.
     fn version3(&self, name: &str, edit: Edit) -> (Vec<u8>, KeyPair) {
         let key = KeyPair::generate().expect("a key");
-        (self.sign(&about(name, edit), &key), key)
+        (self.sign(&certificate_params(name, edit), &key), key)
     }
 
     /// A certificate of version 1: it has neither the field for the version nor extensions.
     fn version1(&self, name: &str, edit: Edit) -> (Vec<u8>, KeyPair) {
         let (certificate, key) = self.version3(name, edit);
-        let [about, algorithm, _] = values(&certificate)[..] else { panic!("it has three parts") };
-        let about = sequence(&values(about)[1..7]);
-        let signature = self.key.sign(&about).expect("signs");
-        (signed(&about, algorithm, &signature), key)
+        let [tbs, algorithm, _] = values(&certificate)[..] else {
+            panic!("a certificate has three parts")
+        };
+        let tbs = sequence(&values(tbs)[1..7]);
+        let signature = self.key.sign(&tbs).expect("sign");
+        (signed(&tbs, algorithm, &signature), key)
     }
 }
 
@@ -109,7 +112,8 @@ fn sequence(values: &[&[u8]]) -> Vec<u8> {
 
 fn tagged(tag: u8, values: &[&[u8]]) -> Vec<u8> {
     let value = values.concat();
-    let [high, low] = u16::try_from(value.len()).expect("a short one").to_be_bytes();
+    let [high, low] =
+        u16::try_from(value.len()).expect("the length fits in two bytes").to_be_bytes();
     let head = match (high, low) {
         (0, ..0x80) => vec![tag, low],
         (0, _) => vec![tag, 0x81, low],
@@ -118,8 +122,8 @@ fn tagged(tag: u8, values: &[&[u8]]) -> Vec<u8> {
     [head, value].concat()
 }
 
-fn signed(about: &[u8], algorithm: &[u8], signature: &[u8]) -> Vec<u8> {
-    sequence(&[about, algorithm, &tagged(0x03, &[&[0], signature])])
+fn signed(tbs: &[u8], algorithm: &[u8], signature: &[u8]) -> Vec<u8> {
+    sequence(&[tbs, algorithm, &tagged(0x03, &[&[0], signature])])
 }
 
 fn pem(label: &str, der: &[u8]) -> String {
@@ -137,10 +141,10 @@ fn chain(certificates: &[&[u8]]) -> String {
 struct Files(TempDir);
 
 impl Files {
-    fn new(shown: &str, key: &str, trusted: &str) -> Self {
+    fn new(presented: &str, key: &str, trusted: &str) -> Self {
         let dir = tempfile::tempdir().expect("a directory");
-        for (name, text) in [("own.pem", shown), ("own.key", key), ("ca.pem", trusted)] {
-            fs::write(dir.path().join(name), text).expect("writes");
+        for (name, text) in [("own.pem", presented), ("own.key", key), ("ca.pem", trusted)] {
+            fs::write(dir.path().join(name), text).expect("write the file");
         }
         Self(dir)
     }
@@ -165,26 +169,31 @@ fn settings(server: &Files, version: &str) -> Result<Settings> {
     })
 }
 
-async fn meet(server: &Files, client: &Files, version: &str, takes_any: bool) -> Result<String> {
-    meet_by(settings(server, version)?, client, takes_any).await
+async fn handshake(
+    server: &Files,
+    client: &Files,
+    version: &str,
+    skip_verify: bool,
+) -> Result<String> {
+    handshake_with(settings(server, version)?, client, skip_verify).await
 }
 
 /// Connects a client to a server. Returns the client's name, or the error of one of them.
-async fn meet_by(server: Settings, client: &Files, takes_any: bool) -> Result<String> {
+async fn handshake_with(server: Settings, client: &Files, skip_verify: bool) -> Result<String> {
     let tls = Tls::new(server)?;
     let (certificate, key) = client.own();
-    let config = of_client(Some(&client.path("ca.pem")), Some((&certificate, &key)), takes_any)?;
+    let config = of_client(Some(&client.path("ca.pem")), Some((&certificate, &key)), skip_verify)?;
     let listener = TcpListener::bind((HOST, 0)).await?;
     let stream = TcpStream::connect(listener.local_addr()?).await?;
     let (accepted, from) = listener.accept().await?;
     let connector = TlsConnector::from(Arc::new(config));
-    let (came, went) = tokio::join!(
+    let (server_result, client_result) = tokio::join!(
         tls.accept(accepted, from),
         connector.connect(ServerName::try_from(HOST)?, stream),
     );
-    // With TLS 1.2 both ends fail, but only one of them knows the reason.
-    match (came, went) {
-        (Ok((_, name)), Ok(_)) => Ok(name.expect("it has shown one")),
+    // With TLS 1.2 both ends fail, but only one error has the reason.
+    match (server_result, client_result) {
+        (Ok((_, name)), Ok(_)) => Ok(name.expect("a client certificate")),
         (Err(why), Err(other)) => bail!("{why:#}; {other}"),
         (Err(why), Ok(_)) => Err(why),
         (Ok(_), Err(why)) => Err(why.into()),
@@ -192,12 +201,17 @@ async fn meet_by(server: Settings, client: &Files, takes_any: bool) -> Result<St
 }
 
 /// Connects a client with these certificates to a server whose certificate `root` has signed.
-async fn ask(root: &Authority, shown: &[&[u8]], key: &KeyPair, version: &str) -> Result<String> {
+async fn connect_client(
+    root: &Authority,
+    presented: &[&[u8]],
+    key: &KeyPair,
+    version: &str,
+) -> Result<String> {
     let trusted = chain(&[&root.certificate]);
-    let (own, own_key) = root.version3("server", of_host);
-    let server = Files::new(&chain(&[&own]), &own_key.serialize_pem(), &trusted);
-    let client = Files::new(&chain(shown), &key.serialize_pem(), &trusted);
-    meet(&server, &client, version, false).await
+    let (own, server_key) = root.version3("server", for_localhost);
+    let server = Files::new(&chain(&[&own]), &server_key.serialize_pem(), &trusted);
+    let client = Files::new(&chain(presented), &key.serialize_pem(), &trusted);
+    handshake(&server, &client, version, false).await
 }
 
 #[tokio::test]
@@ -205,7 +219,7 @@ async fn client_certificates_need_no_extensions() {
     let root = Authority::new("root");
     for version in VERSIONS {
         for (own, key) in [root.version1("ann", |_| ()), root.version3("ann", |_| ())] {
-            assert_eq!(ask(&root, &[&own], &key, version).await.expect(version), "ann");
+            assert_eq!(connect_client(&root, &[&own], &key, version).await.expect(version), "ann");
         }
     }
 }
@@ -215,113 +229,116 @@ async fn client_certificates_need_no_extensions() {
 async fn certificates_of_authorities_serve_both_ends() {
     let root = Authority::new("root");
     let trusted = chain(&[&root.certificate]);
-    let both = |about: &mut CertificateParams| {
-        authority(about);
-        of_host(about);
+    let both = |params: &mut CertificateParams| {
+        authority(params);
+        for_localhost(params);
     };
     let (own, key) = root.version3("server", both);
     let server = Files::new(&chain(&[&own]), &key.serialize_pem(), &trusted);
     let (own, key) = root.version3("ann", authority);
     let client = Files::new(&chain(&[&own]), &key.serialize_pem(), &trusted);
     for version in VERSIONS {
-        assert_eq!(meet(&server, &client, version, false).await.expect(version), "ann");
+        assert_eq!(handshake(&server, &client, version, false).await.expect(version), "ann");
     }
-    let (own, key) = root.version3("ann", |about| {
-        authority(about);
-        about.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    let (own, key) = root.version3("ann", |params| {
+        authority(params);
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     });
     let client = Files::new(&chain(&[&own]), &key.serialize_pem(), &trusted);
-    let refused = meet(&server, &client, "", false).await.expect_err("it is for servers");
+    let refused = handshake(&server, &client, "", false).await.expect_err("wrong key usage");
     assert!(refused.to_string().contains("InvalidPurpose"), "{refused}");
 }
 
 #[tokio::test]
 async fn intermediate_certificates_may_be_in_any_order() {
     let root = Authority::new("root");
-    let (a, b) = (root.below("a", authority), Authority::new("b"));
-    let b = Authority { certificate: a.sign(&b.about, &b.key), ..b };
+    let (a, b) = (root.intermediate("a", authority), Authority::new("b"));
+    let b = Authority { certificate: a.sign(&b.params, &b.key), ..b };
     for (own, key) in [b.version1("ann", |_| ()), b.version3("ann", |_| ())] {
         for intermediates in [[&a, &b], [&b, &a]] {
-            let shown = [&*own, &intermediates[0].certificate, &intermediates[1].certificate];
-            assert_eq!(ask(&root, &shown, &key, "").await.expect("a chain"), "ann");
+            let presented = [&*own, &intermediates[0].certificate, &intermediates[1].certificate];
+            assert_eq!(connect_client(&root, &presented, &key, "").await.expect("a chain"), "ann");
         }
-        let refused = ask(&root, &[&own, &a.certificate], &key, "").await.expect_err("a gap");
+        let refused = connect_client(&root, &[&own, &a.certificate], &key, "")
+            .await
+            .expect_err("an intermediate is missing");
         assert!(refused.to_string().contains("UnknownIssuer"), "{refused}");
     }
 }
 
 /// A certificate that must be refused: the problem, the signer, the contents, the intermediate
 /// certificates, and the errors for version 1 and version 3.
-type Refused<'a> = (&'a str, &'a Authority, Edit, &'a [&'a Authority], [&'a str; 2]);
+type RefusedCase<'a> = (&'a str, &'a Authority, Edit, &'a [&'a Authority], [&'a str; 2]);
 
 #[tokio::test]
 async fn clients_that_etcd_refuses_are_refused() {
     let (root, other) = (Authority::new("root"), Authority::new("root"));
-    let no_authority = root.below("a", |_| ());
-    let old = root.below("a", |about| {
-        authority(about);
-        expired(about);
+    let no_authority = root.intermediate("a", |_| ());
+    let expired_ca = root.intermediate("a", |params| {
+        authority(params);
+        expired(params);
     });
-    let alone = root.below("a", |about| {
-        about.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    let path_len_0 = root.intermediate("a", |params| {
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     });
-    let too_deep = alone.below("b", authority);
-    let of_servers = root.below("a", |about| {
-        authority(about);
-        about.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    let too_deep = path_len_0.intermediate("b", authority);
+    let server_only = root.intermediate("a", |params| {
+        authority(params);
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     });
-    let constrained = root.below("a", |about| {
-        authority(about);
-        about.name_constraints = Some(rcgen::NameConstraints {
+    let constrained = root.intermediate("a", |params| {
+        authority(params);
+        params.name_constraints = Some(rcgen::NameConstraints {
             permitted_subtrees: vec![rcgen::GeneralSubtree::DnsName("b".into())],
             excluded_subtrees: vec![],
         });
     });
-    let cases: [Refused<'_>; 8] = [
-        ("it was good once", &root, expired, &[], ["Expired", "expired"]),
-        ("it will be good", &root, early, &[], ["NotValidYet", "not valid yet"]),
-        ("of another authority", &other, |_| (), &[], ["BadSignature"; 2]),
+    let cases: [RefusedCase<'_>; 8] = [
+        ("expired", &root, expired, &[], ["Expired", "expired"]),
+        ("not valid yet", &root, not_yet_valid, &[], ["NotValidYet", "not valid yet"]),
+        ("unknown issuer", &other, |_| (), &[], ["BadSignature"; 2]),
         (
-            "of none",
+            "the issuer is not a CA",
             &no_authority,
             |_| (),
             &[&no_authority],
             ["InvalidPurpose", "EndEntityUsedAsCa"],
         ),
-        ("of one that was good once", &old, |_| (), &[&old], ["Expired", "expired"]),
+        ("expired issuer", &expired_ca, |_| (), &[&expired_ca], ["Expired", "expired"]),
         (
-            "of one below another",
+            "path too long",
             &too_deep,
             |_| (),
-            &[&too_deep, &alone],
+            &[&too_deep, &path_len_0],
             ["InvalidPurpose", "PathLenConstraintViolated"],
         ),
         (
-            "of one for servers",
-            &of_servers,
+            "the issuer is only for servers",
+            &server_only,
             |_| (),
-            &[&of_servers],
+            &[&server_only],
             ["InvalidPurpose", "does not allow extended key usage"],
         ),
         (
-            "of one for other names",
+            "name constraint violated",
             &constrained,
-            |about| {
-                about.subject_alt_names =
+            |params| {
+                params.subject_alt_names =
                     vec![rcgen::SanType::DnsName("a".try_into().expect("a name"))];
             },
             &[&constrained],
             ["UnhandledCriticalExtension", "NameConstraintViolation"],
         ),
     ];
-    for (case, by, edit, intermediates, whys) in cases {
-        for ((own, key), why) in
-            [by.version1("ann", edit), by.version3("ann", edit)].iter().zip(whys)
+    for (case, issuer, edit, intermediates, errors) in cases {
+        for ((own, key), expected) in
+            [issuer.version1("ann", edit), issuer.version3("ann", edit)].iter().zip(errors)
         {
             let intermediates = intermediates.iter().map(|authority| &*authority.certificate);
-            let shown: Vec<&[u8]> = [&**own].into_iter().chain(intermediates).collect();
-            let refused = ask(&root, &shown, key, "").await.expect_err(case).to_string();
-            assert!(refused.contains(why), "{case}: {refused}");
+            let presented: Vec<&[u8]> = [&**own].into_iter().chain(intermediates).collect();
+            let refused =
+                connect_client(&root, &presented, key, "").await.expect_err(case).to_string();
+            assert!(refused.contains(expected), "{case}: {refused}");
         }
     }
 }
@@ -329,11 +346,12 @@ async fn clients_that_etcd_refuses_are_refused() {
 #[tokio::test]
 async fn extensions_of_version_1_are_refused() {
     let root = Authority::new("root");
-    let (own, key) = root.version3("ann", of_host);
-    let [about, algorithm, _] = values(&own)[..] else { panic!("it has three parts") };
-    let about = sequence(&values(about)[1..]);
-    let own = signed(&about, algorithm, &root.key.sign(&about).expect("signs"));
-    let refused = ask(&root, &[&own], &key, "").await.expect_err("it says two things");
+    let (own, key) = root.version3("ann", for_localhost);
+    let [tbs, algorithm, _] = values(&own)[..] else { panic!("a certificate has three parts") };
+    let tbs = sequence(&values(tbs)[1..]);
+    let own = signed(&tbs, algorithm, &root.key.sign(&tbs).expect("sign"));
+    let refused =
+        connect_client(&root, &[&own], &key, "").await.expect_err("version 1 has no extensions");
     assert!(refused.to_string().contains("BadEncoding"), "{refused}");
 }
 
@@ -346,9 +364,11 @@ async fn a_servers_name_must_be_an_alternative_name() {
     for (own, key) in [root.version1(HOST, |_| ()), root.version3(HOST, |_| ())] {
         let server = Files::new(&chain(&[&own]), &key.serialize_pem(), &trusted);
         for version in VERSIONS {
-            let refused = meet(&server, &client, version, false).await.expect_err("a common name");
+            let refused = handshake(&server, &client, version, false)
+                .await
+                .expect_err("a common name is not enough");
             assert!(refused.to_string().contains("not valid for any names"), "{refused}");
-            assert_eq!(meet(&server, &client, version, true).await.expect(version), "ann");
+            assert_eq!(handshake(&server, &client, version, true).await.expect(version), "ann");
         }
     }
 }
@@ -357,20 +377,23 @@ async fn a_servers_name_must_be_an_alternative_name() {
 async fn a_client_without_alternative_names_matches_no_host() {
     let root = Authority::new("root");
     let trusted = chain(&[&root.certificate]);
-    let (own, key) = root.version3("server", of_host);
+    let (own, key) = root.version3("server", for_localhost);
     let server = Files::new(&chain(&[&own]), &key.serialize_pem(), &trusted);
-    for (is_of_host, (own, key)) in [
-        (true, root.version3("ann", of_host)),
+    for (matches_host, (own, key)) in [
+        (true, root.version3("ann", for_localhost)),
         (false, root.version3(HOST, |_| ())),
-        (false, root.version1(HOST, of_host)),
+        (false, root.version1(HOST, for_localhost)),
     ] {
         let client = Files::new(&chain(&[&own]), &key.serialize_pem(), &trusted);
         let hosts = vec!["b".into(), HOST.into()];
-        let only = Settings { hosts, ..settings(&server, "").expect("a server") };
-        match meet_by(only, &client, false).await {
-            Ok(name) => assert!(is_of_host, "{name}"),
+        let restricted = Settings { hosts, ..settings(&server, "").expect("a server") };
+        match handshake_with(restricted, &client, false).await {
+            Ok(name) => assert!(matches_host, "{name}"),
             Err(why) => {
-                assert!(!is_of_host && why.to_string().contains("it is of none of"), "{why}");
+                assert!(
+                    !matches_host && why.to_string().contains("it is not valid for any of"),
+                    "{why}"
+                );
             }
         }
     }
@@ -379,18 +402,19 @@ async fn a_client_without_alternative_names_matches_no_host() {
 /// A self-signed certificate for 127.0.0.1 with a key on P-521, and that key.
 fn on_p521(seed: u8) -> (Vec<u8>, p521::SecretKey) {
     let key = p521::SecretKey::from_slice(&[seed; 65]).expect("a key");
-    let of_p256 = about("p521", of_host).self_signed(&KeyPair::generate().expect("a key"));
-    let of_p256 = of_p256.expect("signs");
-    let mut parts = values(values(of_p256.der())[0]);
+    let template =
+        certificate_params("p521", for_localhost).self_signed(&KeyPair::generate().expect("a key"));
+    let template = template.expect("sign");
+    let mut parts = values(values(template.der())[0]);
     let algorithm = sequence(&[alg_id::ECDSA_SHA512.as_ref()]);
     let point = key.public_key().to_sec1_bytes();
     let public = public_key_to_spki(&alg_id::ECDSA_P521, point);
     (parts[2], parts[6]) = (&algorithm, public.as_ref());
-    let about = sequence(&parts);
+    let tbs = sequence(&parts);
     let signature: p521::ecdsa::DerSignature = p521::ecdsa::SigningKey::from(&key)
-        .sign_prehash(digest(&SHA512, &about).as_ref())
-        .expect("signs");
-    (signed(&about, &algorithm, signature.as_bytes()), key)
+        .sign_prehash(digest(&SHA512, &tbs).as_ref())
+        .expect("sign");
+    (signed(&tbs, &algorithm, signature.as_bytes()), key)
 }
 
 #[tokio::test]
@@ -399,9 +423,11 @@ async fn keys_on_p521_work_at_both_ends() {
     let key = pem("PRIVATE KEY", key.to_pkcs8_der().expect("a key").as_bytes());
     let end = |trusted: &[u8]| Files::new(&chain(&[&own]), &key, &chain(&[trusted]));
     for version in VERSIONS {
-        let met = meet(&end(&own), &end(&own), version, false).await;
-        assert_eq!(met.expect(version), "p521");
-        let refused = meet(&end(&own), &end(&other), version, false).await.expect_err("another's");
+        let result = handshake(&end(&own), &end(&own), version, false).await;
+        assert_eq!(result.expect(version), "p521");
+        let refused = handshake(&end(&own), &end(&other), version, false)
+            .await
+            .expect_err("an untrusted certificate");
         assert!(refused.to_string().contains("BadSignature"), "{refused}");
     }
 }
@@ -458,21 +484,21 @@ fn errors_name_the_problem_with_a_file() {
     let (der, key) = root.version3("ann", |_| ());
     let (_, other) = root.version3("bob", |_| ());
     let (own, key, other) = (chain(&[&der]), key.serialize_pem(), other.serialize_pem());
-    let behind = chain(&[&root.certificate, &der]);
+    let misordered = chain(&[&root.certificate, &der]);
     let damaged = pem("CERTIFICATE", &der[..der.len() / 2]);
-    let locked = "-----BEGIN ENCRYPTED PRIVATE KEY-----\n-----END ENCRYPTED PRIVATE KEY-----\n";
-    for (certificate, key, why) in [
+    let encrypted = "-----BEGIN ENCRYPTED PRIVATE KEY-----\n-----END ENCRYPTED PRIVATE KEY-----\n";
+    for (certificate, key, expected) in [
         ("".as_bytes(), &*key, "own.pem holds no certificate in PEM: it is empty"),
         (b"x", &key, "own.pem holds no certificate in PEM: there is no line -----BEGIN"),
         (&der, &key, "own.pem holds no certificate in PEM: it is in DER"),
         (key.as_bytes(), &own, "own.pem holds no certificate in PEM: it has PRIVATE KEY"),
         (damaged.as_bytes(), &key, "own.pem holds a damaged certificate"),
         (own.as_bytes(), &own, "own.key holds no private key in PEM: it has CERTIFICATE"),
-        (own.as_bytes(), locked, "own.key holds no private key in PEM: it wants a passphrase"),
+        (own.as_bytes(), encrypted, "own.key holds no private key in PEM: it needs a passphrase"),
         (own.as_bytes(), &other, "own.key is not the key of the certificate in own.pem"),
-        (behind.as_bytes(), &key, "own.pem has the certificate of own.key behind another"),
+        (misordered.as_bytes(), &key, "own.pem has the certificate of own.key behind another"),
     ] {
-        let text = read(certificate, key.as_bytes()).expect_err(why).to_string();
-        assert!(text.contains(why), "{text}");
+        let text = read(certificate, key.as_bytes()).expect_err(expected).to_string();
+        assert!(text.contains(expected), "{text}");
     }
 }

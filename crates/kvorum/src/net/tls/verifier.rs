@@ -1,6 +1,6 @@
-//! Verifies certificates by the rules of Go's TLS, which etcd uses. Unlike webpki, these accept a
-//! certificate that is itself trusted, and clients' certificates of X.509 version 1. Webpki
-//! requires version 3 and a separate authority that has signed the certificate.
+//! Verifies certificates by the rules of Go's TLS, which etcd uses. Go accepts a certificate that
+//! is itself in the trust store, and client certificates of X.509 version 1. Webpki, which rustls
+//! uses, requires version 3 and a separate CA.
 
 use std::sync::Arc;
 
@@ -27,15 +27,15 @@ use super::version1::{self, Version1, verify_authority};
 pub(super) struct Authorities {
     roots: Arc<RootCertStore>,
     /// The certificates of the authorities, as in the file.
-    given: Vec<CertificateDer<'static>>,
+    certificates: Vec<CertificateDer<'static>>,
 }
 
 impl Authorities {
     /// The authorities in a file; without a file, those of the system.
     pub(super) fn new(file: Option<File<'_>>) -> Result<Self> {
         let mut roots = RootCertStore::empty();
-        let given = file.map_or(Ok(Vec::new()), pem::certificates)?;
-        for (number, certificate) in (1..).zip(&given) {
+        let certificates = file.map_or(Ok(Vec::new()), pem::certificates)?;
+        for (number, certificate) in (1..).zip(&certificates) {
             roots.add(certificate.clone()).with_context(|| {
                 let path = file.map(|file| file.path.display().to_string()).unwrap_or_default();
                 format!("certificate {number} in {path} is damaged")
@@ -44,61 +44,61 @@ impl Authorities {
         if file.is_none() {
             roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         }
-        Ok(Self { roots: roots.into(), given })
+        Ok(Self { roots: roots.into(), certificates })
     }
 
     /// Whether this certificate is itself trusted. Fails if it has expired or is not valid yet.
-    fn have(&self, certificate: &CertificateDer<'_>, now: UnixTime) -> Result<bool, Error> {
-        if !self.given.contains(certificate) {
+    fn contains(&self, certificate: &CertificateDer<'_>, now: UnixTime) -> Result<bool, Error> {
+        if !self.certificates.contains(certificate) {
             return Ok(false);
         }
-        let unread = |_| Error::from(CertificateError::BadEncoding);
-        let (_, certificate) = X509Certificate::from_der(certificate).map_err(unread)?;
+        let bad_encoding = |_| Error::from(CertificateError::BadEncoding);
+        let (_, certificate) = X509Certificate::from_der(certificate).map_err(bad_encoding)?;
         version1::check_time(&certificate, now)?;
         Ok(true)
     }
 }
 
-/// Verifies that the other end has the private key of its certificate.
-#[derive(Debug)]
-struct Handshakes(Arc<CryptoProvider>);
-
-impl Handshakes {
-    fn verify_tls12(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.0.signature_verification_algorithms;
-        match Version1::read(certificate) {
-            Some(old) => old.verify_tls12_signature(message, signed, algorithms),
-            None => verify_tls12_signature(message, certificate, signed, algorithms),
+/// Implements the methods that the client and server verifier traits have in common. They check that
+/// the other end has the private key of its certificate.
+macro_rules! handshake_signature_methods {
+    () => {
+        fn verify_tls12_signature(
+            &self,
+            message: &[u8],
+            certificate: &CertificateDer<'_>,
+            signed: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            let algorithms = &self.provider.signature_verification_algorithms;
+            match Version1::read(certificate) {
+                Some(v1) => v1.verify_tls12_signature(message, signed, algorithms),
+                None => verify_tls12_signature(message, certificate, signed, algorithms),
+            }
         }
-    }
 
-    fn verify_tls13(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.0.signature_verification_algorithms;
-        match Version1::read(certificate) {
-            Some(old) => old.verify_tls13_signature(message, signed, algorithms),
-            None => verify_tls13_signature(message, certificate, signed, algorithms),
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            certificate: &CertificateDer<'_>,
+            signed: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            let algorithms = &self.provider.signature_verification_algorithms;
+            match Version1::read(certificate) {
+                Some(v1) => v1.verify_tls13_signature(message, signed, algorithms),
+                None => verify_tls13_signature(message, certificate, signed, algorithms),
+            }
         }
-    }
 
-    fn schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
-    }
+        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+            self.provider.signature_verification_algorithms.supported_schemes()
+        }
+    };
 }
 
 /// Verifies the certificates of servers.
 #[derive(Debug)]
 pub(super) struct Servers {
-    handshakes: Handshakes,
+    provider: Arc<CryptoProvider>,
     /// The trusted authorities. Without them, any server with the key of its certificate is
     /// accepted.
     authorities: Option<Authorities>,
@@ -106,7 +106,7 @@ pub(super) struct Servers {
 
 impl Servers {
     pub(super) fn new(provider: Arc<CryptoProvider>, authorities: Option<Authorities>) -> Self {
-        Self { handshakes: Handshakes(provider), authorities }
+        Self { provider, authorities }
     }
 }
 
@@ -120,15 +120,15 @@ impl ServerCertVerifier for Servers {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         if let Some(authorities) = &self.authorities {
-            if let Some(old) = Version1::read(certificate) {
-                return Err(old.nameless(name));
+            if let Some(v1) = Version1::read(certificate) {
+                return Err(v1.nameless(name));
             }
             let parsed = ParsedCertificate::try_from(certificate)?;
-            if !authorities.have(certificate, now)? {
-                let algorithms = self.handshakes.0.signature_verification_algorithms.all;
+            if !authorities.contains(certificate, now)? {
+                let algorithms = self.provider.signature_verification_algorithms.all;
                 let roots = &authorities.roots;
-                let with = (&**roots, now, algorithms);
-                match verify_authority(certificate, intermediates, with, version1::SERVER) {
+                let context = (&**roots, now, algorithms);
+                match verify_authority(certificate, intermediates, context, version1::SERVER) {
                     Some(checked) => checked?,
                     None => {
                         verify_signature_of_server(&parsed, roots, intermediates, now, algorithms)?;
@@ -140,49 +140,29 @@ impl ServerCertVerifier for Servers {
         Ok(ServerCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.handshakes.verify_tls12(message, certificate, signed)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.handshakes.verify_tls13(message, certificate, signed)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.handshakes.schemes()
-    }
+    handshake_signature_methods!();
 }
 
 /// Verifies the certificates of clients.
 #[derive(Debug)]
 pub(super) struct Clients {
-    handshakes: Handshakes,
+    provider: Arc<CryptoProvider>,
     authorities: Authorities,
     /// Verifies certificates of version 3 that an authority has signed.
-    signed: Arc<dyn ClientCertVerifier>,
+    webpki: Arc<dyn ClientCertVerifier>,
 }
 
 impl Clients {
     pub(super) fn new(provider: Arc<CryptoProvider>, authorities: Authorities) -> Result<Self> {
         let roots = authorities.roots.clone();
-        let signed = WebPkiClientVerifier::builder_with_provider(roots, provider.clone());
-        Ok(Self { handshakes: Handshakes(provider), signed: signed.build()?, authorities })
+        let webpki = WebPkiClientVerifier::builder_with_provider(roots, provider.clone());
+        Ok(Self { provider, webpki: webpki.build()?, authorities })
     }
 }
 
 impl ClientCertVerifier for Clients {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.signed.root_hint_subjects()
+        self.webpki.root_hint_subjects()
     }
 
     fn verify_client_cert(
@@ -191,40 +171,20 @@ impl ClientCertVerifier for Clients {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        if self.authorities.have(certificate, now)? {
+        if self.authorities.contains(certificate, now)? {
             return Ok(ClientCertVerified::assertion());
         }
-        let algorithms = self.handshakes.0.signature_verification_algorithms.all;
-        let Some(old) = Version1::read(certificate) else {
-            let with = (&*self.authorities.roots, now, algorithms);
-            return match verify_authority(certificate, intermediates, with, version1::CLIENT) {
+        let algorithms = self.provider.signature_verification_algorithms.all;
+        let Some(v1) = Version1::read(certificate) else {
+            let context = (&*self.authorities.roots, now, algorithms);
+            return match verify_authority(certificate, intermediates, context, version1::CLIENT) {
                 Some(checked) => Ok(checked.map(|()| ClientCertVerified::assertion())?),
-                None => self.signed.verify_client_cert(certificate, intermediates, now),
+                None => self.webpki.verify_client_cert(certificate, intermediates, now),
             };
         };
-        old.verify_client(intermediates, &self.authorities.roots, now, algorithms)?;
+        v1.verify_client(intermediates, &self.authorities.roots, now, algorithms)?;
         Ok(ClientCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.handshakes.verify_tls12(message, certificate, signed)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.handshakes.verify_tls13(message, certificate, signed)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.handshakes.schemes()
-    }
+    handshake_signature_methods!();
 }

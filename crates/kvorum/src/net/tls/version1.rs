@@ -3,7 +3,7 @@
 //!
 //! Webpki refuses them, but Go's TLS and therefore etcd accept them from clients. They have no
 //! extensions, and so contain no host names, which servers need. This module makes all other checks
-//! that webpki makes: the signatures, the length of the chain, the rights of the authorities, and
+//! that webpki makes: the signatures, the length of the chain, the constraints of the CAs, and
 //! the period of validity.
 //!
 //! Some clients and servers use the certificate of an authority as their own, as `openssl req
@@ -49,7 +49,7 @@ impl<'a> Version1<'a> {
     }
 
     /// The error for a certificate that contains no host.
-    pub(super) fn nameless(&self, expected: &ServerName<'_>) -> rustls::Error {
+    pub(super) fn no_name_error(&self, expected: &ServerName<'_>) -> rustls::Error {
         let (expected, presented) = (expected.to_owned(), Vec::new());
         CertificateError::NotValidForNameContext { expected, presented }.into()
     }
@@ -68,7 +68,7 @@ impl<'a> Version1<'a> {
             return Err(CertificateError::BadEncoding);
         }
         check_time(&self.certificate, now)?;
-        let intermediates = read(intermediates);
+        let intermediates = parse_intermediates(intermediates);
         let purpose = CLIENT;
         let mut chain =
             Chain { intermediates: &intermediates, roots, now, algorithms, purpose, signatures: 0 };
@@ -88,7 +88,7 @@ impl<'a> Version1<'a> {
             .iter()
             .find(offered)
             .ok_or(PeerMisbehaved::SignedHandshakeWithUnadvertisedSigScheme)?;
-        let key = value(self.certificate.public_key().raw)?;
+        let key = der_content(self.certificate.public_key().raw)?;
         verify(algorithms.iter().copied(), key, message, signed.signature())?;
         Ok(HandshakeSignatureValid::assertion())
     }
@@ -104,7 +104,7 @@ impl<'a> Version1<'a> {
     }
 }
 
-/// A purpose of certificates. The function returns whether an extension allows it.
+/// Tests whether an extended key usage allows a purpose.
 pub(super) type Purpose = fn(&ExtendedKeyUsage<'_>) -> bool;
 
 /// Client authentication.
@@ -124,15 +124,15 @@ pub(super) fn verify_authority(
     if !certificate.basic_constraints().ok()??.value.ca {
         return None;
     }
-    let intermediates = read(intermediates);
+    let intermediates = parse_intermediates(intermediates);
     let mut chain =
         Chain { intermediates: &intermediates, roots, now, algorithms, purpose, signatures: 0 };
-    let may = check_authority(&certificate, 0, now, purpose);
-    Some(may.and_then(|()| chain.check(der, &certificate, 0)))
+    let allowed = check_authority(&certificate, 0, now, purpose);
+    Some(allowed.and_then(|()| chain.check(der, &certificate, 0)))
 }
 
-/// The other certificates that the other end has sent, without invalid ones.
-fn read<'a>(sent: &'a [CertificateDer<'_>]) -> Vec<(&'a [u8], X509Certificate<'a>)> {
+/// Parses the intermediate certificates, and skips invalid ones.
+fn parse_intermediates<'a>(sent: &'a [CertificateDer<'_>]) -> Vec<(&'a [u8], X509Certificate<'a>)> {
     let read = |der: &'a CertificateDer<'_>| Some((&**der, X509Certificate::from_der(der).ok()?.1));
     sent.iter().filter_map(read).collect()
 }
@@ -149,44 +149,44 @@ struct Chain<'a> {
 }
 
 impl Chain<'_> {
-    /// Verifies that a trusted authority has signed this certificate, directly or through other
-    /// authorities. `below` is the number of authorities so far.
+    /// Verifies that a trusted authority has signed this certificate, directly or through
+    /// intermediates. `depth` is the number of intermediates so far.
     fn check(
         &mut self,
         der: &[u8],
         certificate: &X509Certificate<'_>,
-        below: usize,
+        depth: usize,
     ) -> Result<(), CertificateError> {
-        let (issuer, mut refused) =
-            (value(certificate.issuer().as_raw())?, CertificateError::UnknownIssuer);
+        let (issuer, mut error) =
+            (der_content(certificate.issuer().as_raw())?, CertificateError::UnknownIssuer);
         for root in self.roots.roots.iter().filter(|root| *root.subject == *issuer) {
             // These constraints may concern names, which a certificate without extensions does not
             // have.
             if root.name_constraints.is_some() {
-                refused = CertificateError::UnhandledCriticalExtension;
+                error = CertificateError::UnhandledCriticalExtension;
                 continue;
             }
             match self.check_signature(der, certificate, &root.subject_public_key_info) {
                 Ok(()) => return Ok(()),
-                Err(why) => refused = why,
+                Err(why) => error = why,
             }
         }
-        if below == INTERMEDIATES_MAX {
-            return Err(refused);
+        if depth == INTERMEDIATES_MAX {
+            return Err(error);
         }
         let intermediates = self.intermediates;
-        for (der_above, above) in intermediates.iter().filter(|(_, c)| is_called(c, issuer)) {
-            let checked = check_authority(above, below, self.now, self.purpose)
+        for (parent_der, parent) in intermediates.iter().filter(|(_, c)| has_subject(c, issuer)) {
+            let checked = check_authority(parent, depth, self.now, self.purpose)
                 .and_then(|()| {
-                    self.check_signature(der, certificate, value(above.public_key().raw)?)
+                    self.check_signature(der, certificate, der_content(parent.public_key().raw)?)
                 })
-                .and_then(|()| self.check(der_above, above, below + 1));
+                .and_then(|()| self.check(parent_der, parent, depth + 1));
             match checked {
                 Ok(()) => return Ok(()),
-                Err(why) => refused = why,
+                Err(why) => error = why,
             }
         }
-        Err(refused)
+        Err(error)
     }
 
     fn check_signature(
@@ -200,32 +200,31 @@ impl Chain<'_> {
             return Err(CertificateError::UnknownIssuer);
         }
         // A certificate has three parts: the signed data, the algorithm, and the signature.
-        let (algorithm, _) = split_first(split_first(value(der)?)?.1)?;
+        let (algorithm, _) = split_first(split_first(der_content(der)?)?.1)?;
         if certificate.signature_algorithm != certificate.tbs_certificate.signature {
             return Err(CertificateError::BadEncoding);
         }
-        let algorithm = value(algorithm)?;
-        let signed_so =
-            |a: &&dyn SignatureVerificationAlgorithm| *a.signature_alg_id() == *algorithm;
-        let algorithms = self.algorithms.iter().copied().filter(signed_so);
+        let algorithm = der_content(algorithm)?;
+        let matches = |a: &&dyn SignatureVerificationAlgorithm| *a.signature_alg_id() == *algorithm;
+        let algorithms = self.algorithms.iter().copied().filter(matches);
         let (message, signature) =
             (certificate.tbs_certificate.as_ref(), &certificate.signature_value.data);
         verify(algorithms, key, message, signature)
     }
 }
 
-fn is_called(certificate: &X509Certificate<'_>, name: &[u8]) -> bool {
-    value(certificate.subject().as_raw()).is_ok_and(|subject| subject == name)
+fn has_subject(certificate: &X509Certificate<'_>, name: &[u8]) -> bool {
+    der_content(certificate.subject().as_raw()).is_ok_and(|subject| subject == name)
 }
 
-/// Checks that an authority may sign certificates for a purpose, with `below` authorities between.
+/// Checks that an authority may sign for a purpose, with `depth` intermediates below it.
 fn check_authority(
     certificate: &X509Certificate<'_>,
-    below: usize,
+    depth: usize,
     now: UnixTime,
     purpose: Purpose,
 ) -> Result<(), CertificateError> {
-    let wrong = |_| CertificateError::BadEncoding;
+    let bad_encoding = |_| CertificateError::BadEncoding;
     check_time(certificate, now)?;
     let is_known = |extension: &ParsedExtension<'_>| {
         matches!(
@@ -242,17 +241,17 @@ fn check_authority(
             return Err(CertificateError::UnhandledCriticalExtension);
         }
     }
-    let constraints = certificate.basic_constraints().map_err(wrong)?;
+    let constraints = certificate.basic_constraints().map_err(bad_encoding)?;
     let is_authority = constraints.is_some_and(|constraints| {
-        let most = constraints.value.path_len_constraint;
-        constraints.value.ca && most.is_none_or(|most| below <= most as usize)
+        let max_depth = constraints.value.path_len_constraint;
+        constraints.value.ca && max_depth.is_none_or(|max_depth| depth <= max_depth as usize)
     });
-    let signs = certificate.key_usage().map_err(wrong)?;
-    let serves = certificate.extended_key_usage().map_err(wrong)?;
-    let may = is_authority
-        && signs.is_none_or(|usage| usage.value.key_cert_sign())
-        && serves.is_none_or(|usage| purpose(usage.value));
-    if may { Ok(()) } else { Err(CertificateError::InvalidPurpose) }
+    let key_usage = certificate.key_usage().map_err(bad_encoding)?;
+    let extended_usage = certificate.extended_key_usage().map_err(bad_encoding)?;
+    let allowed = is_authority
+        && key_usage.is_none_or(|usage| usage.value.key_cert_sign())
+        && extended_usage.is_none_or(|usage| purpose(usage.value));
+    if allowed { Ok(()) } else { Err(CertificateError::InvalidPurpose) }
 }
 
 /// Checks the period of validity.
@@ -280,24 +279,24 @@ fn verify(
     signature: &[u8],
 ) -> Result<(), CertificateError> {
     let (kind, bits) = split_first(key)?;
-    let kind = value(kind)?;
+    let kind = der_content(kind)?;
     let (_, bits) = BitString::from_der(bits).map_err(|_| CertificateError::BadEncoding)?;
     if bits.unused_bits != 0 {
         return Err(CertificateError::BadEncoding);
     }
-    #[expect(deprecated, reason = "the others want lists that nobody reads")]
-    let mut refused = CertificateError::UnsupportedSignatureAlgorithm;
+    #[expect(deprecated, reason = "its replacements need lists that are never shown")]
+    let mut error = CertificateError::UnsupportedSignatureAlgorithm;
     for algorithm in algorithms.filter(|algorithm| *algorithm.public_key_alg_id() == *kind) {
         match algorithm.verify_signature(&bits.data, message, signature) {
             Ok(()) => return Ok(()),
-            Err(_) => refused = CertificateError::BadSignature,
+            Err(_) => error = CertificateError::BadSignature,
         }
     }
-    Err(refused)
+    Err(error)
 }
 
 /// The content of a DER value.
-fn value(der: &[u8]) -> Result<&[u8], CertificateError> {
+fn der_content(der: &[u8]) -> Result<&[u8], CertificateError> {
     let (_, any) = Any::from_der(der).map_err(|_| CertificateError::BadEncoding)?;
     Ok(any.data)
 }
