@@ -1,9 +1,9 @@
-//! The flags that say which callers a server answers.
+//! The flags `--cors` and `--host-whitelist`. [`crate::net::origin`] enforces them.
 
 use crate::net::origin::Addresses;
 use crate::net::url::ListenUrl;
 
-/// Which names and web sites a server answers to.
+/// The host names and web sites that a server accepts.
 #[derive(Debug, clap::Args)]
 pub(crate) struct AccessArgs {
     /// Other web sites that may use the JSON gateway, separated by commas; `*` allows any
@@ -17,7 +17,7 @@ pub(crate) struct AccessArgs {
 }
 
 impl AccessArgs {
-    /// The addresses of a server with these URLs, and who may use them.
+    /// The addresses of a server with these URLs, restricted by these flags.
     pub(crate) fn addresses(self, urls: Vec<ListenUrl>) -> Addresses {
         Addresses::of_server(urls, self.host_whitelist).with_guests(self.cors)
     }

@@ -12,33 +12,33 @@ use crate::net::queue::Outgoing;
 use crate::net::relay::{RelayHandle, RelayLink};
 
 /// Pause before the member connects again after the relay has closed its link.
-const PAUSE: Duration = Duration::from_millis(100);
+const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 
 /// Passes frames between the relay and the node until one of them ends.
 pub(crate) async fn bridge_to_relay(node: NodeHandle, relay: RelayHandle) {
-    while let (Ok(at_relay), Ok(at_node)) =
+    while let (Ok(relay_link), Ok(node_link)) =
         (relay.open(AccessPolicy::All).await, node.open(LinkKind::OwnRelay).await)
     {
-        if exchange(at_relay, at_node).await.is_err() {
+        if exchange(relay_link, node_link).await.is_err() {
             return;
         }
-        sleep(PAUSE).await;
+        sleep(RECONNECT_DELAY).await;
     }
 }
 
 /// Passes frames on until the relay or the node closes its link. Fails if the server ends.
-async fn exchange(mut at_relay: RelayLink, mut at_node: NodeLink) -> Result<(), Ended> {
-    let (to_relay, to_node) = (at_relay.sender(), at_node.sender());
+async fn exchange(mut relay_link: RelayLink, mut node_link: NodeLink) -> Result<(), Ended> {
+    let (to_relay, to_node) = (relay_link.sender(), node_link.sender());
     loop {
         tokio::select! {
-            out = at_relay.next() => match out.ok_or(Ended)? {
+            out = relay_link.next() => match out.ok_or(Ended)? {
                 Outgoing::Frame(frame) => to_node.send(frame).await?,
                 Outgoing::Close { reason, .. } => {
                     tracing::warn!("the relay let go of the member: {reason}");
                     return Ok(());
                 }
             },
-            out = at_node.next() => match out.ok_or(Ended)? {
+            out = node_link.next() => match out.ok_or(Ended)? {
                 Outgoing::Frame(frame) => to_relay.send(frame).await?,
                 Outgoing::Close { .. } => return Ok(()),
             },

@@ -2,8 +2,8 @@
 //! than a number of revisions.
 //!
 //! ```text
-//!  periodic   note the revision ten times in each period, or in each hour if that is shorter
-//!             └─ after a period, then once a period or an hour ─► compact at the oldest note
+//!  periodic   sample the revision ten times in each period, or in each hour if that is shorter
+//!             └─ after a period, then once a period or an hour ─► compact at the oldest sample
 //!  revision   every five minutes ─► compact at the current revision, less the number to keep
 //! ```
 
@@ -23,10 +23,10 @@ use tokio::time::{Instant, sleep};
 use crate::net::task::{CallOptions, TaskHandle};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
-/// How often the revision is noted in a period, or in an hour if that is shorter.
+/// How often the revision is sampled in a period, or in an hour if that is shorter.
 const SAMPLES_PER_PERIOD: u32 = 10;
-/// The pause between two checks, if a number of revisions is kept.
-const REVISIONS_PAUSE: Duration = Duration::from_secs(5 * 60);
+/// The interval between checks in revision mode.
+const REVISION_CHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
 /// What `--auto-compaction-retention` counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -49,21 +49,23 @@ pub(crate) enum Retention {
 impl Retention {
     /// Reads etcd's flags; `None` if all history is kept.
     pub(crate) fn new(mode: Mode, text: &str) -> Result<Option<Self>> {
-        let wrong = |why: String| anyhow!("--auto-compaction-retention: {why}");
+        let flag_error = |why: String| anyhow!("--auto-compaction-retention: {why}");
         let number: Option<i64> = text.parse().ok();
         Ok(match (mode, number) {
             (_, Some(0)) => None,
-            (_, Some(number)) if number < 0 => return Err(wrong(format!("{text} is negative"))),
+            (_, Some(number)) if number < 0 => {
+                return Err(flag_error(format!("{text} is negative")));
+            }
             (Mode::Revision, Some(number)) => Some(Self::Revisions(number)),
             (Mode::Revision, None) => {
-                return Err(wrong(format!("{text:?} is not a number of revisions")));
+                return Err(flag_error(format!("{text:?} is not a number of revisions")));
             }
             (Mode::Periodic, Some(hours)) => {
-                let hours = u32::try_from(hours).map_err(|error| wrong(error.to_string()))?;
+                let hours = u32::try_from(hours).map_err(|error| flag_error(error.to_string()))?;
                 Some(Self::Period(HOUR * hours))
             }
             (Mode::Periodic, None) => {
-                let period = parse_duration(text).map_err(wrong)?;
+                let period = parse_duration(text).map_err(flag_error)?;
                 (period > Duration::ZERO).then_some(Self::Period(period))
             }
         })
@@ -73,48 +75,53 @@ impl Retention {
 /// Decides when to compact, and at which revision.
 struct Compactor {
     retention: Retention,
-    /// The revisions that were noted last, the oldest first.
-    seen: VecDeque<i64>,
+    /// The recent samples of the revision, oldest first.
+    samples: VecDeque<i64>,
     /// The time of the last compaction, or of the start.
-    since: Duration,
+    compacted_at: Duration,
     /// The revision of the last compaction.
-    last: i64,
+    compact_revision: i64,
 }
 
 impl Compactor {
     fn new(retention: Retention) -> Self {
-        Self { retention, seen: VecDeque::new(), since: Duration::ZERO, last: 0 }
-    }
-
-    /// The pause between two checks.
-    fn pause(&self) -> Duration {
-        match self.retention {
-            Retention::Period(period) => period.min(HOUR) / SAMPLES_PER_PERIOD,
-            Retention::Revisions(_) => REVISIONS_PAUSE,
+        Self {
+            retention,
+            samples: VecDeque::new(),
+            compacted_at: Duration::ZERO,
+            compact_revision: 0,
         }
     }
 
-    /// Takes the current revision of the store. Returns the revision to compact at, if it is time.
-    fn look(&mut self, now: Duration, revision: i64) -> Option<i64> {
-        let (at, wait) = match self.retention {
+    fn check_interval(&self) -> Duration {
+        match self.retention {
+            Retention::Period(period) => period.min(HOUR) / SAMPLES_PER_PERIOD,
+            Retention::Revisions(_) => REVISION_CHECK_INTERVAL,
+        }
+    }
+
+    /// Samples the store's revision. Returns the revision to compact at, if a compaction is due.
+    fn check(&mut self, now: Duration, revision: i64) -> Option<i64> {
+        let (target, wait) = match self.retention {
             Retention::Revisions(count) => (revision - count, Duration::ZERO),
             Retention::Period(period) => {
-                let oldest = self.seen.front().copied().unwrap_or_default();
-                self.seen.push_back(revision);
-                let kept = period.as_nanos() / self.pause().as_nanos().max(1) + 1;
-                if self.seen.len() as u128 > kept {
-                    self.seen.pop_front();
+                let oldest = self.samples.front().copied().unwrap_or_default();
+                self.samples.push_back(revision);
+                let max_samples = period.as_nanos() / self.check_interval().as_nanos().max(1) + 1;
+                if self.samples.len() as u128 > max_samples {
+                    self.samples.pop_front();
                 }
-                let wait = if self.last == 0 { period } else { period.min(HOUR) };
+                let wait = if self.compact_revision == 0 { period } else { period.min(HOUR) };
                 (oldest, wait)
             }
         };
-        (at > 0 && at != self.last && now >= self.since + wait).then_some(at)
+        (target > 0 && target != self.compact_revision && now >= self.compacted_at + wait)
+            .then_some(target)
     }
 
     /// Records a compaction at this revision.
-    fn compacted(&mut self, now: Duration, at: i64) {
-        (self.since, self.last) = (now, at);
+    fn compacted(&mut self, now: Duration, target: i64) {
+        (self.compacted_at, self.compact_revision) = (now, target);
     }
 }
 
@@ -126,22 +133,22 @@ pub(crate) async fn run(
 ) {
     let (mut compactor, started) = (Compactor::new(retention), Instant::now());
     loop {
-        let shown = report.borrow().clone().unwrap_or_default();
-        let due = compactor.look(started.elapsed(), shown.revision);
-        let Some(at) = due.filter(|_| shown.role == Role::Leader) else {
-            sleep(compactor.pause()).await;
+        let latest = report.borrow().clone().unwrap_or_default();
+        let due = compactor.check(started.elapsed(), latest.revision);
+        let Some(target) = due.filter(|_| latest.role == Role::Leader) else {
+            sleep(compactor.check_interval()).await;
             continue;
         };
-        let compaction = CompactionRequest { revision: at, physical: false };
+        let compaction = CompactionRequest { revision: target, physical: false };
         match task.call(Request::Compact(compaction), CallOptions::own()).await {
             Ok(_) | Err(Error::Compacted) => {
-                tracing::info!(revision = at, "completed auto compaction");
-                compactor.compacted(started.elapsed(), at);
+                tracing::info!(revision = target, "completed auto compaction");
+                compactor.compacted(started.elapsed(), target);
             }
             Err(Error::Stopped) => return,
-            Err(error) => tracing::warn!(revision = at, %error, "failed auto compaction"),
+            Err(error) => tracing::warn!(revision = target, %error, "failed auto compaction"),
         }
-        sleep(compactor.pause()).await;
+        sleep(compactor.check_interval()).await;
     }
 }
 
@@ -153,17 +160,17 @@ mod tests {
 
     /// The compactions, as minute and revision, of a store that gets one revision each minute.
     fn compactions(retention: &str, mode: Mode, minutes: u32) -> Vec<(u32, i64)> {
-        let retention = Retention::new(mode, retention).expect("is right").expect("is on");
+        let retention = Retention::new(mode, retention).expect("valid").expect("enabled");
         let mut compactor = Compactor::new(retention);
         let mut done = Vec::new();
         let mut now = Duration::ZERO;
         while now <= MINUTE * minutes {
-            let minute = u32::try_from(now.as_secs() / 60).expect("few");
-            if let Some(at) = compactor.look(now, i64::from(minute) + 1) {
-                done.push((minute, at));
-                compactor.compacted(now, at);
+            let minute = u32::try_from(now.as_secs() / 60).expect("fits");
+            if let Some(target) = compactor.check(now, i64::from(minute) + 1) {
+                done.push((minute, target));
+                compactor.compacted(now, target);
             }
-            now += compactor.pause();
+            now += compactor.check_interval();
         }
         done
     }

@@ -1,6 +1,6 @@
-//! Discovery of the initial members by `--discovery-endpoints`: they find each other in another
-//! etcd, where a key says how many they are. Keys and errors are etcd's, so that members may run
-//! etcd, too.
+//! etcd's v3 discovery (`--discovery-endpoints`): the initial members register in another etcd
+//! cluster, the discovery service, where a key holds their expected number. Keys and errors are the
+//! same as in etcd, so some of the members may run etcd.
 //!
 //! ```text
 //! /_etcd/registry/TOKEN/_config/size     3
@@ -19,31 +19,32 @@ use tracing::{info, warn};
 
 use crate::net::connection::{Connection, ConnectionArgs};
 
-/// The pause between two looks at the registered members.
-const PAUSE: Duration = Duration::from_millis(500);
-/// The pause while that etcd does not answer.
-const RETRY_PAUSE: Duration = Duration::from_secs(2);
+/// The interval at which the registered members are polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The delay before a retry if the discovery service fails.
+const RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Flags for discovery.
 #[derive(Debug, clap::Args)]
 pub(crate) struct DiscoveryArgs {
-    /// An etcd in which the initial members find each other, instead of --initial-cluster
+    /// The discovery service: an etcd in which the initial members register, instead of
+    /// --initial-cluster
     #[arg(long, value_delimiter = ',', value_name = "ENDPOINTS", requires = "discovery_token",
         conflicts_with_all = ["initial_cluster", "join"])]
     discovery_endpoints: Vec<String>,
-    /// The name of this cluster in that etcd
+    /// The name of this cluster in the discovery service
     #[arg(long, requires = "discovery_endpoints")]
     discovery_token: Option<String>,
-    /// CA certificates for checking the certificate of that etcd, in PEM
+    /// CA certificates for the discovery service, in PEM
     #[arg(long, value_name = "FILE")]
     discovery_cacert: Option<String>,
-    /// The client certificate for that etcd, in PEM
+    /// The client certificate for the discovery service, in PEM
     #[arg(long, value_name = "FILE", requires = "discovery_key")]
     discovery_cert: Option<String>,
-    /// The private key of that certificate, in PEM
+    /// The private key of --discovery-cert, in PEM
     #[arg(long, value_name = "FILE", requires = "discovery_cert")]
     discovery_key: Option<String>,
-    /// Accept any certificate of that etcd
+    /// Accept any certificate of the discovery service
     #[arg(long, value_name = "BOOL", default_value_t = false, num_args = 0..=1,
         require_equals = true, default_missing_value = "true", action = ArgAction::Set)]
     discovery_insecure_skip_tls_verify: bool,
@@ -85,7 +86,7 @@ impl DiscoveryArgs {
                 Err(Failure::Fatal(error)) => return Err(error),
                 Err(Failure::Retry(why)) => {
                     warn!(why, "the initial members cannot find each other yet");
-                    tokio::time::sleep(RETRY_PAUSE).await;
+                    tokio::time::sleep(RETRY_DELAY).await;
                 }
             }
         }
@@ -95,30 +96,30 @@ impl DiscoveryArgs {
         let registry = format!("/_etcd/registry/{token}");
         let id = digest(&SHA256, member.as_bytes());
         let id: String = id.as_ref()[..8].iter().map(|byte| format!("{byte:02x}")).collect();
-        let own = format!("{registry}/members/{id}");
+        let own_key = format!("{registry}/members/{id}");
         let mut kv = self.connect().await.map_err(|why| Failure::Retry(format!("{why:#}")))?;
         let key = format!("{registry}/_config/size");
         let size = pb::RangeRequest { key: key.into(), ..<_>::default() };
         let size = kv.range(size).await?.into_inner().kvs;
-        let size = size_of(size.first().map(|kv| &*kv.value)).map_err(Failure::Fatal)?;
-        let is_own = |kv: &pb::KeyValue| kv.key == own.as_bytes();
-        let mut known = registered(&mut kv, &registry).await?;
-        if known.len() < size && !known.iter().any(is_own) {
-            let (key, value) = (own.clone().into(), member.to_owned().into());
+        let size = parse_size(size.first().map(|kv| &*kv.value)).map_err(Failure::Fatal)?;
+        let is_own = |kv: &pb::KeyValue| kv.key == own_key.as_bytes();
+        let mut members = registered(&mut kv, &registry).await?;
+        if members.len() < size && !members.iter().any(is_own) {
+            let (key, value) = (own_key.clone().into(), member.to_owned().into());
             kv.put(pb::PutRequest { key, value, ..<_>::default() }).await?;
-            known = registered(&mut kv, &registry).await?;
+            members = registered(&mut kv, &registry).await?;
         }
         // Only the first `size` members are in the cluster.
-        if !known.iter().take(size).any(is_own) {
+        if !members.iter().take(size).any(is_own) {
             return Err(Failure::Fatal(anyhow::anyhow!("discovery: cluster is full")));
         }
-        while known.len() < size {
-            info!(found = known.len(), size, "waiting for the other initial members");
-            tokio::time::sleep(PAUSE).await;
-            known = registered(&mut kv, &registry).await?;
+        while members.len() < size {
+            info!(found = members.len(), size, "waiting for the other initial members");
+            tokio::time::sleep(POLL_INTERVAL).await;
+            members = registered(&mut kv, &registry).await?;
         }
         let text = |kv: &pb::KeyValue| String::from_utf8_lossy(&kv.value).trim().to_owned();
-        Ok(known.iter().take(size).map(text).collect::<Vec<_>>().join(","))
+        Ok(members.iter().take(size).map(text).collect::<Vec<_>>().join(","))
     }
 
     async fn connect(&self) -> Result<KvClient<Connection>> {
@@ -133,21 +134,23 @@ impl DiscoveryArgs {
                 None => user,
             },
         };
-        let mut why = None;
+        let mut last_error = None;
         for endpoint in &self.discovery_endpoints {
             match connection.connect(std::slice::from_ref(endpoint), 1).await {
                 Ok(connections) => {
-                    return Ok(KvClient::new(connections.into_iter().next().expect("one")));
+                    return Ok(KvClient::new(
+                        connections.into_iter().next().expect("a connection"),
+                    ));
                 }
-                Err(error) => why = Some(error),
+                Err(error) => last_error = Some(error),
             }
         }
-        why.map_or_else(|| bail!("--discovery-endpoints is empty"), Err)
+        last_error.map_or_else(|| bail!("--discovery-endpoints is empty"), Err)
     }
 }
 
 /// Reads the number of initial members.
-fn size_of(value: Option<&[u8]>) -> Result<usize> {
+fn parse_size(value: Option<&[u8]>) -> Result<usize> {
     let Some(value) = value else { bail!("discovery: size key not found") };
     let size = str::from_utf8(value).ok().and_then(|text| text.trim().parse().ok());
     ensure!(size.is_some_and(|size| size > 0), "discovery: size key is bad");

@@ -8,7 +8,7 @@
 //!
 //!  node ─ batch 7 ─┐
 //!  node ─ batch 8 ─┼─► append, append, append ─► one sync ─► durable: 9 ─► node
-//!  node ─ batch 9 ─┘        (10 and 11 arrive meanwhile, and share the next one)
+//!  node ─ batch 9 ─┘        (10 and 11 arrive meanwhile, and share the next sync)
 //!  node ─ job ───────► step, step, step ─► done ─────────────────────────► node
 //! ```
 
@@ -31,12 +31,12 @@ use tokio::time::timeout;
 use super::old_format::{self, PeerUrls};
 use crate::metrics::Metrics;
 
-/// The mode of the data directory, as in etcd: only its owner may look into it.
+/// As in etcd, only the owner may access the data directory.
 pub(super) const DIR_MODE: u32 = 0o700;
-/// How soon a batch that found no space in the log is tried again.
+/// The delay before retrying a batch that did not fit on the disk.
 const FULL_DISK_RETRY: Duration = Duration::from_millis(200);
-/// How long closing waits for the disk.
-const CLOSE: Duration = Duration::from_secs(5);
+/// How long [`Disk::close`] waits for the threads.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Rows in one step of a job. The steps can be large, because the store has its own thread.
 const STEP_ROWS: usize = 10_000;
 const JOB_STEPS: usize = 4;
@@ -53,21 +53,21 @@ where
     D: Directory + Clone,
     D::File: Send + Sync + 'static,
 {
-    let shown = dir.display();
+    let path = dir.display();
     let fresh = is_empty(dir);
     DirBuilder::new()
         .recursive(true)
         .mode(DIR_MODE)
         .create(dir)
-        .with_context(|| format!("cannot make the data directory {shown}"))?;
-    let cannot = || format!("cannot use the data directory {shown}");
+        .with_context(|| format!("cannot make the data directory {path}"))?;
+    let context = || format!("cannot use the data directory {path}");
     if fresh {
-        sync_parent(dir).with_context(cannot)?;
+        sync_parent(dir).with_context(context)?;
     }
-    let directory = open(dir).with_context(cannot)?;
+    let directory = open(dir).with_context(context)?;
     let open = |directory| open_files(directory, log_id, cache_bytes, limits);
     let opened = old_format::open(&directory, (log_id, cache_bytes), peer_urls, open);
-    let opened = opened.with_context(cannot)?;
+    let opened = opened.with_context(context)?;
     if let Some(torn) = &opened.recovered.torn {
         tracing::warn!("{torn}");
     }
@@ -109,12 +109,17 @@ pub(super) fn is_empty(dir: &Path) -> bool {
     !entries.flatten().any(|entry| entry.file_name().to_str().is_some_and(is_log))
 }
 
+/// Whether a directory contains etcd's `member` directory.
+pub(super) fn has_etcd_files(dir: &Path) -> bool {
+    dir.join("member").exists()
+}
+
 /// Syncs the parent directory, which holds the name of a new directory.
 fn sync_parent(dir: &Path) -> std::io::Result<()> {
     fs::File::open(dir.canonicalize()?.parent().unwrap_or(Path::new("/")))?.sync_all()
 }
 
-/// What happens on the disk, for the node.
+/// An event from the disk's threads for the node.
 pub(crate) enum DiskEvent {
     /// Batches up to this one are durable.
     Durable(u64),
@@ -145,12 +150,14 @@ impl Disk {
     {
         let last = journal.log().durable();
         let (batches, queue) = mpsc::channel();
-        let (jobs, orders) = mpsc::channel();
+        let (jobs, job_queue) = mpsc::channel();
         let (sender, events) = unbounded_channel();
-        let (written, measured) = (sender.clone(), metrics.clone());
-        spawn("log", sender.clone(), move || run_log(journal, &queue, &written, &measured))?;
-        let done = sender.clone();
-        spawn("store", sender, move || run_store(store_worker, &orders, &done, &metrics))?;
+        let (log_sender, log_metrics) = (sender.clone(), metrics.clone());
+        spawn("log", sender.clone(), move || run_log(journal, &queue, &log_sender, &log_metrics))?;
+        let store_sender = sender.clone();
+        spawn("store", sender, move || {
+            run_store(store_worker, &job_queue, &store_sender, &metrics)
+        })?;
         Ok(Self { last, batches, jobs, events })
     }
 
@@ -170,18 +177,18 @@ impl Disk {
         let _ = self.jobs.send(job);
     }
 
-    /// Waits until the threads have ended and their files are closed, but no longer than [`CLOSE`]:
-    /// a disk that hangs must not keep the process from ending.
+    /// Waits until the threads have closed their files, but at most for [`CLOSE_TIMEOUT`]: a hung
+    /// disk must not keep the process from exiting.
     pub(crate) async fn close(self) {
         let Self { batches, jobs, mut events, .. } = self;
         drop((batches, jobs));
         let ended = async { while events.recv().await.is_some() {} };
-        let _ = timeout(CLOSE, ended).await;
+        let _ = timeout(CLOSE_TIMEOUT, ended).await;
     }
 
     /// The next event. Fails if a thread has failed.
     pub(crate) async fn next(&mut self) -> Result<DiskEvent> {
-        self.events.recv().await.context("the disk's threads are gone")?
+        self.events.recv().await.context("the disk's threads have ended")?
     }
 }
 
@@ -191,12 +198,12 @@ fn spawn(
     sender: UnboundedSender<Result<DiskEvent>>,
     work: impl FnOnce() -> Result<()> + Send + 'static,
 ) -> Result<()> {
-    let what = name.to_owned();
+    let thread = name.to_owned();
     let run = move || {
         let ended = catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| {
             Err(anyhow!(
-                "the member's {what} failed for no known reason; what it said is above. If it does \
-                 so again, keep a copy of this directory and replace this member"
+                "the member's {thread} thread panicked; see the message above. If this happens \
+                 again, keep a copy of this directory and replace this member"
             ))
         });
         if let Err(error) = ended {
@@ -215,7 +222,7 @@ fn run_log<D: Directory>(
     metrics: &Metrics,
 ) -> Result<()> {
     loop {
-        match next(queue, journal.waits()) {
+        match next_batch(queue, journal.waits()) {
             Ok(batch) => journal.append(batch)?,
             Err(RecvTimeoutError::Timeout) => {}
             // The node has ended.
@@ -226,15 +233,15 @@ fn run_log<D: Directory>(
         }
         // Report the free space before the sync, because batches that arrive meanwhile need space,
         // too.
-        let appended = journal.free_space().map(DiskEvent::FreeSpace);
-        if appended.is_some_and(|event| sender.send(Ok(event)).is_err()) {
+        let space_event = journal.free_space().map(DiskEvent::FreeSpace);
+        if space_event.is_some_and(|event| sender.send(Ok(event)).is_err()) {
             return Ok(());
         }
-        let since = Instant::now();
+        let started = Instant::now();
         let before = journal.log().durable();
         let number = journal.sync()?;
         if number > before {
-            metrics.synced(since.elapsed());
+            metrics.synced(started.elapsed());
         }
         let free_space = journal.free_space().map(DiskEvent::FreeSpace);
         for event in free_space.into_iter().chain([DiskEvent::Durable(number)]) {
@@ -247,8 +254,11 @@ fn run_log<D: Directory>(
 
 /// The next batch. If batches wait for space in the log, this times out, so that they are tried
 /// again.
-fn next(queue: &Receiver<Batch>, waits: bool) -> Result<Batch, RecvTimeoutError> {
-    match waits {
+fn next_batch(
+    queue: &Receiver<Batch>,
+    is_waiting_for_space: bool,
+) -> Result<Batch, RecvTimeoutError> {
+    match is_waiting_for_space {
         true => queue.recv_timeout(FULL_DISK_RETRY),
         false => queue.recv().map_err(|_| RecvTimeoutError::Disconnected),
     }
@@ -256,7 +266,7 @@ fn next(queue: &Receiver<Batch>, waits: bool) -> Result<Batch, RecvTimeoutError>
 
 fn run_store<D>(
     mut store_worker: StoreWorker<D>,
-    orders: &Receiver<Job>,
+    job_queue: &Receiver<Job>,
     sender: &UnboundedSender<Result<DiskEvent>>,
     metrics: &Metrics,
 ) -> Result<()>
@@ -264,12 +274,12 @@ where
     D: Directory,
     D::File: Send + Sync + 'static,
 {
-    while let Ok(job) = orders.recv() {
+    while let Ok(job) = job_queue.recv() {
         store_worker.begin(job);
         let done = loop {
-            let since = Instant::now();
+            let started = Instant::now();
             let progress = store_worker.step()?;
-            metrics.stepped(since.elapsed());
+            metrics.stepped(started.elapsed());
             if let Progress::Done(done) = progress {
                 break done;
             }

@@ -22,7 +22,6 @@ use super::follow::FollowArgs;
 use super::jwt::Jwt;
 use super::old_format::PeerUrls;
 use super::requests::RequestArgs;
-use super::restore;
 use super::security::TlsArgs;
 use crate::archive::ArchiveArgs;
 use crate::log::LogArgs;
@@ -32,30 +31,30 @@ use crate::net::url::ListenUrl;
 
 /// The value of `--auth-token` for tokens that members keep in memory.
 const SIMPLE: &str = "simple";
-/// Stands in place of a peer URL for a member behind a relay.
-const BEHIND: &str = "relay";
+/// Replaces the peer URL in `--initial-cluster` for a member behind a relay.
+const BEHIND_RELAY: &str = "relay";
 /// The default name of a member.
 const DEFAULT_NAME: &str = "default";
 /// etcd's longest election timeout.
 const ELECTION_MAX_MS: u64 = 50_000;
 /// etcd's smallest ratio of election timeout to heartbeat.
-const HEARTBEATS_PER_ELECTION: u64 = 5;
+const ETCD_ELECTION_RATIO: u64 = 5;
 /// The fewest heartbeats that a node has in an election timeout. If the flags ask for fewer, the
 /// timeout stays as it is, and heartbeats come more often.
-const HEARTBEATS_AT_LEAST: u64 = 10;
+const MIN_HEARTBEATS_PER_ELECTION: u64 = 10;
 
 /// etcd's shortest time between two progress notifications of a watch.
 const PROGRESS_MIN: Duration = Duration::from_millis(100);
 
-/// The default size of the cache. It holds the data that is read again and again.
+/// The default size of the store's page cache.
 const DEFAULT_CACHE_BYTES: u64 = 64 * 1024 * 1024;
-/// The smallest cache. With less, there would not be enough for even one change.
+/// The smallest cache that can hold one change.
 const CACHE_MIN_BYTES: u64 = 1024 * 1024;
 
 /// Flags of `kvorum server`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Each flag is a variable, too: --data-dir is ETCD_DATA_DIR. --config-file \
-                        names a file as etcd's, which replaces both.")]
+#[command(after_help = "Each flag has a variable: --data-dir is ETCD_DATA_DIR. --config-file \
+                        reads an etcd configuration file instead of flags and variables.")]
 pub(crate) struct ServerArgs {
     /// Human-readable name of this member
     #[arg(long, default_value = DEFAULT_NAME)]
@@ -94,7 +93,7 @@ pub(crate) struct ServerArgs {
     /// Join a cluster by an invitation link, which `kvorum ctl member invite` makes
     #[arg(long, env = "KVORUM_JOIN", value_name = "LINK", value_parser = parse_invitation,
         conflicts_with_all = ["initial_cluster", "relay"])]
-    join: Option<Invited>,
+    join: Option<InvitationLink>,
     /// `new` forms a cluster; `existing` joins a running one, to which the member was added
     #[arg(long, value_enum, default_value = "new")]
     initial_cluster_state: ClusterState,
@@ -102,12 +101,12 @@ pub(crate) struct ServerArgs {
     #[arg(long, value_name = "BOOL", default_value_t = true, num_args = 0..=1,
         require_equals = true, default_missing_value = "true", action = ArgAction::Set)]
     strict_reconfig_check: bool,
-    /// Form a cluster of one from this member's data, and remove all other members for good; for
-    /// when the majority is lost
+    /// Form a cluster of one from this member's data, and permanently remove all other members; use
+    /// it when the majority is lost
     #[arg(long, value_name = "BOOL", default_value_t = false, num_args = 0..=1,
         require_equals = true, default_missing_value = "true", action = ArgAction::Set)]
     force_new_cluster: bool,
-    /// Tells apart clusters whose members have the same names
+    /// Distinguishes clusters whose members have the same names
     #[arg(long, default_value = DEFAULT_TOKEN)]
     initial_cluster_token: String,
     /// Milliseconds between two heartbeats of a leader; a tenth of the election timeout if that is
@@ -125,7 +124,7 @@ pub(crate) struct ServerArgs {
         value_parser = parse_duration
     )]
     watch_progress_notify_interval: Duration,
-    /// Committed entries after which their changes move from memory to the store at the latest
+    /// The most committed entries before their changes are flushed from memory to the store
     #[arg(long, value_name = "ENTRIES",
         default_value_t = StorageLimits::NATIVE.flush_entries)]
     snapshot_count: u64,
@@ -144,7 +143,7 @@ pub(crate) struct ServerArgs {
     /// such as jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m
     #[arg(long, value_name = "TOKEN", default_value = SIMPLE)]
     auth_token: String,
-    /// Bytes of memory for the parts of the store that were read last
+    /// Bytes of memory for the store's page cache
     #[arg(long, env = "KVORUM_BACKEND_CACHE_BYTES", value_name = "BYTES",
         default_value_t = DEFAULT_CACHE_BYTES)]
     backend_cache_bytes: u64,
@@ -183,14 +182,14 @@ pub(crate) struct ServerArgs {
     pub(crate) tls: TlsArgs,
 }
 
-/// How much is measured.
+/// The values of `--metrics`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum MetricsLevel {
     Basic,
     Extensive,
 }
 
-/// Whether a member forms a cluster.
+/// The values of `--initial-cluster-state`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ClusterState {
     /// Forms a new cluster.
@@ -199,7 +198,7 @@ pub(crate) enum ClusterState {
     Existing,
 }
 
-/// The flags, checked against each other.
+/// The validated flags.
 #[derive(Debug)]
 pub(crate) struct Settings {
     /// The member's name, by which its peers know it.
@@ -214,7 +213,7 @@ pub(crate) struct Settings {
     pub(crate) listen_http: Vec<ListenUrl>,
     /// More URLs at which to serve /metrics.
     pub(crate) listen_metrics: Vec<ListenUrl>,
-    /// Calls at once on one connection.
+    /// The most concurrent calls on one connection.
     pub(crate) streams: u32,
     /// Whether to measure how long gRPC calls take.
     pub(crate) measures_calls: bool,
@@ -224,14 +223,13 @@ pub(crate) struct Settings {
     pub(crate) listen_peer: Vec<ListenUrl>,
     /// The peer URLs of all initial members, including this one. A member behind a relay has none.
     pub(crate) initial: PeerUrls,
-    /// Why the flags cannot form or join a cluster. This does not matter to a member that is in
-    /// one.
-    first_start: Option<anyhow::Error>,
+    /// Why the flags cannot form or join a cluster. Ignored if the member is already in a cluster.
+    first_start_error: Option<anyhow::Error>,
     /// Relays to connect to.
     pub(crate) relays: Vec<ListenUrl>,
     /// How the member takes part in membership changes.
     pub(crate) changes: Changes,
-    /// The token that tells apart clusters whose members have the same names.
+    /// The token that distinguishes clusters whose members have the same names.
     pub(crate) token: String,
     /// The cluster's name at a hub, and its key if it is private.
     pub(crate) cluster: String,
@@ -242,7 +240,7 @@ pub(crate) struct Settings {
     pub(crate) bcrypt_cost: u32,
     /// Seconds without use after which a token expires.
     pub(crate) auth_token_ttl: u32,
-    /// Makes the tokens, if they are signed ones.
+    /// The signer of auth tokens, with `--auth-token=jwt`.
     pub(crate) signed_tokens: Option<Arc<Jwt>>,
     /// How much history is kept, if not all.
     pub(crate) retention: Option<Retention>,
@@ -258,7 +256,7 @@ impl ServerArgs {
         let Some(token) = self.discovery.token().map(str::to_owned) else { return Ok(()) };
         let has_data = std::fs::read_dir(self.data_dir()).is_ok_and(|mut dir| dir.next().is_some());
         if !has_data {
-            let own = named(&self.name, &self.peer_urls());
+            let own = format_members(&self.name, &self.peer_urls());
             self.initial_cluster = Some(self.discovery.find(&token, &own).await?);
         }
         self.initial_cluster_token = token;
@@ -272,17 +270,17 @@ impl ServerArgs {
     /// Checks the flags against each other.
     pub(crate) fn settings(&self) -> Result<Settings> {
         let local = |port| ListenUrl::plain("localhost", port);
-        let listen_client = or(&self.listen_client_urls, local(2379));
+        let listen_client = or_default(&self.listen_client_urls, local(2379));
         if !self.listen_client_urls.is_empty() && self.advertise_client_urls.is_empty() {
             bail!(
                 "--advertise-client-urls is required when --listen-client-urls is set explicitly"
             );
         }
         let (initial, checked) = self.initial()?;
-        let mut first_start = checked.err();
-        // The data of an etcd determines who the members are.
-        let is_new = |dir: &Path| disk::is_empty(dir) && !restore::is_due(dir);
-        if let Some(error) = first_start.take_if(|_| is_new(&self.data_dir())) {
+        let mut first_start_error = checked.err();
+        // A directory with etcd's files brings its own members, so it does not count as new.
+        let is_new = |dir: &Path| disk::is_empty(dir) && !disk::has_etcd_files(dir);
+        if let Some(error) = first_start_error.take_if(|_| is_new(&self.data_dir())) {
             return Err(error);
         }
         let is_dialed = initial.get(&self.name).is_some_and(|urls| !urls.is_empty());
@@ -301,16 +299,16 @@ impl ServerArgs {
             listen_metrics: self.listen_metrics_urls.clone(),
             streams: self.requests.max_concurrent_streams.min(STREAMS_MAX),
             measures_calls: self.metrics == MetricsLevel::Extensive,
-            advertise_client: or(&self.advertise_client_urls, local(2379)),
+            advertise_client: or_default(&self.advertise_client_urls, local(2379)),
             listen_peer: if is_dialed { self.listen_peer_urls.clone() } else { Vec::new() },
             initial,
-            first_start,
+            first_start_error,
             relays: match &self.join {
-                Some(invited) => vec![invited.hub.clone()],
+                Some(link) => vec![link.hub.clone()],
                 None => self.relay.clone(),
             },
             changes: Changes {
-                invitation: self.join.as_ref().map(|invited| invited.key),
+                invitation: self.join.as_ref().map(|link| link.key),
                 is_permanent: true,
                 gives_up_place: false,
                 joins: self.join.is_some() || self.initial_cluster_state == ClusterState::Existing,
@@ -319,8 +317,8 @@ impl ServerArgs {
                 max_learners: self.requests.max_learners,
             },
             token: self.initial_cluster_token.clone(),
-            cluster: self.join.as_ref().map_or_else(|| CLUSTER.into(), |it| it.cluster.clone()),
-            cluster_key: self.join.as_ref().and_then(|invited| invited.cluster_key),
+            cluster: self.join.as_ref().map_or_else(|| CLUSTER.into(), |link| link.cluster.clone()),
+            cluster_key: self.join.as_ref().and_then(|link| link.cluster_key),
             timing: self.timing()?,
             bcrypt_cost: self.bcrypt_cost,
             auth_token_ttl: self.auth_token_ttl,
@@ -336,7 +334,7 @@ impl ServerArgs {
         match kind {
             SIMPLE => Ok(None),
             "jwt" => Ok(Some(Arc::new(Jwt::new(options).context("--auth-token")?))),
-            _ => bail!("--auth-token: there are simple and jwt, not {kind:?}"),
+            _ => bail!("--auth-token: expected simple or jwt, not {kind:?}"),
         }
     }
 
@@ -360,10 +358,10 @@ impl ServerArgs {
         if election_ms == 0 {
             bail!("--election-timeout must be >0 (set to 0ms)");
         }
-        if heartbeat_ms.saturating_mul(HEARTBEATS_PER_ELECTION) > election_ms {
+        if heartbeat_ms.saturating_mul(ETCD_ELECTION_RATIO) > election_ms {
             bail!(
                 "--election-timeout[{election_ms}ms] should be at least as \
-                 {HEARTBEATS_PER_ELECTION} times as --heartbeat-interval[{heartbeat_ms}ms]"
+                 {ETCD_ELECTION_RATIO} times as --heartbeat-interval[{heartbeat_ms}ms]"
             );
         }
         if election_ms > ELECTION_MAX_MS {
@@ -372,41 +370,43 @@ impl ServerArgs {
                  {ELECTION_MAX_MS}ms"
             );
         }
-        let often = (election_ms / HEARTBEATS_AT_LEAST).max(1);
+        let max_heartbeat_ms = (election_ms / MIN_HEARTBEATS_PER_ELECTION).max(1);
         let progress_ms = match self.watch_progress_notify_interval {
             Duration::ZERO => Timing::default().progress_ms,
             interval => u64::try_from(interval.max(PROGRESS_MIN).as_millis())?,
         };
-        Ok(Timing { heartbeat_ms: heartbeat_ms.min(often), election_ms, progress_ms })
+        Ok(Timing { heartbeat_ms: heartbeat_ms.min(max_heartbeat_ms), election_ms, progress_ms })
     }
 
     /// The URLs at which peers reach this member.
     fn peer_urls(&self) -> Vec<ListenUrl> {
         match self.join {
             Some(_) => self.initial_advertise_peer_urls.clone(),
-            None => or(&self.initial_advertise_peer_urls, ListenUrl::plain("localhost", 2380)),
+            None => {
+                or_default(&self.initial_advertise_peer_urls, ListenUrl::plain("localhost", 2380))
+            }
         }
     }
 
-    /// The initial members, and whether a member without data can start with them. This member
-    /// always has the URLs that it advertises.
+    /// The initial members, and the result of [`Self::check_initial`]. If that fails, this member
+    /// is still included, with its advertised URLs.
     fn initial(&self) -> Result<(PeerUrls, Result<()>)> {
-        let ours = self.peer_urls();
+        let advertised = self.peer_urls();
         // A member that joins by an invitation link does not know the others.
         let mut members = match &self.initial_cluster {
             Some(text) => parse_members(text)?,
-            None => BTreeMap::from([(self.name.clone(), ours.clone())]),
+            None => BTreeMap::from([(self.name.clone(), advertised.clone())]),
         };
-        let checked = self.check_initial(&members, &ours);
+        let checked = self.check_initial(&members, &advertised);
         if checked.is_err() {
-            members.insert(self.name.clone(), ours);
+            members.insert(self.name.clone(), advertised);
         }
         Ok((members, checked))
     }
 
     /// Checks that the list has this member with the URLs that it advertises, and also others if it
     /// joins a cluster.
-    fn check_initial(&self, members: &PeerUrls, ours: &[ListenUrl]) -> Result<()> {
+    fn check_initial(&self, members: &PeerUrls, advertised: &[ListenUrl]) -> Result<()> {
         let Some(listed) = members.get(&self.name) else {
             bail!("couldn't find local name {:?} in the initial cluster configuration", self.name);
         };
@@ -423,20 +423,22 @@ impl ServerArgs {
         if listed.is_empty() {
             return Ok(());
         }
-        let missing: Vec<&ListenUrl> = listed.iter().filter(|url| !ours.contains(url)).collect();
+        let missing: Vec<&ListenUrl> =
+            listed.iter().filter(|url| !advertised.contains(url)).collect();
         if !missing.is_empty() {
             bail!(
                 "--initial-cluster has {} but missing from --initial-advertise-peer-urls={}",
-                named(&self.name, missing),
-                join(ours)
+                format_members(&self.name, missing),
+                join(advertised)
             );
         }
-        let missing: Vec<&ListenUrl> = ours.iter().filter(|url| !listed.contains(url)).collect();
+        let missing: Vec<&ListenUrl> =
+            advertised.iter().filter(|url| !listed.contains(url)).collect();
         if !missing.is_empty() {
             bail!(
                 "--initial-advertise-peer-urls has {} but missing from --initial-cluster={}",
-                named(&self.name, missing),
-                named(&self.name, listed)
+                format_members(&self.name, missing),
+                format_members(&self.name, listed)
             );
         }
         Ok(())
@@ -446,24 +448,26 @@ impl ServerArgs {
 impl Settings {
     /// Whether this is the first start of a member that forms a cluster.
     pub(super) fn is_new(&self) -> bool {
-        !self.changes.joins && disk::is_empty(&self.data_dir) && !restore::is_due(&self.data_dir)
+        !self.changes.joins
+            && disk::is_empty(&self.data_dir)
+            && !disk::has_etcd_files(&self.data_dir)
     }
 
     /// Refuses flags that cannot form or join a cluster.
     pub(super) fn check_first_start(&mut self) -> Result<()> {
-        self.first_start.take().map_or(Ok(()), Err)
+        self.first_start_error.take().map_or(Ok(()), Err)
     }
 
-    /// Takes over the name of the directory's owner. Once a member has formed or joined a cluster,
-    /// it keeps its name and the initial members, whatever the flags say.
+    /// Adopts the name that is stored in the data directory. Once a member has formed or joined a
+    /// cluster, it keeps its name and the initial members, regardless of the flags.
     pub(super) fn adopt(&mut self, owner: Option<DirectoryOwner>) -> Result<()> {
         let Some(owner) = owner.filter(|owner| owner.has_formed) else {
             return self.check_first_start();
         };
         if owner.name != self.name {
             tracing::info!(
-                "this is the data directory of member {:?}: its peers go on to know it by that \
-                 name, and clients see {:?}",
+                "this is the data directory of member {:?}: its peers keep using that name, and \
+                 clients see {:?}",
                 owner.name,
                 self.name
             );
@@ -501,14 +505,14 @@ impl Settings {
     }
 }
 
-fn or(urls: &[ListenUrl], default: ListenUrl) -> Vec<ListenUrl> {
+fn or_default(urls: &[ListenUrl], default: ListenUrl) -> Vec<ListenUrl> {
     match urls {
         [] => vec![default],
         urls => urls.to_vec(),
     }
 }
 
-/// Reads the address of a relay, which people copy with its path or without.
+/// Parses the address of a relay: an HTTP or WebSocket URL, with or without `/relay`.
 fn parse_relay(text: &str) -> Result<ListenUrl, String> {
     let url = text.strip_suffix('/').unwrap_or(text);
     let url = url.strip_suffix("/relay").unwrap_or(url);
@@ -520,27 +524,32 @@ fn parse_relay(text: &str) -> Result<ListenUrl, String> {
 
 /// The contents of an invitation link.
 #[derive(Clone, Debug)]
-struct Invited {
+struct InvitationLink {
     hub: ListenUrl,
     /// The cluster's name at the hub.
     cluster: String,
+    /// The secret of the invitation.
     key: u128,
     /// The key of the cluster, if it is private.
     cluster_key: Option<u128>,
 }
 
-fn parse_invitation(link: &str) -> Result<Invited, String> {
-    let (page, params) =
-        link.split_once(['?', '#']).ok_or("this is not a link of an invitation")?;
+fn parse_invitation(link: &str) -> Result<InvitationLink, String> {
+    let (page, params) = link.split_once(['?', '#']).ok_or("this is not an invitation link")?;
     let value = |name: &str| {
         let mut pairs = params.split(['&', '#']).filter_map(|pair| pair.split_once('='));
-        pairs.find_map(|(known, value)| (known == name).then_some(value))
+        pairs.find_map(|(key, value)| (key == name).then_some(value))
     };
     let keys = value("join").and_then(Invitation::read);
     let (key, cluster_key) = keys.ok_or("this invitation is not whole: copy all of the link")?;
     // The page may be on another host than its hub.
     let hub = parse_relay(value("hub").unwrap_or(page))?;
-    Ok(Invited { hub, cluster: value("cluster").unwrap_or(CLUSTER).into(), key, cluster_key })
+    Ok(InvitationLink {
+        hub,
+        cluster: value("cluster").unwrap_or(CLUSTER).into(),
+        key,
+        cluster_key,
+    })
 }
 
 fn parse_members(text: &str) -> Result<BTreeMap<String, Vec<ListenUrl>>> {
@@ -549,32 +558,31 @@ fn parse_members(text: &str) -> Result<BTreeMap<String, Vec<ListenUrl>>> {
         let Some((name, url)) = part.split_once('=').filter(|(name, _)| !name.is_empty()) else {
             bail!(
                 "--initial-cluster: {part:?} must look like NAME=http://HOST:PORT, or \
-                 NAME={BEHIND} for a member behind a relay"
+                 NAME={BEHIND_RELAY} for a member behind a relay"
             );
         };
-        if url == BEHIND {
+        if url == BEHIND_RELAY {
             if members.insert(name.to_owned(), Vec::new()).is_some() {
-                bail!("--initial-cluster: {name:?} is behind a relay, and has nothing else beside");
+                bail!("--initial-cluster: {name:?} is behind a relay, so it must be listed once");
             }
             continue;
         }
         if members.get(name).is_some_and(Vec::is_empty) {
-            bail!("--initial-cluster: {name:?} is behind a relay, and has nothing else beside");
+            bail!("--initial-cluster: {name:?} is behind a relay, so it must be listed once");
         }
         let url: ListenUrl = url
             .parse()
             .map_err(|error| anyhow::anyhow!("--initial-cluster: the URL {url:?}: {error}"))?;
         if let Some((other, _)) = members.iter().find(|(_, urls)| urls.contains(&url)) {
-            bail!(
-                "--initial-cluster: {url} belongs to {other:?} already; each URL is one member's"
-            );
+            bail!("--initial-cluster: {url} belongs to {other:?} already; URLs must be unique");
         }
         members.entry(name.to_owned()).or_default().push(url);
     }
     Ok(members)
 }
 
-fn named<'a>(name: &str, urls: impl IntoIterator<Item = &'a ListenUrl>) -> String {
+/// Formats a member's URLs as `NAME=URL,NAME=URL`.
+fn format_members<'a>(name: &str, urls: impl IntoIterator<Item = &'a ListenUrl>) -> String {
     let urls = urls.into_iter().map(|url| format!("{name}={url}"));
     urls.collect::<Vec<_>>().join(",")
 }

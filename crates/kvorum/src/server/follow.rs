@@ -1,4 +1,5 @@
-//! `--follow`: its flags, and gRPC to the followed cluster. The crate `sidecar` does the following.
+//! `--follow`: its flags, and the gRPC transport to the followed cluster. The replication logic is
+//! in the crate `sidecar`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -13,10 +14,10 @@ use sidecar::follow::{Answers, Settings, Source, Upstream};
 
 use crate::ctl::grpc::{CallStream, Members};
 
-const DIAL_MAX: Duration = Duration::from_secs(2);
-/// The connection is checked after this time without an answer, …
+const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
+/// The idle time after which a keepalive ping is sent.
 const KEEPALIVE: Duration = Duration::from_secs(10);
-/// … and given up after this time more.
+/// The connection is closed if a ping is not answered within this time.
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Flags for following another cluster.
@@ -27,7 +28,7 @@ pub(crate) struct FollowArgs {
     /// sends writes there
     #[arg(long, env = "KVORUM_FOLLOW", value_name = "URLS", value_delimiter = ',')]
     follow: Vec<String>,
-    /// Follow only the keys that begin with this
+    /// Follow only the keys with this prefix
     #[arg(
         long,
         env = "KVORUM_FOLLOW_PREFIX",
@@ -77,7 +78,7 @@ impl FollowArgs {
     }
 }
 
-/// How a process connects to the members of another cluster.
+/// The connection settings for the members of another cluster.
 pub(crate) fn target(
     endpoints: Vec<String>,
     authority: Option<&PathBuf>,
@@ -86,7 +87,7 @@ pub(crate) fn target(
     let path = |path: &PathBuf| path.display().to_string();
     Target {
         endpoints,
-        dial_timeout: DIAL_MAX,
+        dial_timeout: DIAL_TIMEOUT,
         keepalive_time: KEEPALIVE,
         keepalive_timeout: KEEPALIVE_TIMEOUT,
         authority: authority.map(path),
@@ -114,7 +115,7 @@ impl Upstream for Members {
     }
 }
 
-/// The connection with this token. One that cannot be sent is left out, and the call is refused.
+/// A client with this auth token. An invalid token is omitted, so the server rejects the call.
 fn as_user(members: &Members, token: &str) -> Members {
     let token = Some(token).filter(|token| !token.is_empty());
     members.with_token(token).unwrap_or_else(|_| members.clone())

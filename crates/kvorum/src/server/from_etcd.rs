@@ -1,13 +1,13 @@
-//! Takes over the data directory of an etcd that has served and stopped.
+//! Migrates the data directory of a stopped etcd member.
 //!
 //! ```text
 //!  DIR/member/snap/db     up to entry 120     ──► the store's first generation
 //!  DIR/member/wal/*.wal   entries 91 … 130    ──► 121 … 130 in this member's log
 //! ```
 //!
-//! etcd's files stay as they are. After a crash, the last writes that etcd acknowledged are only in
-//! its log, and the node applies them like its own. The members are those of etcd, whatever the
-//! flags say: as in etcd, those flags count only for a new cluster.
+//! etcd's files are not modified. After a crash, the last acknowledged writes are only in etcd's
+//! WAL, and the node applies them like its own entries. The membership comes from etcd's data: as
+//! in etcd, the `--initial-…` flags apply only to a new cluster.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,17 +20,33 @@ use etcd_log::{Change, Entry, Invalid, Log};
 use node::Config;
 use node::from_etcd::{EtcdCluster, EtcdCommand, EtcdEntry, EtcdMember, EtcdState};
 use serde::Deserialize;
-use storage::Opened;
 use storage::std_fs::StdDirectory;
+use storage::{History, Opened};
 
-use super::restore;
+const WAL_DIR: &str = "member/wal";
 
-const LOG: &str = "member/wal";
+/// Key and value, as etcd stores them.
+type Row = Result<(api::Bytes, api::Bytes), backup::Invalid>;
 
-/// Reads the part of etcd's log that follows its database. `None` if the database is a backup with
-/// which no etcd has served.
+/// Reads etcd's database file.
+pub(super) fn read_database(path: &Path) -> Result<Import> {
+    let context = || format!("cannot read {}", path.display());
+    Import::open(fs::read(path).with_context(context)?.into()).with_context(context)
+}
+
+/// The contents of a database, in the form that `storage::restore` needs.
+pub(super) fn history(
+    database: &Import,
+) -> Result<History<impl Iterator<Item = Row>>, backup::Invalid> {
+    let rows = database.rows().map(|row| row.map(|row| (row.key, row.value)));
+    let leases = database.leases()?.into_iter().map(|lease| (lease.id, lease.ttl)).collect();
+    Ok(History { rows, compact_revision: database.compact_revision()?, leases })
+}
+
+/// Reads the part of etcd's WAL that follows its database. `None` if the database is a restored
+/// backup on which etcd has never run.
 pub(super) fn read_log(dir: &Path, database: &Import) -> Result<Option<Log>> {
-    let log = read_files(&dir.join(LOG), database.applied()?.0)?;
+    let log = read_files(&dir.join(WAL_DIR), database.applied()?.0)?;
     if !database.has_served()? && log.as_ref().is_none_or(Log::is_fresh) {
         return Ok(None);
     }
@@ -39,7 +55,7 @@ pub(super) fn read_log(dir: &Path, database: &Import) -> Result<Option<Log>> {
             "{} holds the data of an etcd that has served, and not its log, which may have more \
              than its database. If etcd had it elsewhere, by --wal-dir, copy those files to {}",
             dir.display(),
-            dir.join(LOG).display()
+            dir.join(WAL_DIR).display()
         )
     })
 }
@@ -49,15 +65,15 @@ fn read_files(dir: &Path, applied: u64) -> Result<Option<Log>> {
     if !dir.exists() {
         return Ok(None);
     }
-    let cannot = || format!("cannot read {}", dir.display());
-    let names = fs::read_dir(dir).with_context(cannot)?.flatten();
+    let context = || format!("cannot read {}", dir.display());
+    let names = fs::read_dir(dir).with_context(context)?.flatten();
     let names = names.filter_map(|entry| entry.file_name().into_string().ok());
-    let files = etcd_log::files(names, applied).map_err(|why| unreadable(dir, &why))?;
+    let files = etcd_log::files(names, applied).map_err(|why| log_error(dir, &why))?;
     let mut log = Log::default();
     for name in &files {
-        let file = fs::read(dir.join(name)).with_context(cannot)?;
+        let file = fs::read(dir.join(name)).with_context(context)?;
         let is_last = files.last() == Some(name);
-        log.read(name, file.into(), is_last).map_err(|why| unreadable(dir, &why))?;
+        log.read(name, file.into(), is_last).map_err(|why| log_error(dir, &why))?;
     }
     Ok((!files.is_empty()).then_some(log))
 }
@@ -74,28 +90,28 @@ pub(super) fn take_over(
     if snapshot > database.applied()?.0 {
         // etcd received a snapshot from its leader, and stopped before it replaced its database
         // with it.
-        database = restore::read(&dir.join(format!("member/snap/{snapshot:016x}.snap.db")))?;
+        database = read_database(&dir.join(format!("member/snap/{snapshot:016x}.snap.db")))?;
     }
     let (applied, stored_term) = database.applied()?;
     let term = log.term_of(applied).unwrap_or(stored_term);
     let state = EtcdState { applied: (applied, term), commit: log.commit, term: log.term };
-    let entries = log.behind(applied).map_err(|why| unreadable(&dir.join(LOG), &why))?;
+    let entries = log.behind(applied).map_err(|why| log_error(&dir.join(WAL_DIR), &why))?;
     let cluster = cluster(log, members(&database, &entries)?, &config.name)?;
     let applied_state = cluster.applied_state(state, database.auth()?, database.alarms()?);
     let count = entries.len();
     let entries = entries.into_iter().map(entry).collect();
     let records = |_| cluster.records(config, state, entries);
-    storage::restore(opened, restore::history(&database)?, applied_state, records)?;
+    storage::restore(opened, history(&database)?, applied_state, records)?;
     tracing::warn!(
-        "this member goes on from the data of etcd in {}: its database, and {count} entries of its \
-         log. These files stay as they are. Do not start etcd here again: it would know nothing of \
-         what is written from now on",
+        "this member continues from etcd's data in {}: its database, and {count} entries of its \
+         log. These files are not modified. Do not start etcd here again: it would miss all writes \
+         from now on",
         dir.join("member").display()
     );
     Ok(())
 }
 
-fn unreadable(dir: &Path, why: &Invalid) -> anyhow::Error {
+fn log_error(dir: &Path, why: &Invalid) -> anyhow::Error {
     anyhow!(
         "the log of etcd in {} cannot be read: {why}. If that etcd still starts there, take a \
          backup of it with `etcdctl snapshot save FILE`, restore it with `etcdutl snapshot restore \
@@ -132,14 +148,15 @@ fn members(database: &Import, log: &[Entry]) -> Result<BTreeMap<u64, Member>> {
     }
     for entry in log {
         let Change::Member { kind, id, member } = &entry.change else { continue };
+        // raft's `ConfChangeType`: 1 removes a member, 2 updates it, and the others add it.
         if *kind == 1 {
             members.remove(id);
             continue;
         }
         let member = Member::read(member)?;
         match (members.get_mut(id), kind) {
-            (Some(known), _) if member.is_promote => known.is_learner = false,
-            (Some(known), 2) => known.peer_urls = member.peer_urls,
+            (Some(existing), _) if member.is_promote => existing.is_learner = false,
+            (Some(existing), 2) => existing.peer_urls = member.peer_urls,
             // The database may already have what the log adds.
             (Some(_), _) | (None, 2) => {}
             (None, _) => drop(members.insert(*id, member)),
@@ -148,7 +165,7 @@ fn members(database: &Import, log: &[Entry]) -> Result<BTreeMap<u64, Member>> {
     Ok(members)
 }
 
-/// The cluster as it continues. `name` is for this member, if etcd has not stored its name yet.
+/// The cluster after the migration. `name` is used for this member if etcd has not stored one.
 fn cluster(log: &Log, members: BTreeMap<u64, Member>, name: &str) -> Result<EtcdCluster> {
     let mut cluster = EtcdCluster { id: log.cluster, me: log.member, members: Vec::new() };
     for (id, member) in members {

@@ -1,5 +1,5 @@
-//! `--auth-token=jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m`: tokens that any member
-//! with the public key can read, and that outlive the member that made them.
+//! `--auth-token=jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m`: signed auth tokens. Any
+//! member with the public key can verify them, and they stay valid across restarts.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -33,7 +33,7 @@ use x509_parser::x509::SubjectPublicKeyInfo;
 use crate::net::tls;
 
 /// How long a token is valid if `ttl` is not given; as in etcd.
-const TTL: Duration = Duration::from_secs(5 * 60);
+const DEFAULT_TTL: Duration = Duration::from_secs(5 * 60);
 
 /// The claims in a token, with etcd's names.
 #[derive(Serialize, Deserialize)]
@@ -47,7 +47,7 @@ struct Claims {
 /// Signs and checks tokens, or only checks them if there is no private key.
 pub(crate) struct Jwt {
     /// The header of each token, which names the method.
-    head: String,
+    header: String,
     key: Key,
     ttl: Duration,
 }
@@ -62,12 +62,12 @@ impl fmt::Debug for Jwt {
 enum Key {
     Hmac(hmac::Key),
     /// The public key, and the private one if this member has it.
-    Pair(UnparsedPublicKey<Vec<u8>>, Option<Private>),
+    Pair(UnparsedPublicKey<Vec<u8>>, Option<PrivateKey>),
     /// A pair of keys on the curve P-521, which ring lacks.
     P521(p521::ecdsa::VerifyingKey, Option<p521::ecdsa::SigningKey>),
 }
 
-enum Private {
+enum PrivateKey {
     Rsa(RsaKeyPair, &'static dyn RsaEncoding),
     Ecdsa(EcdsaKeyPair),
     Ed25519(Ed25519KeyPair),
@@ -77,12 +77,12 @@ enum Private {
 #[derive(Clone, Copy)]
 enum SigningAlgorithm {
     Rsa(&'static dyn RsaEncoding),
-    /// The bytes name the curve in PKCS#8, into which a key in OpenSSL's own form is converted.
+    /// The bytes are the curve's algorithm identifier, needed to convert a SEC1 key to PKCS#8.
     Ecdsa(&'static EcdsaSigningAlgorithm, &'static [u8]),
     Ed25519,
 }
 
-const OTHER_KEY: &str = "auth: public and private keys don't match";
+const KEY_MISMATCH: &str = "auth: public and private keys don't match";
 const NO_KEY: &str = "auth: missing key data: name a file with priv-key or pub-key";
 
 /// The algorithms of ECDSA in DER: `id-ecPublicKey` with `prime256v1` and with `secp384r1`.
@@ -98,24 +98,24 @@ const P384: &[u8] = &[
 impl Jwt {
     /// Reads the options that follow `jwt,` in `--auth-token`.
     pub(crate) fn new(options: &str) -> Result<Self> {
-        let mut given = BTreeMap::new();
+        let mut values = BTreeMap::new();
         for option in options.split(',').filter(|option| !option.is_empty()) {
             let (name, value) = option.split_once('=').context("auth: invalid auth options")?;
-            if given.insert(name, value).is_some() {
+            if values.insert(name, value).is_some() {
                 bail!("auth: invalid auth options: {name} is given twice");
             }
         }
-        let file = |name: &str| match given.get(name) {
+        let file = |name: &str| match values.get(name) {
             Some(path) => std::fs::read(path).map(Some).with_context(|| format!("{name}={path}")),
             None => Ok(None),
         };
-        let method = given.get("sign-method").copied().unwrap_or_default();
+        let method = values.get("sign-method").copied().unwrap_or_default();
         let (public, private) = (file("pub-key")?, file("priv-key")?);
-        let ttl = given.get("ttl").map(|ttl| parse_duration(ttl)).transpose();
+        let ttl = values.get("ttl").map(|ttl| parse_duration(ttl)).transpose();
         Ok(Self {
-            head: BASE64.encode(format!(r#"{{"alg":"{method}","typ":"JWT"}}"#)),
+            header: BASE64.encode(format!(r#"{{"alg":"{method}","typ":"JWT"}}"#)),
             key: Key::new(method, public.as_deref(), private.as_deref())?,
-            ttl: ttl.map_err(|error| anyhow!("ttl: {error}"))?.unwrap_or(TTL),
+            ttl: ttl.map_err(|error| anyhow!("ttl: {error}"))?.unwrap_or(DEFAULT_TTL),
         })
     }
 
@@ -123,25 +123,24 @@ impl Jwt {
         let exp = (now + self.ttl).as_secs();
         let claims = Claims { username: user.to_owned(), revision, exp };
         let claims = serde_json::to_vec(&claims).map_err(|error| failed(&error.to_string()))?;
-        let text = format!("{}.{}", self.head, BASE64.encode(claims));
+        let text = format!("{}.{}", self.header, BASE64.encode(claims));
         let signature = self.key.sign(text.as_bytes())?;
         Ok(format!("{text}.{}", BASE64.encode(signature)))
     }
 
     fn read_at(&self, token: &str, now: Duration) -> Option<(String, u64)> {
         let (text, signature) = token.rsplit_once('.')?;
-        let (head, claims) = text.split_once('.')?;
-        // Other programs may write the same header in another form. Its method must be the one that
-        // the key is for.
-        let method = |head: &str| -> Option<String> {
-            let head: serde_json::Value =
-                serde_json::from_slice(&BASE64.decode(head).ok()?).ok()?;
-            Some(head.get("alg")?.as_str()?.to_owned())
+        let (header, claims) = text.split_once('.')?;
+        // Other programs may encode the header differently, so compare only the algorithm.
+        let method = |header: &str| -> Option<String> {
+            let header: serde_json::Value =
+                serde_json::from_slice(&BASE64.decode(header).ok()?).ok()?;
+            Some(header.get("alg")?.as_str()?.to_owned())
         };
-        if head != self.head && method(head)? != method(&self.head)? {
+        if header != self.header && method(header)? != method(&self.header)? {
             return None;
         }
-        self.key.check(text.as_bytes(), &BASE64.decode(signature).ok()?)?;
+        self.key.verify(text.as_bytes(), &BASE64.decode(signature).ok()?)?;
         let claims: Claims = serde_json::from_slice(&BASE64.decode(claims).ok()?).ok()?;
         (claims.exp > now.as_secs()).then_some((claims.username, claims.revision))
     }
@@ -167,7 +166,7 @@ fn failed(why: &str) -> Error {
 
 impl Key {
     fn new(method: &str, public: Option<&[u8]>, private: Option<&[u8]>) -> Result<Self> {
-        let (signs, checks): (_, &'static dyn VerificationAlgorithm) = match method {
+        let (signing, verification): (_, &'static dyn VerificationAlgorithm) = match method {
             "HS256" | "HS384" | "HS512" => {
                 let algorithm = match method {
                     "HS256" => hmac::HMAC_SHA256,
@@ -198,15 +197,15 @@ impl Key {
                  PS256, ES256, HS256, the same with 384 or 512, and EdDSA"
             ),
         };
-        let private = private.map(|pem| Private::new(signs, pem)).transpose()?;
+        let private = private.map(|pem| PrivateKey::new(signing, pem)).transpose()?;
         let public = public.map(public_key).transpose()?;
         let public = match (public, &private) {
-            (Some(public), Some(private)) if public != private.public() => bail!(OTHER_KEY),
+            (Some(public), Some(private)) if public != private.public() => bail!(KEY_MISMATCH),
             (Some(public), _) => public,
             (None, Some(private)) => private.public().to_vec(),
             (None, None) => bail!(NO_KEY),
         };
-        Ok(Self::Pair(UnparsedPublicKey::new(checks, public), private))
+        Ok(Self::Pair(UnparsedPublicKey::new(verification, public), private))
     }
 
     fn on_p521(public: Option<&[u8]>, private: Option<&[u8]>) -> Result<Self> {
@@ -226,7 +225,9 @@ impl Key {
         };
         let public = public.map(read).transpose()?;
         let public = match (public, &private) {
-            (Some(public), Some(private)) if public != *private.verifying_key() => bail!(OTHER_KEY),
+            (Some(public), Some(private)) if public != *private.verifying_key() => {
+                bail!(KEY_MISMATCH)
+            }
             (Some(public), _) => public,
             (None, Some(private)) => *private.verifying_key(),
             (None, None) => bail!(NO_KEY),
@@ -235,7 +236,7 @@ impl Key {
     }
 
     fn sign(&self, text: &[u8]) -> api::Result<Vec<u8>> {
-        let (random, wrong) = (SystemRandom::new(), |_| failed("a token cannot be signed"));
+        let (random, sign_error) = (SystemRandom::new(), |_| failed("a token cannot be signed"));
         match self {
             Self::Hmac(key) => Ok(hmac::sign(key, text).as_ref().to_vec()),
             Self::Pair(_, None) | Self::P521(_, None) => {
@@ -245,19 +246,20 @@ impl Key {
                 let signature: p521::ecdsa::Signature = key.sign(text);
                 Ok(signature.to_bytes().to_vec())
             }
-            Self::Pair(_, Some(Private::Rsa(key, encoding))) => {
+            Self::Pair(_, Some(PrivateKey::Rsa(key, encoding))) => {
                 let mut signature = vec![0; key.public().modulus_len()];
-                key.sign(*encoding, &random, text, &mut signature).map_err(wrong)?;
+                key.sign(*encoding, &random, text, &mut signature).map_err(sign_error)?;
                 Ok(signature)
             }
-            Self::Pair(_, Some(Private::Ecdsa(key))) => {
-                key.sign(&random, text).map(|signature| signature.as_ref().to_vec()).map_err(wrong)
-            }
-            Self::Pair(_, Some(Private::Ed25519(key))) => Ok(key.sign(text).as_ref().to_vec()),
+            Self::Pair(_, Some(PrivateKey::Ecdsa(key))) => key
+                .sign(&random, text)
+                .map(|signature| signature.as_ref().to_vec())
+                .map_err(sign_error),
+            Self::Pair(_, Some(PrivateKey::Ed25519(key))) => Ok(key.sign(text).as_ref().to_vec()),
         }
     }
 
-    fn check(&self, text: &[u8], signature: &[u8]) -> Option<()> {
+    fn verify(&self, text: &[u8], signature: &[u8]) -> Option<()> {
         match self {
             Self::Hmac(key) => hmac::verify(key, text, signature).ok(),
             Self::Pair(key, _) => key.verify(text, signature).ok(),
@@ -269,24 +271,24 @@ impl Key {
     }
 }
 
-impl Private {
-    fn new(signs: SigningAlgorithm, file: &[u8]) -> Result<Self> {
-        let wrong = |error: KeyRejected| anyhow!("priv-key: {error}");
+impl PrivateKey {
+    fn new(signing: SigningAlgorithm, file: &[u8]) -> Result<Self> {
+        let key_error = |error: KeyRejected| anyhow!("priv-key: {error}");
         let (label, der) = pem(file).context("priv-key")?;
-        Ok(match signs {
+        Ok(match signing {
             SigningAlgorithm::Rsa(encoding) if label == "RSA PRIVATE KEY" => {
-                Self::Rsa(RsaKeyPair::from_der(&der).map_err(wrong)?, encoding)
+                Self::Rsa(RsaKeyPair::from_der(&der).map_err(key_error)?, encoding)
             }
             SigningAlgorithm::Rsa(encoding) => {
-                Self::Rsa(RsaKeyPair::from_pkcs8(&der).map_err(wrong)?, encoding)
+                Self::Rsa(RsaKeyPair::from_pkcs8(&der).map_err(key_error)?, encoding)
             }
             SigningAlgorithm::Ecdsa(algorithm, curve) => {
                 let der = if label == "EC PRIVATE KEY" { pkcs8(curve, &der) } else { der };
                 let random = SystemRandom::new();
-                Self::Ecdsa(EcdsaKeyPair::from_pkcs8(algorithm, &der, &random).map_err(wrong)?)
+                Self::Ecdsa(EcdsaKeyPair::from_pkcs8(algorithm, &der, &random).map_err(key_error)?)
             }
             SigningAlgorithm::Ed25519 => {
-                Self::Ed25519(Ed25519KeyPair::from_pkcs8_maybe_unchecked(&der).map_err(wrong)?)
+                Self::Ed25519(Ed25519KeyPair::from_pkcs8_maybe_unchecked(&der).map_err(key_error)?)
             }
         })
     }
@@ -320,17 +322,17 @@ fn public_key(file: &[u8]) -> Result<Vec<u8>> {
     })
 }
 
-/// Converts a key of ECDSA from OpenSSL's own form to PKCS#8.
+/// Converts an ECDSA key from SEC1, which OpenSSL writes, to PKCS#8.
 fn pkcs8(algorithm: &[u8], key: &[u8]) -> Vec<u8> {
     const VERSION: [u8; 3] = [2, 1, 0];
-    sequence(0x30, &[&VERSION, algorithm, &sequence(0x04, &[key])])
+    der_value(0x30, &[&VERSION, algorithm, &der_value(0x04, &[key])])
 }
 
 /// A value in DER with this tag and these parts, which have less than 256 bytes.
-fn sequence(kind: u8, parts: &[&[u8]]) -> Vec<u8> {
+fn der_value(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     let value = parts.concat();
     let length = u8::try_from(value.len()).unwrap_or(u8::MAX);
-    let head = if length < 0x80 { vec![kind, length] } else { vec![kind, 0x81, length] };
+    let head = if length < 0x80 { vec![tag, length] } else { vec![tag, 0x81, length] };
     [head, value].concat()
 }
 
@@ -345,8 +347,8 @@ mod tests {
 
     fn jwt(method: &str, public: Option<&str>, private: Option<&str>) -> Result<Jwt> {
         let key = Key::new(method, public.map(str::as_bytes), private.map(str::as_bytes))?;
-        let head = BASE64.encode(format!(r#"{{"alg":"{method}","typ":"JWT"}}"#));
-        Ok(Jwt { head, key, ttl: TTL })
+        let header = BASE64.encode(format!(r#"{{"alg":"{method}","typ":"JWT"}}"#));
+        Ok(Jwt { header, key, ttl: DEFAULT_TTL })
     }
 
     #[test]
@@ -361,15 +363,15 @@ mod tests {
             let (private, public) = (pair.serialize_pem(), pair.public_key_pem());
             let signer = jwt(method, Some(&public), Some(&private)).expect(method);
             let reader = jwt(method, Some(&public), None).expect(method);
-            let token = signer.sign_at("ann", 7, NOW).expect("signs");
+            let token = signer.sign_at("ann", 7, NOW).expect("sign");
             assert_eq!(reader.read_at(&token, NOW), Some(("ann".into(), 7)), "{method}");
-            assert_eq!(reader.read_at(&token, NOW + TTL), None, "it is too old");
+            assert_eq!(reader.read_at(&token, NOW + DEFAULT_TTL), None, "the token has expired");
             let forged = token.replacen('.', "x.", 1);
             assert_eq!(reader.read_at(&forged, NOW), None);
             let error = reader.sign_at("ann", 7, NOW).expect_err("it has no private key");
             assert_eq!(error.text(), "auth: token signing attempted with verify-only key");
             let other = KeyPair::generate_for(algorithm).expect("a key").public_key_pem();
-            assert!(jwt(method, Some(&other), Some(&private)).is_err(), "another's");
+            assert!(jwt(method, Some(&other), Some(&private)).is_err(), "the keys do not match");
             assert_eq!(jwt(method, Some(&other), None).expect(method).read_at(&token, NOW), None);
         }
     }
@@ -381,32 +383,33 @@ mod tests {
             format!("-----BEGIN {label}-----\n{lines}\n-----END {label}-----\n")
         };
         let [key, other] =
-            [1, 2].map(|seed| p521::SecretKey::from_slice(&[seed; 65]).expect("one"));
+            [1, 2].map(|seed| p521::SecretKey::from_slice(&[seed; 65]).expect("a key"));
         let public = |key: &p521::SecretKey| {
             let der = key.public_key().to_public_key_der().expect("a key");
             pem("PUBLIC KEY", der.as_bytes())
         };
-        let reader = jwt("ES512", Some(&public(&key)), None).expect("reads");
+        let reader = jwt("ES512", Some(&public(&key)), None).expect("valid keys");
         let sec1 = pem("EC PRIVATE KEY", &key.to_sec1_der().expect("a key"));
         let pkcs8 = pem("PRIVATE KEY", key.to_pkcs8_der().expect("a key").as_bytes());
         for private in [sec1, pkcs8] {
-            let signer = jwt("ES512", Some(&public(&key)), Some(&private)).expect("signs");
-            let token = signer.sign_at("ann", 7, NOW).expect("signs");
+            let signer = jwt("ES512", Some(&public(&key)), Some(&private)).expect("valid keys");
+            let token = signer.sign_at("ann", 7, NOW).expect("sign");
             assert_eq!(reader.read_at(&token, NOW), Some(("ann".into(), 7)));
-            let of_other = jwt("ES512", Some(&public(&other)), None).expect("reads");
-            assert_eq!(of_other.read_at(&token, NOW), None, "another's");
-            let error = jwt("ES512", Some(&public(&other)), Some(&private)).expect_err("another's");
-            assert_eq!(error.to_string(), OTHER_KEY);
+            let other_reader = jwt("ES512", Some(&public(&other)), None).expect("valid keys");
+            assert_eq!(other_reader.read_at(&token, NOW), None, "a different key");
+            let error =
+                jwt("ES512", Some(&public(&other)), Some(&private)).expect_err("a mismatch");
+            assert_eq!(error.to_string(), KEY_MISMATCH);
         }
     }
 
     #[test]
     fn a_token_with_another_signing_method_is_refused() {
         let pair = KeyPair::generate().expect("a key").public_key_pem();
-        let reader = jwt("ES256", Some(&pair), None).expect("reads");
+        let reader = jwt("ES256", Some(&pair), None).expect("a valid key");
         // The forger uses the public key, which everybody knows, as a secret.
-        let forger = jwt("HS256", None, Some(&pair)).expect("signs");
-        let forged = forger.sign_at("root", 1, NOW).expect("signs");
+        let forger = jwt("HS256", None, Some(&pair)).expect("a valid key");
+        let forged = forger.sign_at("root", 1, NOW).expect("sign");
         assert_eq!(forger.read_at(&forged, NOW), Some(("root".into(), 1)));
         assert_eq!(reader.read_at(&forged, NOW), None);
         let none = format!("{}.e30.", BASE64.encode(r#"{"alg":"none"}"#));

@@ -1,4 +1,4 @@
-//! Logs a warning when the cluster has no majority, and says what helps.
+//! Logs a warning with recovery advice when the cluster has lost its majority.
 
 use std::time::Duration;
 
@@ -8,21 +8,23 @@ use tokio::time::timeout;
 use super::host::NodeHandle;
 
 /// How long there may be no leader before the warning. Elections take far less.
-const PATIENCE: Duration = Duration::from_secs(10);
+const WARN_AFTER: Duration = Duration::from_secs(10);
 
-/// Watches a member until it ends.
+/// Monitors the member's reports until the member stops.
 pub(super) async fn watch(node: NodeHandle) {
-    let is_known = |report: &Option<MemberReport>, leads: bool| {
-        let report =
-            report.as_ref().filter(|it| matches!(it.role, Role::Follower | Role::Candidate));
-        report.is_some_and(|report| report.leader.is_some() == leads)
+    let is_non_leader = |report: &Option<MemberReport>, has_leader: bool| {
+        let report = report
+            .as_ref()
+            .filter(|report| matches!(report.role, Role::Follower | Role::Candidate));
+        report.is_some_and(|report| report.leader.is_some() == has_leader)
     };
     let has_leader = |report: &Option<MemberReport>| {
-        is_known(report, true) || report.as_ref().is_some_and(|it| it.role == Role::Leader)
+        is_non_leader(report, true)
+            || report.as_ref().is_some_and(|report| report.role == Role::Leader)
     };
     let mut reports = node.report();
-    while reports.wait_for(|report| is_known(report, false)).await.is_ok() {
-        if timeout(PATIENCE, reports.wait_for(has_leader)).await.is_ok() {
+    while reports.wait_for(|report| is_non_leader(report, false)).await.is_ok() {
+        if timeout(WARN_AFTER, reports.wait_for(has_leader)).await.is_ok() {
             continue;
         }
         let text = reports.borrow().as_ref().and_then(warning);
@@ -35,7 +37,7 @@ pub(super) async fn watch(node: NodeHandle) {
     }
 }
 
-/// The warning, with what helps; `None` if a majority is connected.
+/// The text of the warning; `None` if a majority is connected.
 fn warning(report: &MemberReport) -> Option<String> {
     let voters: Vec<_> =
         report.peers.iter().filter(|peer| !report.observers.contains(&peer.name)).collect();
@@ -44,26 +46,26 @@ fn warning(report: &MemberReport) -> Option<String> {
     if up + 1 >= majority {
         return None;
     }
-    let named = |link| {
+    let names_with = |link| {
         let names = voters.iter().filter(|peer| peer.link == link).map(|peer| peer.name.as_str());
         names.collect::<Vec<_>>().join(", ")
     };
-    let (away, strange) = (named(LinkState::Down), named(LinkState::Greeting));
+    let (down, unrecognized) = (names_with(LinkState::Down), names_with(LinkState::Greeting));
     let mut text = format!(
-        "no majority: {} of {} voting members are here, and {majority} are needed",
+        "no majority: {} of {} voting members are connected, and {majority} are needed",
         up + 1,
         voters.len() + 1
     );
-    if !away.is_empty() {
-        text += &format!("; away: {away}");
+    if !down.is_empty() {
+        text += &format!("; disconnected: {down}");
     }
-    if !strange.is_empty() {
-        text += &format!("; here, but not with the data that this cluster knows: {strange}");
+    if !unrecognized.is_empty() {
+        text += &format!("; here, but not with the data that this cluster knows: {unrecognized}");
     }
     Some(
-        text + ". Reads that need no leader go on. Writes go on when enough of them are back. If \
-               they never will be, stop this member and start it once with --force-new-cluster: it \
-               goes on alone, with all that it has stored",
+        text + ". Serializable reads still work. Writes resume when enough members are back. If \
+                they are lost for good, stop this member and start it once with \
+                --force-new-cluster: it continues alone, with all its data",
     )
 }
 
@@ -77,18 +79,18 @@ mod tests {
     fn missing_members_are_reported() {
         let peer = |name: &str, link| PeerReport { name: name.into(), link };
         let mut report = MemberReport::default();
-        assert_eq!(warning(&report), None, "it is alone");
+        assert_eq!(warning(&report), None, "a single member is a majority");
         report.peers = vec![peer("b", LinkState::Down)];
-        let text = warning(&report).expect("one of two is none");
-        assert!(text.contains("1 of 2") && text.contains("away: b. "), "{text}");
+        let text = warning(&report).expect("one of two is no majority");
+        assert!(text.contains("1 of 2") && text.contains("disconnected: b. "), "{text}");
         assert!(text.contains("--force-new-cluster"), "{text}");
         report.observers = vec!["b".into()];
-        assert_eq!(warning(&report), None, "a guest does not count towards the majority");
+        assert_eq!(warning(&report), None, "an observer does not count towards the majority");
         report.observers.clear();
         report.peers.push(peer("c", LinkState::Up));
         assert_eq!(warning(&report), None, "two of three are a majority");
         report.peers[1].link = LinkState::Greeting;
-        let text = warning(&report).expect("one of three is none");
+        let text = warning(&report).expect("one of three is no majority");
         assert!(text.contains("1 of 3") && text.contains("cluster knows: c."), "{text}");
     }
 }

@@ -73,16 +73,14 @@ use crate::services::{self, Backend, Services};
 /// The name under which clients and consoles find the cluster of a server.
 const CLUSTER: &str = "default";
 /// How long the member may take to transfer its leadership, answer its clients and stop.
-const LEAVE_MAX: Duration = Duration::from_secs(3);
-/// How long clients' connections may take to end before the member begins to leave. Connections
-/// that have only calls end once these are answered. Watch streams end only with the member, but
-/// their connections accept no new calls by then.
-const CLOSE_MAX: Duration = Duration::from_millis(250);
-/// Pause before checking again whether the member is ready.
-const READY_PAUSE: Duration = Duration::from_millis(20);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long client connections may drain before the member shuts down. A connection with only unary
+/// calls ends once they are answered. Watch streams end only with the member, but their connections
+/// accept no new calls by then.
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(250);
+const READY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Serves until a signal ends the server, and returns that signal. Fails if the member cannot go
-/// on.
+/// Serves until a signal ends the server, and returns that signal. Fails if the member halts.
 pub(crate) async fn run<D>(
     mut args: ServerArgs,
     open: impl FnOnce(&Path) -> Result<D, FileError>,
@@ -93,24 +91,26 @@ where
 {
     args.discover().await?;
     let mut settings = args.settings()?;
-    let forms = settings.is_new().then_some(settings.initial.len() == 1);
-    let archive = args.archive.open(&settings.data_dir, forms).await?;
+    let is_alone = settings.is_new().then_some(settings.initial.len() == 1);
+    let archive = args.archive.open(&settings.data_dir, is_alone).await?;
     let site = Site::or_embedded(args.site.as_ref());
     let build = site.build()?;
-    let (tls, data) = (&args.tls, &settings.data_dir);
+    let (tls, data_dir) = (&args.tls, &settings.data_dir);
     let Settings { listen_client, listen_http, listen_metrics, listen_peer, .. } = &settings;
-    let of_clients = [listen_client, listen_http, listen_metrics].map(Vec::as_slice).concat();
-    let client_tls = tls.for_clients(data, &of_clients)?;
-    let peer_tls = tls.for_peers(data, listen_peer)?;
-    let (urls, clients) = listen::bind("--listen-client-urls", listen_client).await?;
-    let (http_urls, https) = listen::bind("--listen-client-http-urls", listen_http).await?;
-    let (metrics_urls, probers) = listen::bind("--listen-metrics-urls", listen_metrics).await?;
+    let client_urls = [listen_client, listen_http, listen_metrics].map(Vec::as_slice).concat();
+    let client_tls = tls.for_clients(data_dir, &client_urls)?;
+    let peer_tls = tls.for_peers(data_dir, listen_peer)?;
+    let (urls, client_listeners) = listen::bind("--listen-client-urls", listen_client).await?;
+    let (http_urls, http_listeners) =
+        listen::bind("--listen-client-http-urls", listen_http).await?;
+    let (metrics_urls, metrics_listeners) =
+        listen::bind("--listen-metrics-urls", listen_metrics).await?;
     let (_, peer_listeners) = listen::bind("--listen-peer-urls", listen_peer).await?;
     let heartbeat = Duration::from_millis(settings.timing.heartbeat_ms);
     let metrics = Metrics::new(settings.measures_calls).with_heartbeat(heartbeat);
     let follow = args.follow.source()?;
-    let duties = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
-    let (node, mut end) = start_member(&mut settings, open, duties, metrics.clone())?;
+    let sidecar_tasks = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
+    let (node, mut end) = start_member(&mut settings, open, sidecar_tasks, metrics.clone())?;
     let (sidecar, mut halted) = sidecar_host::start(&node, follow, archive);
 
     let urls = [urls, http_urls, metrics_urls, settings.advertise_client.clone()].concat();
@@ -124,16 +124,16 @@ where
     };
     let relay = RelayHandle::start(config, None);
     let (stopper, stop) = stop::stop("the member stops");
-    // Ports of clients close before the member leaves, so that it refuses no calls.
+    // Client ports close before the member shuts down, so that it never has to reject a call.
     let (mut client_stopper, client_stop) = stop::stop("the member stops");
-    let entrance = |policy| {
+    let relay_route = |policy| {
         let sockets = Sockets::default();
         RelayRoute { relay: relay.clone(), policy, stop: stop.clone(), sockets }
     };
     let (peers, is_mixed) = (node.peers(), settings.is_mixed());
-    // Anybody who reaches the peer port is taken for a member.
-    let of_peers = entrance(Arc::new(|| AccessPolicy::OfServer));
-    let of_clients = entrance(Arc::new(move || {
+    // Any connection to the peer port is trusted as a member.
+    let peer_relay = relay_route(Arc::new(|| AccessPolicy::OfServer));
+    let client_relay = relay_route(Arc::new(move || {
         match peers.borrow().as_ref().map_or(is_mixed, |peers| peers.has_relayed) {
             true => AccessPolicy::OfServer,
             false => AccessPolicy::Consoles,
@@ -145,15 +145,15 @@ where
         .with_request_bytes(settings.limits.requests.bytes)
         .counted_by(metrics.clone());
     let kv = services.kv(addresses.clone());
-    let (health, checked) = health_reporter();
+    let (health, health_service) = health_reporter();
     health.set_service_status("", ServingStatus::NotServing).await;
     let probes = scrape::router(metrics.clone(), node.task.clone());
     let guard = middleware::from_fn_with_state(addresses, origin::check);
-    let for_probers = probes.clone().merge(services.probes()).layer(guard.clone());
+    let metrics_router = probes.clone().merge(services.probes()).layer(guard.clone());
     let mut router = Router::new()
-        .route("/relay", any(enter).with_state(of_clients))
+        .route("/relay", any(enter).with_state(client_relay))
         .merge(probes)
-        .merge(services.router(checked));
+        .merge(services.router(health_service));
     if site != Site::None {
         let file = site::build_file(&build, &json!({ "members": false }));
         router = router.route("/build.json", get(async || file));
@@ -167,14 +167,14 @@ where
         kv,
         router,
     };
-    let for_clients = match https.is_empty() {
+    let client_router = match http_listeners.is_empty() {
         true => router.clone(),
         false => router.clone().layer(middleware::from_fn(services::grpc_alone)),
     };
     let ports = [
-        (clients, port(for_clients, Some(kv))),
-        (https, port(router, None)),
-        (probers, port(for_probers, None)),
+        (client_listeners, port(client_router, Some(kv))),
+        (http_listeners, port(router, None)),
+        (metrics_listeners, port(metrics_router, None)),
     ];
     for (listeners, port) in ports {
         for listener in listeners {
@@ -187,12 +187,12 @@ where
     if let Some(retention) = settings.retention {
         let (sidecar, node) = (sidecar.clone(), node.clone());
         tokio::spawn(async move {
-            // The history of a replica is compacted when that of the followed cluster is.
+            // A replica compacts whenever the followed cluster does, so wait until following ends.
             sidecar.until_independent().await;
             compactor::run(retention, node.report(), node.task).await;
         });
     }
-    connect_peers(&settings, (peer_listeners, of_peers), peer_tls, &node, &stop);
+    connect_peers(&settings, (peer_listeners, peer_relay), peer_tls, &node, &stop);
     // `stopper` waits until all clones of this are dropped.
     drop(stop);
     tracing::info!(target: USER_LOG, "clients are served at {page}");
@@ -200,28 +200,28 @@ where
 
     let result = tokio::select! {
         Some(reason) = halted.recv() => {
-            client_stopper.order(CLOSE_MAX).await;
+            client_stopper.order(DRAIN_TIMEOUT).await;
             leave(&node, end).await.and(Err(anyhow!(reason)))
         }
         signal = stop::wait_for_signal() => match signal {
             Ok(signal) => {
-                client_stopper.order(CLOSE_MAX).await;
+                client_stopper.order(DRAIN_TIMEOUT).await;
                 sidecar.finish().await;
                 leave(&node, end).await.map(|()| signal)
             }
             Err(error) => Err(error),
         },
         ended = &mut end => ended
-            .unwrap_or_else(|_| Err(anyhow!("the member's task is gone")))
-            .and(Err(anyhow!("the member has left by itself")))
+            .unwrap_or_else(|_| Err(anyhow!("the member's task has failed")))
+            .and(Err(anyhow!("the member has stopped unexpectedly")))
             .with_context(|| format!("the data directory {}", settings.data_dir.display())),
     };
     tokio::join!(client_stopper.stop(), stopper.stop());
     result
 }
 
-/// Reports when puts work. A linearizable read shows that, because it also needs a leader and a
-/// majority.
+/// Waits until the member can serve writes, and reports that to the log, the health service and
+/// systemd. The probe is a linearizable read, which also needs a leader and a majority.
 async fn report_ready(node: NodeHandle, health: HealthReporter) {
     let has_leader = |report: &Option<MemberReport>| {
         report.as_ref().is_some_and(|report| report.leader.is_some())
@@ -234,17 +234,17 @@ async fn report_ready(node: NodeHandle, health: HealthReporter) {
         match node.task.call(Request::Range(read.clone()), CallOptions::own()).await {
             Ok(_) => break,
             Err(Error::Stopped) => return,
-            Err(_) => sleep(READY_PAUSE).await,
+            Err(_) => sleep(READY_POLL_INTERVAL).await,
         }
     }
     health.set_service_status("", ServingStatus::Serving).await;
     tracing::info!(target: USER_LOG, "ready to serve client requests");
     if let Err(error) = notify_systemd() {
-        tracing::warn!("systemd does not hear that this member is ready: {error}");
+        tracing::warn!("cannot notify systemd that this member is ready: {error}");
     }
 }
 
-/// Tells systemd that the member is ready, if it has named a socket for that.
+/// Notifies systemd that the member is ready, if `NOTIFY_SOCKET` is set.
 fn notify_systemd() -> std::io::Result<()> {
     let Some(path) = std::env::var_os("NOTIFY_SOCKET") else { return Ok(()) };
     let socket = UnixDatagram::unbound()?;
@@ -262,7 +262,7 @@ fn notify_systemd() -> std::io::Result<()> {
 fn start_member<D>(
     settings: &mut Settings,
     open: impl FnOnce(&Path) -> Result<D, FileError>,
-    duties: SidecarTasks,
+    sidecar_tasks: SidecarTasks,
     metrics: Metrics,
 ) -> Result<(NodeHandle, End)>
 where
@@ -281,7 +281,7 @@ where
         format!("cannot use the data directory {}", settings.data_dir.display())
     })?;
     node.void_earlier_logins();
-    node.handle(0, Input::Sidecar(duties.into()));
+    node.handle(0, Input::Sidecar(sidecar_tasks.into()));
     drop(recovered);
     let disk = Disk::start(journal, store_worker, metrics.clone())?;
     Ok(NodeHandle::start(node, started, disk, metrics, settings.timing.election_ms))
@@ -297,13 +297,13 @@ fn config(settings: &Settings) -> Result<Config> {
         initial: settings.initial.keys().cloned().collect(),
         learners: Vec::new(),
         changes: settings.changes,
-        incarnation: Incarnation(secret()?),
+        incarnation: Incarnation(random_u128()?),
         nonce: random()?,
         seed: random()?,
         level: node::LEVEL,
         build: String::new(),
         urls: settings.urls().into_iter().collect(),
-        logins: settings.logins(secret()?),
+        logins: settings.logins(random_u128()?),
         timing: settings.timing,
         limits: settings.limits,
     })
@@ -346,22 +346,20 @@ fn connect_peers(
 
 /// Lets the member transfer its leadership, and waits until it has left.
 async fn leave(node: &NodeHandle, end: End) -> Result<()> {
-    // The request itself is part of the time limit: a node whose disk hangs may leave its events
-    // unread.
+    // The timeout also covers the request, because the inbox may be full if the disk hangs.
     let left = async {
         node.leave().await;
         end.await
     };
-    match timeout(LEAVE_MAX, left).await {
+    match timeout(LEAVE_TIMEOUT, left).await {
         Ok(Ok(ended)) => ended,
-        Ok(Err(_)) => Err(anyhow!("the member's task is gone")),
-        // The other members notice by themselves, and what was acknowledged is durable.
+        Ok(Err(_)) => Err(anyhow!("the member's task has failed")),
+        // Exiting is safe: the peers detect it, and all acknowledged writes are durable.
         Err(_) => Ok(()),
     }
 }
 
-/// A random number of 128 bits.
-fn secret() -> Result<u128> {
+fn random_u128() -> Result<u128> {
     Ok(u128::from(random()?) << 64 | u128::from(random()?))
 }
 

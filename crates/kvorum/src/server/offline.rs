@@ -1,7 +1,7 @@
 //! Reads the data directory of a stopped member, of Kvorum or of etcd.
 //!
-//! The newest changes are only in the log, and applying them writes files. So a member runs on a
-//! temporary copy, as a cluster of its own and without any socket.
+//! The newest changes are only in the log, and applying them writes files. So this starts a node on
+//! a temporary copy, as a single-member cluster without sockets.
 
 use std::fs::{self, File, TryLockError};
 use std::io;
@@ -19,12 +19,12 @@ use storage::std_fs::StdDirectory;
 use tokio::time::timeout;
 
 use super::flags::ServerArgs;
-use super::{disk, restore, start_member};
+use super::{disk, start_member};
 use crate::metrics::Metrics;
 use crate::net::task::CallOptions;
 
 /// How long the member may take to apply its log.
-const START_MAX: Duration = Duration::from_secs(120);
+const START_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Parser)]
 struct Flags {
@@ -32,9 +32,12 @@ struct Flags {
     server: ServerArgs,
 }
 
-/// Opens a directory. The copy is removed when the result is dropped.
+/// Returns a function that reads ranges from the directory. Dropping it removes the copy.
 pub(crate) async fn open<'a>(dir: &Path) -> Result<ReadRange<'a>> {
-    ensure!(!disk::is_empty(dir) || restore::is_due(dir), "it is not a data directory of a member");
+    ensure!(
+        !disk::is_empty(dir) || disk::has_etcd_files(dir),
+        "it is not a data directory of a member"
+    );
     let copy = tempfile::tempdir().context("cannot make a temporary directory")?;
     let data = copy.path().join("data");
     copy_files(dir, &data)?;
@@ -44,12 +47,15 @@ pub(crate) async fn open<'a>(dir: &Path) -> Result<ReadRange<'a>> {
     let mut settings = flags.server.settings()?;
     let (node, _) = start_member(&mut settings, open, <_>::default(), Metrics::new(false))?;
     let has_applied = |report: &Option<MemberReport>| {
-        report.as_ref().is_some_and(|it| it.leader.is_some() && it.applied == it.last)
+        report
+            .as_ref()
+            .is_some_and(|report| report.leader.is_some() && report.applied == report.last)
     };
-    let started = timeout(START_MAX, async { node.report().wait_for(has_applied).await.is_ok() });
+    let started =
+        timeout(START_TIMEOUT, async { node.report().wait_for(has_applied).await.is_ok() });
     ensure!(started.await == Ok(true), "its log cannot be applied; `kvorum server` says why");
     Ok(Box::new(move |range| {
-        let (node, _kept) = (node.clone(), &copy);
+        let (node, _temp_dir) = (node.clone(), &copy);
         Box::pin(async move {
             let answer = node.task.call(range.into(), CallOptions::own()).await?;
             answer.try_into().map_err(|_| Error::Stopped)
@@ -69,7 +75,7 @@ fn copy_files(from: &Path, to: &Path) -> Result<()> {
                 matches!(File::open(&from)?.try_lock_shared(), Err(TryLockError::WouldBlock));
             ensure!(!is_locked, "a server runs on it: stop that, or ask it by its endpoint");
             io::copy(&mut File::open(&from)?, &mut File::create(&to)?).with_context(|| {
-                format!("cannot copy it to {}; TMPDIR names another place", to.display())
+                format!("cannot copy it to {}; set TMPDIR to use another directory", to.display())
             })?;
         }
     }

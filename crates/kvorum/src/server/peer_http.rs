@@ -1,5 +1,5 @@
-//! What the peer port serves besides raft. etcd serves it there for its own members, and tools use
-//! it when they do not know a client port yet.
+//! The plain HTTP routes of the peer port. etcd serves them for its own members, and tools use them
+//! to discover the client URLs.
 
 use api::Error;
 use api::cluster::{Member, MemberListRequest};
@@ -26,7 +26,7 @@ pub(crate) fn router(task: TaskHandle) -> Router {
 
 /// A member in etcd's JSON form, which is not that of the gateway.
 #[derive(Serialize)]
-struct Entry {
+struct MemberJson {
     id: u64,
     #[serde(rename = "peerURLs")]
     peer_urls: Vec<String>,
@@ -38,28 +38,28 @@ struct Entry {
     client_urls: Vec<String>,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde wants it so")]
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 fn is_false(value: &bool) -> bool {
     !value
 }
 
-impl From<Member> for Entry {
+impl From<Member> for MemberJson {
     fn from(member: Member) -> Self {
         let Member { id, name, peer_urls, client_urls, is_learner, .. } = member;
         Self { id, peer_urls, is_learner, name, client_urls }
     }
 }
 
-/// The members as this one knows them.
+/// Lists the members from the local state, without consulting the leader.
 async fn members(State(task): State<TaskHandle>) -> HttpResponse {
-    let ask = Request::MemberList(MemberListRequest { linearizable: false });
-    let list = match task.call(ask, CallOptions::own()).await {
+    let request = Request::MemberList(MemberListRequest { linearizable: false });
+    let list = match task.call(request, CallOptions::own()).await {
         Ok(Response::MemberList(list)) => list,
         Ok(_) => return StatusCode::INTERNAL_SERVER_ERROR.into_response(),
         Err(error) => return unavailable(&error),
     };
     let cluster = format!("{:x}", list.header.cluster_id);
-    let members: Vec<Entry> = list.members.into_iter().map(Entry::from).collect();
+    let members: Vec<MemberJson> = list.members.into_iter().map(MemberJson::from).collect();
     match serde_json::to_string(&members) {
         Ok(json) => {
             let headers = [(CONTENT_TYPE, "application/json".into()), (CLUSTER_ID, cluster)];

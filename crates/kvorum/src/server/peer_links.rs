@@ -1,4 +1,4 @@
-//! The direct links to peers, whose traffic is counted.
+//! Attributes the traffic on direct links to peers, for the metrics.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,8 +11,8 @@ use crate::metrics::{Metrics, Traffic};
 /// The peer at the other end of a link.
 enum Peer {
     /// The peer has not sent its name yet.
-    Silent,
-    /// The peer has sent this name, which is no known member's.
+    Unidentified,
+    /// The peer has sent this name, but no known member has it yet.
     Named(String),
     /// The peer is a known member.
     Known(Traffic),
@@ -25,13 +25,12 @@ pub(super) struct PeerLinks {
 }
 
 impl PeerLinks {
-    /// Starts without links.
     pub(super) fn new(metrics: Metrics) -> Self {
         Self { metrics, links: BTreeMap::new() }
     }
 
     pub(super) fn insert(&mut self, link: LinkId) {
-        self.links.insert(link, Peer::Silent);
+        self.links.insert(link, Peer::Unidentified);
     }
 
     pub(super) fn remove(&mut self, link: LinkId) {
@@ -48,7 +47,7 @@ impl PeerLinks {
     /// Counts a frame that was received. One of the first frames has the name of the peer.
     pub(super) fn received(&mut self, link: LinkId, frame: &[u8]) {
         let Some(peer) = self.links.get_mut(&link) else { return };
-        if let Peer::Silent = peer
+        if let Peer::Unidentified = peer
             && let Ok(Frame::Present(identity)) = Frame::decode(frame)
         {
             *peer = Peer::Named(identity.name);
@@ -64,9 +63,9 @@ impl PeerLinks {
     }
 
     /// Records how long the answer to a ping took.
-    pub(super) fn answered(&self, link: LinkId, took: Duration) {
+    pub(super) fn answered(&self, link: LinkId, round_trip: Duration) {
         if let Some(Peer::Known(traffic)) = self.links.get(&link) {
-            traffic.answered(took);
+            traffic.answered(round_trip);
         }
     }
 }

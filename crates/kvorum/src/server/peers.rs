@@ -1,15 +1,14 @@
-//! The links that this member dials: to relays, and directly to its peers. Of two members, the one
-//! with the smaller name dials the other. If that one does not come for a while, the other one
-//! dials: it may not be reachable itself, or its directory may be a copy, so that its peers dial
-//! the original.
+//! Accepts links from peers, and dials peers and relays. Of two members, the one with the smaller
+//! name dials. If no link is up after a while, the other member dials as a fallback: it may be
+//! unreachable itself, or it may run on a copied directory, while its peers dial the original.
 //!
 //! While some members are behind relays, or are invited to one, each voting server connects to the
 //! relays of all others. So a tab reaches all servers through the relay of one.
 //!
 //! ```text
-//!  missed ──► dial ──► connected ──► serve ──► ended ─┐     pause: 50 ms, doubled up to 2.5 s,
-//!     ▲                                               │     partly random, so that members that
-//!     └───────────────────── pause ◄──────────────────┘     lost each other do not dial in step
+//!  dial ──► connected ──► serve ──► ended ─┐     backoff: 50 ms, doubling up to 2.5 s, with
+//!   ▲                                      │     jitter, so that two members do not redial
+//!   └─────────────── backoff ◄─────────────┘     each other in lockstep
 //! ```
 
 use std::collections::BTreeMap;
@@ -47,22 +46,19 @@ use crate::net::url::ListenUrl;
 const PEER_PATH: &str = "/peer";
 /// The path of a relay, at a hub and on both ports of a server.
 const RELAY_PATH: &str = "/relay";
-/// The most connections of peers at once. Nine members need eight. The others are for peers whose
-/// loss has not been noticed yet.
-const CONNECTIONS: usize = 64;
-/// How long a dialed connection may take until it is a WebSocket.
-const HANDSHAKE_MAX: Duration = Duration::from_secs(3);
-/// The pause after a first failure.
-const PAUSE_MIN: Duration = Duration::from_millis(50);
-/// The longest pause.
-const PAUSE_MAX: Duration = Duration::from_millis(2500);
-/// How long a peer is out of reach before this member dials it, although it is the peer that should
-/// dial.
-const MISSED: Duration = Duration::from_secs(5);
-/// After a link that lasted at least this long, the pauses start again with the shortest one.
-const GOOD_LINK: Duration = Duration::from_secs(5);
+/// The most concurrent incoming links. Nine members need eight; the rest is headroom for dead
+/// connections that have not timed out yet.
+const MAX_CONNECTIONS: usize = 64;
+/// The timeout for connecting, including the WebSocket handshake.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
+const BACKOFF_MIN: Duration = Duration::from_millis(50);
+const BACKOFF_MAX: Duration = Duration::from_millis(2500);
+/// How long a peer that should dial must be disconnected before this member dials instead.
+const FALLBACK_DIAL_DELAY: Duration = Duration::from_secs(5);
+/// A link that lasted this long resets the backoff.
+const STABLE_LINK: Duration = Duration::from_secs(5);
 
-/// What the route for peers needs.
+/// The state of the route for peers.
 #[derive(Clone)]
 struct PeerRoute {
     node: NodeHandle,
@@ -70,26 +66,26 @@ struct PeerRoute {
     stop: Stop,
 }
 
-/// The routes of the peer port. They refuse requests of web sites.
+/// The routes of the peer port. They reject requests from browsers.
 pub(crate) fn router(node: NodeHandle, relay: relay::RelayRoute, stop: Stop) -> Router {
     let http = peer_http::router(node.task.clone());
-    let entrance = PeerRoute { node, permits: Arc::new(Semaphore::new(CONNECTIONS)), stop };
+    let route = PeerRoute { node, permits: Arc::new(Semaphore::new(MAX_CONNECTIONS)), stop };
     let not_found = async || {
         let text = "members meet at /peer; clients have their own port\n";
         (StatusCode::NOT_FOUND, text)
     };
     Router::new()
         .route(PEER_PATH, any(accept))
-        .with_state(entrance)
+        .with_state(route)
         .route(RELAY_PATH, any(relay::enter).with_state(relay))
         .merge(http)
         .fallback(not_found)
-        .layer(middleware::from_fn(no_site))
+        .layer(middleware::from_fn(reject_browsers))
 }
 
-async fn no_site(request: Request, next: Next) -> Response {
+async fn reject_browsers(request: Request, next: Next) -> Response {
     if request.headers().contains_key(ORIGIN) {
-        let text = "web sites have no business among members\n";
+        let text = "the peer port does not accept browsers\n";
         return (StatusCode::FORBIDDEN, text).into_response();
     }
     next.run(request).await
@@ -102,8 +98,8 @@ async fn accept(
     request: Request,
 ) -> Response {
     let Ok(permit) = permits.try_acquire_owned() else {
-        let text = format!("{CONNECTIONS} peers are connected already\n");
-        tracing::warn!("{from} is turned away: {text}");
+        let text = format!("{MAX_CONNECTIONS} peers are connected already\n");
+        tracing::warn!("{from} is rejected: {text}");
         return (StatusCode::SERVICE_UNAVAILABLE, text).into_response();
     };
     upgrade(request, async move |socket| {
@@ -121,9 +117,9 @@ async fn accept(
 /// The other end of a link that this member dials.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Dialed {
-    /// A peer. If `first`, this member is the one that should dial. If `joins`, this member dials
-    /// until it has joined the cluster, because its peers do not know its address yet.
-    Peer { name: String, first: bool, joins: bool },
+    /// A peer. `dials_first` is set if this member has the smaller name. With `joins`, this member
+    /// dials regardless until it has joined, because its peers do not have its address yet.
+    Peer { name: String, dials_first: bool, joins: bool },
     /// The relay of the server with this name.
     RelayOf(String),
     /// A relay that the flags name.
@@ -163,17 +159,17 @@ pub(crate) struct LocalMember {
     pub(crate) joins: bool,
 }
 
-/// Keeps links to the other members: at first to those in `known`, and once the cluster has formed,
+/// Keeps links to the other members: at first to those in `initial`, and once the cluster has formed,
 /// to its current members.
 pub(crate) async fn dial_members(
     me: LocalMember,
-    known: Peers,
+    initial: Peers,
     tls: Option<Arc<Tls>>,
     node: NodeHandle,
     mut stop: Stop,
 ) {
     let mut members = node.peers();
-    let mut wanted = links(&me, &known);
+    let mut wanted = links(&me, &initial);
     let mut dialed: BTreeMap<Dialed, (Vec<ListenUrl>, AbortHandle)> = BTreeMap::new();
     loop {
         dialed.retain(|to, (urls, task)| {
@@ -194,8 +190,8 @@ pub(crate) async fn dial_members(
             changed = members.changed() => if changed.is_err() { return },
             () = stop.ordered() => return,
         }
-        if let Some(now) = members.borrow_and_update().as_ref() {
-            wanted = links(&me, now);
+        if let Some(current) = members.borrow_and_update().as_ref() {
+            wanted = links(&me, current);
         }
     }
 }
@@ -211,8 +207,8 @@ fn links(me: &LocalMember, peers: &Peers) -> BTreeMap<Dialed, Vec<ListenUrl>> {
         if peers.attends_relays {
             links.insert(Dialed::RelayOf(name.clone()), urls.clone());
         }
-        let (first, joins) = (me.name < *name, me.joins);
-        links.insert(Dialed::Peer { name: name.clone(), first, joins }, urls);
+        let (dials_first, joins) = (me.name < *name, me.joins);
+        links.insert(Dialed::Peer { name: name.clone(), dials_first, joins }, urls);
     }
     links
 }
@@ -225,81 +221,83 @@ pub(crate) async fn dial(
     node: NodeHandle,
     mut stop: Stop,
 ) {
-    let mut pause = PAUSE_MIN;
-    let mut last = String::new();
+    let mut backoff = BACKOFF_MIN;
+    let mut last_warning = String::new();
     loop {
-        // The name of the peer, if it should dial and this member only does so when it misses it.
-        let second = match &to {
-            Dialed::Peer { name, first: false, joins }
+        // Set if the peer should dial, so that this member dials only as a fallback.
+        let fallback_peer = match &to {
+            Dialed::Peer { name, dials_first: false, joins }
                 if !joins || node.peers().borrow().is_some() =>
             {
                 Some(name)
             }
             _ => None,
         };
-        if let Some(name) = second {
+        if let Some(name) = fallback_peer {
             tokio::select! {
-                () = missed(name, &node) => {}
+                () = wait_until_unreachable(name, &node) => {}
                 () = stop.ordered() => return,
             }
         }
         for url in &urls {
-            let since = Instant::now();
+            let started = Instant::current();
             let ended = dial_once(&to, url, tls.as_deref(), &node, &mut stop).await;
-            let served = ended.is_ok();
+            let was_connected = ended.is_ok();
             if let Dialed::Peer { name, .. } = &to
-                && !served
+                && !was_connected
             {
                 node.metrics.peer_failed(name);
             }
             match ended {
                 Ok(Ended::Stopped) => return,
-                // This member has a link to that relay already, by another address. One is enough.
+                // This member is already connected to that relay, through another address.
                 Ok(Ended::Replaced) if to.kind() == LinkKind::Relay => return,
                 Ok(Ended::Replaced) => {}
                 Ok(Ended::Lost(reason)) => {
                     tracing::info!("link to {to} at {url}: {reason}");
                 }
-                Ok(Ended::Refused(reason)) => warn(&mut last, &to, url, reason),
-                Err(error) => warn(&mut last, &to, url, format!("cannot be reached: {error:#}")),
+                Ok(Ended::Refused(reason)) => warn_once(&mut last_warning, &to, url, reason),
+                Err(error) => {
+                    warn_once(&mut last_warning, &to, url, format!("cannot be reached: {error:#}"))
+                }
             }
-            if since.elapsed() >= GOOD_LINK {
-                pause = PAUSE_MIN;
-                last.clear();
+            if started.elapsed() >= STABLE_LINK {
+                backoff = BACKOFF_MIN;
+                last_warning.clear();
             }
-            if served && second.is_some() {
-                // The peer may have dialed meanwhile: see first whether it is still missed.
+            if was_connected && fallback_peer.is_some() {
+                // The peer may have dialed meanwhile, so check its link again first.
                 break;
             }
         }
         tokio::select! {
-            () = sleep(jittered(pause)) => {}
+            () = sleep(jittered(backoff)) => {}
             () = stop.ordered() => return,
         }
-        pause = (pause * 2).min(PAUSE_MAX);
+        backoff = (backoff * 2).min(BACKOFF_MAX);
     }
 }
 
 /// Waits until a peer has been out of reach for some time, or the node has ended.
-async fn missed(name: &str, node: &NodeHandle) {
+async fn wait_until_unreachable(name: &str, node: &NodeHandle) {
     let mut report = node.report();
     let is_down = |report: &Option<MemberReport>| {
         let peers = report.iter().flat_map(|report| &report.peers);
         peers.into_iter().any(|peer| peer.name == name && peer.link == LinkState::Down)
     };
     while report.wait_for(is_down).await.is_ok() {
-        let came = report.wait_for(|report| !is_down(report));
-        if timeout(MISSED, came).await.is_err() {
+        let reconnected = report.wait_for(|report| !is_down(report));
+        if timeout(FALLBACK_DIAL_DELAY, reconnected).await.is_err() {
             return;
         }
     }
 }
 
-/// Logs why a link failed, unless the last warning said the same.
-fn warn(last: &mut String, to: &Dialed, url: &ListenUrl, reason: String) {
-    if *last != reason {
+/// Logs why a link failed, unless the reason is the same as last time.
+fn warn_once(last_warning: &mut String, to: &Dialed, url: &ListenUrl, reason: String) {
+    if *last_warning != reason {
         tracing::warn!("{to} at {url}: {reason}");
-        *last = reason;
+        *last_warning = reason;
     }
 }
 
@@ -312,12 +310,12 @@ async fn dial_once(
     stop: &mut Stop,
 ) -> Result<Ended> {
     let connected = tokio::select! {
-        connected = timeout(HANDSHAKE_MAX, connect(url, to.path(), tls)) => connected,
+        connected = timeout(HANDSHAKE_TIMEOUT, connect(url, to.path(), tls)) => connected,
         () = stop.ordered() => return Ok(Ended::Stopped),
     };
-    let socket = connected.context("no answer in time")??;
+    let socket = connected.context("the handshake timed out")??;
     let Ok(link) = node.open(to.kind()).await else { return Ok(Ended::Stopped) };
-    // `serve` gets the order to stop itself, and then closes the socket.
+    // `serve` handles the stop signal itself, and closes the socket.
     Ok(serve(socket, link, <_>::default(), stop.clone()).await)
 }
 
@@ -334,8 +332,8 @@ async fn connect(
     Ok(socket)
 }
 
-/// A random time between half of `pause` and all of it.
-fn jittered(pause: Duration) -> Duration {
-    let random = RandomState::new().hash_one(pause) % 1024;
-    pause / 2 + pause / 2 * u32::try_from(random).unwrap_or(0) / 1024
+/// A random time between half of `backoff` and all of it.
+fn jittered(backoff: Duration) -> Duration {
+    let random = RandomState::new().hash_one(backoff) % 1024;
+    backoff / 2 + backoff / 2 * u32::try_from(random).unwrap_or(0) / 1024
 }

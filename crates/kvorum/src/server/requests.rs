@@ -25,8 +25,8 @@ pub(crate) struct RequestArgs {
 }
 
 impl RequestArgs {
-    /// The limits on requests of clients. etcd has no maximum for these flags. If a value is above
-    /// that of Kvorum, the member starts with the maximum, and logs a warning.
+    /// The limits on client requests. etcd has no maximum for these flags, so a value above
+    /// Kvorum's maximum is not an error: it is capped, with a warning.
     pub(crate) fn limits(&self) -> RequestLimits {
         RequestLimits {
             bytes: capped("max-request-bytes", self.max_request_bytes, REQUEST_BYTES_MAX),
@@ -37,7 +37,7 @@ impl RequestArgs {
 
 fn capped(flag: &str, value: usize, max: usize) -> usize {
     if value > max {
-        tracing::warn!("--{flag}={value} is more than Kvorum can take: the limit is {max}");
+        tracing::warn!("--{flag}={value} is too large for Kvorum: the limit is {max}");
     }
     value.min(max)
 }
@@ -49,24 +49,24 @@ mod tests {
     use super::*;
 
     #[derive(Parser)]
-    struct Line {
+    struct Cli {
         #[command(flatten)]
         requests: RequestArgs,
     }
 
     fn limits(args: &[&str]) -> RequestLimits {
         let args = ["kvorum"].iter().chain(args);
-        Line::try_parse_from(args).expect("it can be read").requests.limits()
+        Cli::try_parse_from(args).expect("valid flags").requests.limits()
     }
 
     #[test]
     fn flags_apply_up_to_the_largest_limits() {
         assert_eq!(limits(&[]), RequestLimits::DEFAULT);
-        let most = ["--max-request-bytes=10485760", "--max-txn-ops=10000"];
-        assert_eq!(limits(&most), RequestLimits::MAX);
-        let more = ["--max-request-bytes=10485761", "--max-txn-ops=10001"];
-        assert_eq!(limits(&more), RequestLimits::MAX);
-        let less = RequestLimits { bytes: 1000, txn_ops: 1 };
-        assert_eq!(limits(&["--max-request-bytes=1000", "--max-txn-ops=1"]), less);
+        let at_max = ["--max-request-bytes=10485760", "--max-txn-ops=10000"];
+        assert_eq!(limits(&at_max), RequestLimits::MAX);
+        let above_max = ["--max-request-bytes=10485761", "--max-txn-ops=10001"];
+        assert_eq!(limits(&above_max), RequestLimits::MAX);
+        let small = RequestLimits { bytes: 1000, txn_ops: 1 };
+        assert_eq!(limits(&["--max-request-bytes=1000", "--max-txn-ops=1"]), small);
     }
 }

@@ -1,5 +1,5 @@
-//! Starts a member from the files of etcd in its directory: a backup, or the data of an etcd that
-//! has served.
+//! Initializes a member from etcd's files in its data directory: either a restored backup, or the
+//! data of an etcd member that has run there.
 //!
 //! ```text
 //!  DIR/member/snap/db   from `etcdutl snapshot restore`, or of etcd itself
@@ -10,31 +10,25 @@
 //!
 //! As in etcd, each member of a new cluster begins with the same backup.
 
-use std::fs::{self, File, TryLockError};
+use std::fs::{File, TryLockError};
 use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, bail};
 use backup::Import;
 use node::Config;
+use storage::Opened;
 use storage::std_fs::StdDirectory;
-use storage::{History, Opened};
 
 use super::flags::Settings;
 use super::{config, disk, from_etcd};
 
-const ETCDS: &str = "member";
 const DATABASE: &str = "member/snap/db";
 
-/// Whether a directory has files of etcd.
-pub(super) fn is_due(dir: &Path) -> bool {
-    dir.join(ETCDS).exists()
-}
-
-/// Restores the data in the files of etcd, unless there are none or that was done before.
+/// Imports etcd's files, unless there are none or they were imported before.
 pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
     let dir = settings.data_dir.clone();
-    if !is_due(&dir) {
+    if !disk::has_etcd_files(&dir) {
         return Ok(());
     }
     let (cache_bytes, limits) = (settings.cache_bytes, settings.limits);
@@ -42,22 +36,22 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
         let directory = Arc::new(StdDirectory::open(&dir)?);
         disk::open_files(directory, log_id, cache_bytes, &limits)
     };
-    // The last step of a restore names the store in the log. If the log names none, a crash has
-    // interrupted the restore.
+    // The last step of a restore writes a slot to the log that refers to the store. Without any
+    // slot, a crash has interrupted the restore.
     if !disk::is_empty(&dir) && !open()?.recovered.slots.is_empty() {
         return Ok(());
     }
     let path = dir.join(DATABASE);
     let _locked = lock(&path)?;
-    let database = read(&path)?;
-    let cannot = || format!("cannot restore {}", path.display());
+    let database = from_etcd::read_database(&path)?;
+    let context = || format!("cannot restore {}", path.display());
     if let Some(log) = from_etcd::read_log(&dir, &database)? {
         let (opened, config) = (open()?, config(settings)?);
-        return from_etcd::take_over(&dir, database, &log, opened, &config).with_context(cannot);
+        return from_etcd::take_over(&dir, database, &log, opened, &config).with_context(context);
     }
     settings.check_first_start()?;
     tracing::info!("restoring {DATABASE}");
-    fill(open()?, &database, &config(settings)?).with_context(cannot)
+    restore_backup(open()?, &database, &config(settings)?).with_context(context)
 }
 
 /// Locks etcd's database as etcd does while it runs.
@@ -81,27 +75,13 @@ fn lock(path: &Path) -> Result<File> {
     }
 }
 
-/// Reads a database of etcd.
-pub(super) fn read(path: &Path) -> Result<Import> {
-    let cannot = || format!("cannot read {}", path.display());
-    Import::open(fs::read(path).with_context(cannot)?.into()).with_context(cannot)
-}
-
-/// The contents of a database, in the form that the store takes.
-pub(super) fn history(
-    database: &Import,
-) -> Result<History<impl Iterator<Item = Row>>, backup::Invalid> {
-    let rows = database.rows().map(|row| row.map(|row| (row.key, row.value)));
-    let leases = database.leases()?.into_iter().map(|lease| (lease.id, lease.ttl)).collect();
-    Ok(History { rows, compact_revision: database.compact_revision()?, leases })
-}
-
-/// Key and value, as etcd stores them.
-type Row = Result<(api::Bytes, api::Bytes), backup::Invalid>;
-
 /// Makes the store from a backup, and a log that begins after it.
-fn fill(opened: Opened<Arc<StdDirectory>>, backup: &Import, config: &Config) -> Result<()> {
+fn restore_backup(
+    opened: Opened<Arc<StdDirectory>>,
+    backup: &Import,
+    config: &Config,
+) -> Result<()> {
     let applied_state = node::restored::applied_state(backup.auth()?);
     let records = |digest| node::restored::records(config, digest);
-    Ok(storage::restore(opened, history(backup)?, applied_state, records)?)
+    Ok(storage::restore(opened, from_etcd::history(backup)?, applied_state, records)?)
 }

@@ -1,7 +1,7 @@
 //! `/metrics`: the counters, and the member's current status.
 //!
-//! The number of keys is not kept up to date, so they are counted when somebody asks for metrics.
-//! With many keys that takes a while, so the last number is then served for some time.
+//! The store does not track its number of keys, so a scrape counts them. With many keys that is
+//! slow, so the last count is reused for a while.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -22,34 +22,36 @@ use tower_http::compression::CompressionLayer;
 use crate::metrics::Metrics;
 use crate::net::task::{CallOptions, TaskHandle};
 
-/// Pause after a count of the keys, in multiples of its duration: at most a hundredth of the time
-/// goes into counting.
-const PAUSE: u32 = 100;
+/// After a count, wait this many times its duration, so that counting takes at most 1% of the time.
+const COUNT_BACKOFF_FACTOR: u32 = 100;
 /// How long a request for metrics waits for the keys to be counted.
-const PATIENCE: Duration = Duration::from_millis(500);
+const COUNT_TIMEOUT: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
 struct Scrape {
     metrics: Metrics,
     task: TaskHandle,
     /// When the keys may be counted again. Locked while they are being counted.
-    count_at: Arc<Mutex<Instant>>,
+    next_count: Arc<Mutex<Instant>>,
 }
 
-/// The route `/metrics`. `task` answers for the status of the member.
+/// The route `/metrics`. The member's status is requested through `task`.
 pub(super) fn router(metrics: Metrics, task: TaskHandle) -> Router {
-    let count_at = Arc::new(Mutex::new(Instant::now()));
-    let scrape = Scrape { metrics, task, count_at };
-    Router::new().route("/metrics", get(measure)).with_state(scrape).layer(CompressionLayer::new())
+    let next_count = Arc::new(Mutex::new(Instant::now()));
+    let scrape = Scrape { metrics, task, next_count };
+    Router::new()
+        .route("/metrics", get(serve_metrics))
+        .with_state(scrape)
+        .layer(CompressionLayer::new())
 }
 
-async fn measure(State(scrape): State<Scrape>) -> HttpResponse {
-    let status = match scrape.ask(Request::Status(StatusRequest {})).await {
+async fn serve_metrics(State(scrape): State<Scrape>) -> HttpResponse {
+    let status = match scrape.call(Request::Status(StatusRequest {})).await {
         Some(Response::Status(status)) => Some(status),
         _ => None,
     };
     let members = Request::MemberList(MemberListRequest { linearizable: false });
-    let members = match scrape.ask(members).await {
+    let members = match scrape.call(members).await {
         Some(Response::MemberList(list)) => list.members,
         _ => Vec::new(),
     };
@@ -58,20 +60,19 @@ async fn measure(State(scrape): State<Scrape>) -> HttpResponse {
 }
 
 impl Scrape {
-    async fn ask(&self, request: Request) -> Option<Response> {
+    async fn call(&self, request: Request) -> Option<Response> {
         self.task.call(request, CallOptions::own()).await.ok()
     }
 
-    /// Counts the keys, if that is due. Waits for at most [`PATIENCE`]; the count goes on after
-    /// that.
+    /// Counts the keys if a count is due. After [`COUNT_TIMEOUT`] it continues in the background.
     async fn count_keys(&self) {
-        let Ok(mut count_at) = self.count_at.clone().try_lock_owned() else { return };
-        if *count_at > Instant::now() {
+        let Ok(mut next_count) = self.next_count.clone().try_lock_owned() else { return };
+        if *next_count > Instant::now() {
             return;
         }
         let scrape = self.clone();
         let counting = tokio::spawn(async move {
-            let since = Instant::now();
+            let started = Instant::now();
             // A range from a zero byte to a zero byte has all keys.
             let all = Bytes::from_static(&[0]);
             let range = RangeRequest {
@@ -81,11 +82,11 @@ impl Scrape {
                 serializable: true,
                 ..RangeRequest::default()
             };
-            if let Some(Response::Range(range)) = scrape.ask(Request::Range(range)).await {
+            if let Some(Response::Range(range)) = scrape.call(Request::Range(range)).await {
                 scrape.metrics.has_keys(range.count);
             }
-            *count_at = Instant::now() + PAUSE * since.elapsed();
+            *next_count = Instant::now() + COUNT_BACKOFF_FACTOR * started.elapsed();
         });
-        let _ = timeout(PATIENCE, counting).await;
+        let _ = timeout(COUNT_TIMEOUT, counting).await;
     }
 }

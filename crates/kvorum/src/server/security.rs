@@ -1,4 +1,4 @@
-//! etcd's flags for TLS with clients and peers, and the certificates that a server makes itself.
+//! etcd's TLS flags for clients and peers, and the self-signed certificates of `--auto-tls`.
 
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::Write as _;
@@ -31,10 +31,10 @@ pub(crate) struct TlsArgs {
     /// The private key of --cert-file, in PEM
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
-    /// CA certificates for clients, in PEM; clients must then show a certificate
+    /// CA certificates for clients, in PEM; clients must then present a certificate
     #[arg(long, value_name = "FILE")]
     trusted_ca_file: Option<PathBuf>,
-    /// Accept only clients that show a certificate
+    /// Accept only clients that present a certificate
     #[arg(long, value_name = "BOOL", default_value_t = false, action = clap::ArgAction::Set)]
     client_cert_auth: bool,
     /// The list of revoked certificates of clients
@@ -43,7 +43,7 @@ pub(crate) struct TlsArgs {
     /// Accept only clients whose certificate is for one of these hosts
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     client_cert_allowed_hostname: Vec<String>,
-    /// Show clients a certificate that this server makes itself
+    /// Use a self-signed certificate for clients
     #[arg(long, value_name = "BOOL", default_value_t = false, action = clap::ArgAction::Set)]
     auto_tls: bool,
     /// The certificate for peers, in PEM
@@ -52,16 +52,16 @@ pub(crate) struct TlsArgs {
     /// The private key of --peer-cert-file, in PEM
     #[arg(long, value_name = "FILE")]
     peer_key_file: Option<PathBuf>,
-    /// The certificate for connections to peers, if it is another one
+    /// The certificate for outgoing connections to peers, if it differs from --peer-cert-file
     #[arg(long, value_name = "FILE")]
     peer_client_cert_file: Option<PathBuf>,
     /// The private key of --peer-client-cert-file, in PEM
     #[arg(long, value_name = "FILE")]
     peer_client_key_file: Option<PathBuf>,
-    /// CA certificates for peers, in PEM; peers must then show a certificate
+    /// CA certificates for peers, in PEM; peers must then present a certificate
     #[arg(long, value_name = "FILE")]
     peer_trusted_ca_file: Option<PathBuf>,
-    /// Accept only peers that show a certificate
+    /// Accept only peers that present a certificate
     #[arg(long, value_name = "BOOL", default_value_t = false, action = clap::ArgAction::Set)]
     peer_client_cert_auth: bool,
     /// The list of revoked certificates of peers
@@ -73,10 +73,10 @@ pub(crate) struct TlsArgs {
     /// Accept only peers whose certificate is for one of these hosts
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     peer_cert_allowed_hostname: Vec<String>,
-    /// Show peers a certificate that this server makes itself, and check none of theirs
+    /// Use a self-signed certificate for peers, and do not verify theirs
     #[arg(long, value_name = "BOOL", default_value_t = false, action = clap::ArgAction::Set)]
     peer_auto_tls: bool,
-    /// Years for which the certificates that this server makes itself are valid
+    /// Years for which self-signed certificates are valid
     #[arg(long, value_name = "YEARS", default_value_t = 1)]
     self_signed_cert_validity: u32,
     /// Cipher suites that are allowed in TLS 1.2, by their names in Go, separated by commas
@@ -97,7 +97,11 @@ impl TlsArgs {
     }
 
     /// TLS for the URLs of clients; `None` if there is no certificate.
-    pub(crate) fn for_clients(&self, data: &Path, urls: &[ListenUrl]) -> Result<Option<Arc<Tls>>> {
+    pub(crate) fn for_clients(
+        &self,
+        data_dir: &Path,
+        urls: &[ListenUrl],
+    ) -> Result<Option<Arc<Tls>>> {
         let settings = Settings {
             authority: self.trusted_ca_file.clone(),
             wants_certificate: self.client_cert_auth,
@@ -106,11 +110,15 @@ impl TlsArgs {
             ..Settings::default()
         };
         let own = pair("", &self.cert_file, &self.key_file)?;
-        self.make(settings, own, self.auto_tls.then(|| data.join("fixtures/client")), urls)
+        self.build(settings, own, self.auto_tls.then(|| data_dir.join("fixtures/client")), urls)
     }
 
     /// TLS for the URLs of peers; `None` if there is no certificate.
-    pub(crate) fn for_peers(&self, data: &Path, urls: &[ListenUrl]) -> Result<Option<Arc<Tls>>> {
+    pub(crate) fn for_peers(
+        &self,
+        data_dir: &Path,
+        urls: &[ListenUrl],
+    ) -> Result<Option<Arc<Tls>>> {
         let (names, hosts) = (&self.peer_cert_allowed_cn, &self.peer_cert_allowed_hostname);
         if !names.is_empty() && !hosts.is_empty() {
             bail!("--peer-cert-allowed-cn and --peer-cert-allowed-hostname are mutually exclusive");
@@ -129,28 +137,28 @@ impl TlsArgs {
             ..Settings::default()
         };
         let own = pair("peer-", &self.peer_cert_file, &self.peer_key_file)?;
-        self.make(settings, own, self.peer_auto_tls.then(|| data.join("fixtures/peer")), urls)
+        self.build(settings, own, self.peer_auto_tls.then(|| data_dir.join("fixtures/peer")), urls)
     }
 
-    fn make(
+    fn build(
         &self,
         mut settings: Settings,
         own: Option<(PathBuf, PathBuf)>,
-        auto: Option<PathBuf>,
+        auto_dir: Option<PathBuf>,
         urls: &[ListenUrl],
     ) -> Result<Option<Arc<Tls>>> {
         settings.rules =
             Rules::new(&self.cipher_suites, &self.tls_min_version, &self.tls_max_version)?;
-        let secure: Vec<&ListenUrl> = urls.iter().filter(|url| url.tls).collect();
-        settings.own = match (own, auto) {
+        let tls_urls: Vec<&ListenUrl> = urls.iter().filter(|url| url.tls).collect();
+        settings.own = match (own, auto_dir) {
             (Some(own), _) => own,
-            (None, Some(dir)) if !secure.is_empty() => {
+            (None, Some(dir)) if !tls_urls.is_empty() => {
                 settings.self_signed = true;
-                let hosts = secure.iter().map(|url| url.server_name().to_owned()).collect();
-                sign(&dir, hosts, self.self_signed_cert_validity)
+                let hosts = tls_urls.iter().map(|url| url.server_name().to_owned()).collect();
+                self_sign(&dir, hosts, self.self_signed_cert_validity)
                     .with_context(|| format!("cannot make a certificate in {}", dir.display()))?
             }
-            _ => match secure.first() {
+            _ => match tls_urls.first() {
                 Some(url) => bail!(
                     "cannot listen on TLS for {url}: KeyFile and CertFile are not presented; name \
                      them with --cert-file and --key-file, for peers --peer-cert-file and \
@@ -193,8 +201,8 @@ fn pair(
     }
 }
 
-/// Makes a self-signed certificate in the place where etcd has it, unless there is one already.
-fn sign(dir: &Path, hosts: Vec<String>, years: u32) -> Result<(PathBuf, PathBuf)> {
+/// Creates a self-signed certificate with etcd's file names, unless it exists already.
+fn self_sign(dir: &Path, hosts: Vec<String>, years: u32) -> Result<(PathBuf, PathBuf)> {
     let (certificate, key) = (dir.join("cert.pem"), dir.join("key.pem"));
     if certificate.exists() && key.exists() {
         return Ok((certificate, key));
@@ -203,22 +211,22 @@ fn sign(dir: &Path, hosts: Vec<String>, years: u32) -> Result<(PathBuf, PathBuf)
         bail!("--self-signed-cert-validity must be greater than 0");
     }
     let now = SystemTime::now();
-    let mut about = CertificateParams::new(hosts)?;
-    about.distinguished_name.push(DnType::OrganizationName, "etcd");
-    (about.not_before, about.not_after) = (now.into(), (now + YEAR * years).into());
-    about.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    about.key_usages = vec![
+    let mut params = CertificateParams::new(hosts)?;
+    params.distinguished_name.push(DnType::OrganizationName, "etcd");
+    (params.not_before, params.not_after) = (now.into(), (now + YEAR * years).into());
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.key_usages = vec![
         KeyUsagePurpose::DigitalSignature,
         KeyUsagePurpose::KeyEncipherment,
         KeyUsagePurpose::KeyCertSign,
     ];
-    about.extended_key_usages =
+    params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let pair = KeyPair::generate()?;
     DirBuilder::new().recursive(true).mode(DIR_MODE).create(dir)?;
     let mut file =
         OpenOptions::new().create(true).write(true).truncate(true).mode(KEY_MODE).open(&key)?;
     file.write_all(pair.serialize_pem().as_bytes())?;
-    fs::write(&certificate, about.self_signed(&pair)?.pem())?;
+    fs::write(&certificate, params.self_signed(&pair)?.pem())?;
     Ok((certificate, key))
 }

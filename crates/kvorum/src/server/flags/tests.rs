@@ -18,7 +18,7 @@ fn refused(flags: &[&str]) -> String {
 
 #[test]
 fn defaults_are_etcds() {
-    let settings = settings(&[]).expect("runs");
+    let settings = settings(&[]).expect("valid flags");
     assert_eq!(settings.name, "default");
     assert_eq!(settings.data_dir, PathBuf::from("default.kvorum"));
     assert_eq!(settings.listen_client[0].to_string(), "http://localhost:2379");
@@ -40,7 +40,7 @@ fn a_member_of_three() {
         "a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380,\
          c=http://10.1.0.3:2380",
     ]);
-    let settings = settings.expect("runs");
+    let settings = settings.expect("valid flags");
     let urls = settings.urls();
     assert!(urls.keys().eq(["a", "b", "c"]));
     assert_eq!(urls["b"].client, ["http://localhost:2379"]);
@@ -52,23 +52,25 @@ fn a_member_of_three() {
 fn an_invitation_link_gives_the_relay_cluster_and_key() {
     let key = "0123456789abcdef0123456789abcdef";
     let joined = settings(&["--name=a", &format!("--join=http://h:1/#join={key}")]);
-    let joined = joined.expect("the link is whole");
+    let joined = joined.expect("a valid link");
     assert_eq!((&*joined.cluster, joined.cluster_key), ("default", None));
     assert_eq!(join(&joined.relays), "http://h:1");
     assert!(joined.changes.joins && joined.changes.invitation.is_some());
-    assert!(joined.initial["a"].is_empty(), "nobody dials it");
+    assert!(joined.initial["a"].is_empty(), "it has no peer URL");
     let link = format!("--join=http://h:1/#join={key}");
     let dialed = settings(&["--name=a", &link, "--initial-advertise-peer-urls=http://a:1"]);
-    assert_eq!(join(&dialed.expect("runs").initial["a"]), "http://a:1");
+    assert_eq!(join(&dialed.expect("valid flags").initial["a"]), "http://a:1");
     let private = format!("https://page/x/?cluster=lab&hub=wss://h:1#join={key}{key}");
-    let private = parse_invitation(&private).expect("the link is whole");
+    let private = parse_invitation(&private).expect("a valid link");
     assert_eq!((&*private.cluster, private.hub.to_string()), ("lab", "https://h:1".into()));
     assert_eq!(private.cluster_key, Some(private.key));
-    let cut = &key[1..];
-    for wrong in
-        ["http://h:1/", &format!("http://h:1/#join={cut}"), &format!("http://h:1/?join={key}{cut}")]
-    {
-        assert!(parse_invitation(wrong).is_err(), "{wrong}");
+    let truncated = &key[1..];
+    for invalid in [
+        "http://h:1/",
+        &format!("http://h:1/#join={truncated}"),
+        &format!("http://h:1/?join={key}{truncated}"),
+    ] {
+        assert!(parse_invitation(invalid).is_err(), "{invalid}");
     }
 }
 
@@ -76,15 +78,15 @@ fn an_invitation_link_gives_the_relay_cluster_and_key() {
 fn members_behind_a_relay_have_no_url() {
     let mixed = "--initial-cluster=a=http://localhost:2380,b=http://h:2380,1=relay,2=relay";
     let server = settings(&["--name=a", mixed, "--relay=ws://h:1/relay,http://g:2/"]);
-    let server = server.expect("runs");
+    let server = server.expect("valid flags");
     assert!(server.is_mixed());
     assert_eq!(join(&server.relays), "http://h:1,http://g:2");
     assert_eq!(server.listen_peer.len(), 1);
     // A member behind a relay does not listen: no peer dials it.
-    let behind = settings(&["--name=2", mixed, "--relay=http://h:1"]).expect("runs");
-    assert!(behind.listen_peer.is_empty());
+    let relayed = settings(&["--name=2", mixed, "--relay=http://h:1"]).expect("valid flags");
+    assert!(relayed.listen_peer.is_empty());
     let servers = settings(&["--name=a", "--initial-cluster=a=http://localhost:2380,b=http://h:1"]);
-    assert!(!servers.expect("runs").is_mixed());
+    assert!(!servers.expect("valid flags").is_mixed());
     for twice in ["a=relay,a=http://h:1", "a=http://h:1,a=relay", "a=relay,a=relay"] {
         let text = refused(&[&format!("--initial-cluster={twice}")]);
         assert!(text.contains("\"a\" is behind a relay"), "{text}");
@@ -95,7 +97,7 @@ fn members_behind_a_relay_have_no_url() {
 fn quota_zero_is_the_default_and_negative_is_unlimited() {
     let quota = |bytes: &str| {
         let flag = format!("--quota-backend-bytes={bytes}");
-        settings(&[&flag]).expect("runs").limits.quota_bytes
+        settings(&[&flag]).expect("valid flags").limits.quota_bytes
     };
     assert_eq!((quota("0"), quota("4096"), quota("-1")), (2 << 30, 4096, u64::MAX));
     assert!(refused(&["--snapshot-count=0"]).contains("--snapshot-count must be >0"));
@@ -110,8 +112,8 @@ fn intervals_are_written_as_for_etcd() {
     for (interval, ms) in [("0", 600_000), ("1h1m1.5s", 3_661_500), ("250ms", 250), ("1ms", 100)] {
         assert_eq!(progress(interval), Ok(ms), "{interval}");
     }
-    for wrong in ["", "5", "m", "1.2.3s", "5 s", "1d", "-1s"] {
-        let text = progress(wrong).expect_err(wrong);
+    for invalid in ["", "5", "m", "1.2.3s", "5 s", "1d", "-1s"] {
+        let text = progress(invalid).expect_err(invalid);
         assert!(text.contains("is not a duration such as 10m"), "{text}");
     }
 }
@@ -135,23 +137,23 @@ fn conflicting_flags_give_etcds_errors() {
     );
     let long = refused(&["--election-timeout=50001"]);
     assert!(long.contains("is too long, and should be set less than 50000ms"), "{long}");
-    settings(&["--election-timeout=50000"]).expect("the longest");
+    settings(&["--election-timeout=50000"]).expect("the maximum is allowed");
     assert!(refused(&["--heartbeat-interval=0"]).contains("must be >0"));
-    let stranger = refused(&["--initial-cluster=a=http://localhost:2380"]);
+    let unlisted = refused(&["--initial-cluster=a=http://localhost:2380"]);
     let message = "couldn't find local name \"default\" in the initial cluster configuration";
-    assert_eq!(stranger, message);
+    assert_eq!(unlisted, message);
     let other = refused(&["--initial-cluster=default=http://h:1"]);
     assert_eq!(
         other,
         "--initial-cluster has default=http://h:1 but missing from \
          --initial-advertise-peer-urls=http://localhost:2380"
     );
-    let more = refused(&[
+    let extra_url = refused(&[
         "--initial-advertise-peer-urls=http://h:1,http://h:2",
         "--initial-cluster=default=http://h:1",
     ]);
     assert_eq!(
-        more,
+        extra_url,
         "--initial-advertise-peer-urls has default=http://h:2 but missing from \
          --initial-cluster=default=http://h:1"
     );
@@ -165,8 +167,8 @@ fn joining_requires_a_peer_or_a_relay() {
         let text = refused(flags);
         assert!(text.starts_with("cannot fetch cluster info from peer urls"), "{text}");
     }
-    settings(&[existing, &format!("{alone},b=http://h:1")]).expect("b is there");
-    settings(&[existing, "--relay=http://h:1"]).expect("they are behind the relay");
+    settings(&[existing, &format!("{alone},b=http://h:1")]).expect("b is a peer");
+    settings(&[existing, "--relay=http://h:1"]).expect("the peers are behind the relay");
 }
 
 #[test]
@@ -175,10 +177,10 @@ fn a_member_with_data_needs_no_initial_cluster() {
     let data = format!("--data-dir={}", dir.path().display());
     let flags = ["--name=new", "--initial-cluster=old=http://h:1", &data];
     assert!(refused(&flags).contains("couldn't find local name"));
-    std::fs::write(dir.path().join("log-00000001"), "").expect("it can be written");
+    std::fs::write(dir.path().join("log-00000001"), "").expect("create a log file");
     let owner = |has_formed| Some(DirectoryOwner { name: "old".into(), has_formed });
     let mut member = settings(&flags).expect("the name is checked once the directory is read");
-    member.adopt(owner(true)).expect("it has a cluster");
+    member.adopt(owner(true)).expect("the cluster has formed");
     assert_eq!(
         (&*member.name, join(&member.initial["old"])),
         ("old", "http://localhost:2380".into())
@@ -192,9 +194,9 @@ fn a_member_with_data_needs_no_initial_cluster() {
 
 #[test]
 fn wrong_flags_are_named() {
-    for wrong in ["a", "=http://h:1", "a=h:1", "a=http://h:1,b=http://h:1"] {
-        let text = refused(&[&format!("--initial-cluster={wrong}")]);
-        assert!(text.contains("--initial-cluster"), "{wrong}: {text}");
+    for invalid in ["a", "=http://h:1", "a=h:1", "a=http://h:1,b=http://h:1"] {
+        let text = refused(&[&format!("--initial-cluster={invalid}")]);
+        assert!(text.contains("--initial-cluster"), "{invalid}: {text}");
     }
     assert!(refused(&["--initial-cluster-state=old"]).contains("existing"));
 }

@@ -1,4 +1,4 @@
-//! Tests of a node whose disk hangs, or only the file of its store, through its handle.
+//! Tests of a node whose syncs hang, either on all files or only on the store's file.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
@@ -23,28 +23,28 @@ const WAIT: Duration = Duration::from_secs(20);
 
 /// Which syncs in a directory hang.
 #[derive(Debug, Default)]
-struct Hangs {
-    /// Syncs hang of files whose names begin with this.
-    of: Option<&'static str>,
+struct HangState {
+    /// Syncs hang for files whose names have this prefix.
+    prefix: Option<&'static str>,
     /// The number of syncs that are waiting.
     waiting: usize,
 }
 
-/// A directory whose syncs can be made to hang, or a file of it, by its name.
+/// Wraps a directory or a file, so that its syncs can be made to hang.
 #[derive(Clone, Debug)]
 struct Hanging<T> {
     inner: T,
     name: String,
-    hangs: Arc<(Mutex<Hangs>, Condvar)>,
+    hangs: Arc<(Mutex<HangState>, Condvar)>,
 }
 
 impl<T> Hanging<T> {
-    fn hang(&self, of: Option<&'static str>) {
-        self.hangs().of = of;
+    fn hang(&self, prefix: Option<&'static str>) {
+        self.hangs().prefix = prefix;
         self.hangs.1.notify_all();
     }
 
-    fn hangs(&self) -> MutexGuard<'_, Hangs> {
+    fn hangs(&self) -> MutexGuard<'_, HangState> {
         self.hangs.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -86,14 +86,16 @@ impl File for Hanging<MemFile> {
     fn sync(&self) -> Result<(), FileError> {
         let mut hangs = self.hangs();
         hangs.waiting += 1;
-        let held = |hangs: &mut Hangs| hangs.of.is_some_and(|of| self.name.starts_with(of));
-        let free = self.hangs.1.wait_while(hangs, held);
-        free.unwrap_or_else(PoisonError::into_inner).waiting -= 1;
+        let is_held = |hangs: &mut HangState| {
+            hangs.prefix.is_some_and(|prefix| self.name.starts_with(prefix))
+        };
+        let released = self.hangs.1.wait_while(hangs, is_held);
+        released.unwrap_or_else(PoisonError::into_inner).waiting -= 1;
         self.inner.sync()
     }
 }
 
-/// A cluster of one member, on such a directory.
+/// A cluster of one member, on a [`Hanging`] directory.
 struct SingleMember {
     node: NodeHandle,
     directory: Hanging<MemDirectory>,
@@ -103,7 +105,7 @@ impl SingleMember {
     async fn start(limits: StorageLimits) -> Self {
         let (inner, name) = (MemDirectory::default(), String::new());
         let directory = Hanging { inner, name, hangs: Arc::default() };
-        let opened = open_files(directory.clone(), 1, 1024 * 1024, &limits).expect("opens");
+        let opened = open_files(directory.clone(), 1, 1024 * 1024, &limits).expect("open");
         let config = Config {
             cluster: "default".into(),
             cluster_key: None,
@@ -123,16 +125,16 @@ impl SingleMember {
             timing: Timing { heartbeat_ms: 10, election_ms: 100, ..Timing::default() },
             limits,
         };
-        let node = Node::new(config, 0, &opened.recovered, opened.base).expect("starts");
+        let node = Node::new(config, 0, &opened.recovered, opened.base).expect("start the node");
         let disk = Disk::start(opened.journal, opened.store_worker, Metrics::new(false));
-        let disk = disk.expect("threads");
+        let disk = disk.expect("start the disk threads");
         let (node, end) = NodeHandle::start(node, Instant::now(), disk, Metrics::new(false), 100);
         tokio::spawn(end);
-        let one = Self { node, directory };
-        while one.ask(put("ready")).await.is_err() {
+        let member = Self { node, directory };
+        while member.call(put("ready")).await.is_err() {
             sleep(Duration::from_millis(10)).await;
         }
-        one
+        member
     }
 
     /// Sends a request without waiting for the answer.
@@ -141,16 +143,22 @@ impl SingleMember {
         tokio::spawn(async move { node.task.call(request, CallOptions::default()).await })
     }
 
-    async fn ask(&self, request: Request) -> Result<Response, Error> {
-        timeout(WAIT, self.node.task.call(request, CallOptions::default())).await.expect("in time")
+    async fn call(&self, request: Request) -> Result<Response, Error> {
+        timeout(WAIT, self.node.task.call(request, CallOptions::default()))
+            .await
+            .expect("no timeout")
     }
 
     /// Puts a key this many times, and reads each time to see that it took effect.
     async fn put_and_read(&self, revision: &mut i64, times: usize) {
         for _ in 0..times {
             *revision += 1;
-            let Ok(Response::Put(put)) = self.ask(put("again")).await else { panic!("it puts") };
-            let Ok(Response::Range(read)) = self.ask(read(false)).await else { panic!("it reads") };
+            let Ok(Response::Put(put)) = self.call(put("again")).await else {
+                panic!("put failed")
+            };
+            let Ok(Response::Range(read)) = self.call(read(false)).await else {
+                panic!("read failed")
+            };
             assert_eq!([put.header.revision, read.header.revision], [*revision; 2]);
         }
     }
@@ -168,39 +176,39 @@ fn read(serializable: bool) -> Request {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_that_need_no_disk_are_answered_while_it_hangs() {
-    let one = SingleMember::start(StorageLimits::NATIVE).await;
-    one.directory.hang(Some(""));
-    let since = Instant::now();
+    let member = SingleMember::start(StorageLimits::NATIVE).await;
+    member.directory.hang(Some(""));
+    let started = Instant::now();
     let mut puts = Vec::new();
     for _ in 0..300 {
-        puts.push(one.send(put("late")));
+        puts.push(member.send(put("late")));
         // With this pause, each put makes a batch of its own.
         sleep(Duration::from_millis(1)).await;
     }
     for request in [read(true), read(false), Request::Status(StatusRequest {})] {
-        let asked = Instant::now();
-        one.ask(request).await.expect("answers");
-        assert!(asked.elapsed() < Duration::from_secs(1), "{:?}", asked.elapsed());
+        let sent_at = Instant::now();
+        member.call(request).await.expect("an answer");
+        assert!(sent_at.elapsed() < Duration::from_secs(1), "{:?}", sent_at.elapsed());
     }
-    reports(&one.node).await;
+    wait_for_report(&member.node).await;
     for put in puts {
-        let result = timeout(WAIT, put).await.expect("in time").expect("no panic");
+        let result = timeout(WAIT, put).await.expect("no timeout").expect("no panic");
         assert_eq!(result, Err(Error::Timeout));
     }
-    let took = since.elapsed();
-    assert!(took > Duration::from_secs(5) && took < Duration::from_secs(8), "{took:?}");
+    let elapsed = started.elapsed();
+    assert!(elapsed > Duration::from_secs(5) && elapsed < Duration::from_secs(8), "{elapsed:?}");
 
     // The puts that timed out have taken effect all the same.
-    one.directory.hang(None);
-    let Ok(Response::Put(put)) = one.ask(put("after")).await else { panic!("it goes on") };
+    member.directory.hang(None);
+    let Ok(Response::Put(put)) = member.call(put("after")).await else { panic!("put failed") };
     assert_eq!(put.header.revision, 303);
 }
 
-/// No put and no read waits for the store's syncs, whether these move changes out of memory, remove
-/// the rows that a compaction dropped, or rewrite the file.
+/// Puts and reads never wait for the store's syncs: not during a flush, a purge of compacted rows,
+/// or a rewrite of the file.
 #[tokio::test(flavor = "multi_thread")]
 async fn all_requests_are_answered_while_the_stores_file_hangs() {
-    let one = SingleMember::start(StorageLimits {
+    let member = SingleMember::start(StorageLimits {
         flush_rows: 10,
         rewrite_bytes: 1,
         ..StorageLimits::NATIVE
@@ -208,30 +216,30 @@ async fn all_requests_are_answered_while_the_stores_file_hangs() {
     .await;
     let mut revision = 2;
     for _ in 0..20 {
-        one.directory.hang(Some("store-"));
-        one.put_and_read(&mut revision, 20).await;
+        member.directory.hang(Some("store-"));
+        member.put_and_read(&mut revision, 20).await;
         let hangs = async {
-            while one.directory.hangs().waiting == 0 {
+            while member.directory.hangs().waiting == 0 {
                 sleep(Duration::from_millis(1)).await;
             }
         };
-        timeout(WAIT, hangs).await.expect("what was put is on its way to the store");
-        one.put_and_read(&mut revision, 20).await;
+        timeout(WAIT, hangs).await.expect("a flush has started");
+        member.put_and_read(&mut revision, 20).await;
         let compact = CompactionRequest { revision, physical: false };
-        one.ask(Request::Compact(compact)).await.expect("it forgets");
-        one.put_and_read(&mut revision, 1).await;
-        assert!(one.directory.hangs().waiting > 0, "it still is");
-        one.directory.hang(None);
+        member.call(Request::Compact(compact)).await.expect("compact");
+        member.put_and_read(&mut revision, 1).await;
+        assert!(member.directory.hangs().waiting > 0, "the sync still hangs");
+        member.directory.hang(None);
     }
 }
 
 /// Waits until a relay gets a report from the member.
-async fn reports(node: &NodeHandle) {
+async fn wait_for_report(node: &NodeHandle) {
     let mut link = node.open(LinkKind::Relay).await.expect("the node runs");
     let attached = Frame::Attached(Attached { bound: None }).encode();
     link.sender().send(attached.into()).await.expect("the node runs");
     loop {
-        let next = timeout(WAIT, link.next()).await.expect("in time");
+        let next = timeout(WAIT, link.next()).await.expect("no timeout");
         let Some(Outgoing::Frame(frame)) = next else { panic!("{next:?}") };
         if matches!(Frame::decode(&frame), Ok(Frame::Report(_))) {
             return;
