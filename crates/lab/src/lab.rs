@@ -5,24 +5,24 @@ use crate::script::{Input, Script};
 use crate::world::World;
 
 /// The maximum length of a simulation, in virtual ms. It keeps replays short.
-pub const LONGEST_MS: u64 = 600_000;
+pub const MAX_DURATION_MS: u64 = 600_000;
 
 /// How far [`Lab::next`] simulates ahead to find an event, in virtual ms.
-const QUIET_MS: u64 = 5000;
+const LOOKAHEAD_MS: u64 = 5000;
 
 /// A simulated cluster that is determined by its script.
 pub struct Lab {
     script: Script,
     world: World,
     /// The number of inputs of the script that were applied.
-    done: usize,
+    applied_inputs: usize,
 }
 
 impl Lab {
     /// A cluster at the beginning of its script.
     #[must_use]
     pub fn new(script: Script) -> Self {
-        Self { world: World::new(&script), script, done: 0 }
+        Self { world: World::new(&script), script, applied_inputs: 0 }
     }
 
     /// The moment that the script shows.
@@ -46,18 +46,20 @@ impl Lab {
     /// Simulates the cluster up to a moment, in no more than `steps` steps. Returns whether that
     /// moment was reached.
     pub fn advance(&mut self, until: u64, steps: u64) -> bool {
-        let until = until.min(LONGEST_MS);
+        let until = until.min(MAX_DURATION_MS);
         for _ in 0..steps {
-            let input = self.script.inputs.get(self.done).filter(|input| input.at <= until);
+            let input =
+                self.script.inputs.get(self.applied_inputs).filter(|input| input.at <= until);
             if self.world.over || (input.is_none() && self.now() >= until) {
                 return true;
             }
             let stop = input.map_or(until, |input| input.at);
             if !self.world.step(stop)
-                && let Some(input) = self.script.inputs.get(self.done).filter(|i| i.at <= until)
+                && let Some(input) =
+                    self.script.inputs.get(self.applied_inputs).filter(|i| i.at <= until)
             {
-                self.world.act(&input.act);
-                self.done += 1;
+                self.world.act(&input.action);
+                self.applied_inputs += 1;
             }
         }
         false
@@ -69,10 +71,10 @@ impl Lab {
     /// # Errors
     /// Fails with a message for the user if the action is invalid.
     pub fn act(&mut self, at: u64, text: &str) -> Result<(), String> {
-        let at = at.min(LONGEST_MS);
-        let act = self.script.act(text)?;
+        let at = at.min(MAX_DURATION_MS);
+        let action = self.script.parse_action(text)?;
         let mut script = self.script.clone();
-        script.add(Input { at, act })?;
+        script.add(Input { at, action })?;
         if at < self.now() || self.world.over {
             *self = Self::new(script);
         } else {
@@ -112,7 +114,7 @@ impl Lab {
 
     /// The first moment after `at` with an event. The cluster is simulated up to that moment.
     pub fn next(&mut self, at: f64) -> u64 {
-        let until = at as u64 + QUIET_MS;
+        let until = at as u64 + LOOKAHEAD_MS;
         loop {
             if let Some(next) = self.world.story.recording.next(at) {
                 return next;

@@ -20,7 +20,7 @@ mod sentences;
 mod story;
 mod world;
 
-pub use lab::{LONGEST_MS, Lab};
+pub use lab::{Lab, MAX_DURATION_MS};
 pub use page::start;
 pub use recording::{Detail, Entry, Event, Kind, MemberSample, View};
 pub use script::{Action, Input, LinkCondition, MemberNumber, Operation, Rule, Script};

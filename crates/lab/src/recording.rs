@@ -62,12 +62,12 @@ pub(crate) struct Flight {
 
 impl Flight {
     /// Whether the message is drawn at a time. A lost message ends halfway.
-    fn flies(&self, at: f64) -> bool {
+    fn is_in_flight(&self, at: f64) -> bool {
         let duration = (self.arrives - self.sent) as f64;
         at < self.sent as f64 + if self.lost { duration / 2.0 } else { duration }
     }
 
-    fn seen(&self, at: f64) -> Message {
+    fn drawn_at(&self, at: f64) -> Message {
         let progress = (at - self.sent as f64) / (self.arrives - self.sent) as f64;
         Message { progress, ..self.message.clone() }
     }
@@ -83,9 +83,9 @@ pub struct Event {
     /// The description.
     pub text: String,
     /// The index of the event that caused this event.
-    pub because: Option<usize>,
+    pub cause: Option<usize>,
     /// The name of the lessons' counter that this event increments.
-    pub counts: Option<&'static str>,
+    pub counter: Option<&'static str>,
 }
 
 /// The kinds of events.
@@ -125,7 +125,7 @@ pub(crate) struct Recording {
     /// The messages, in the order in which they were sent.
     messages: Vec<Flight>,
     /// The longest time that a message was in flight, in ms.
-    longest: u64,
+    max_flight_ms: u64,
     pub(crate) events: Vec<Event>,
     /// The moments with an event, without duplicates.
     moments: Vec<u64>,
@@ -154,7 +154,7 @@ impl Recording {
 
     /// Records a message.
     pub(crate) fn message(&mut self, mut flight: Flight) {
-        self.longest = self.longest.max(flight.arrives - flight.sent);
+        self.max_flight_ms = self.max_flight_ms.max(flight.arrives - flight.sent);
         let kind = flight.message.kind;
         if !matches!(kind, MessageKind::Heartbeat | MessageKind::HeartbeatAnswer) {
             self.moment(flight.sent);
@@ -178,8 +178,8 @@ impl Recording {
 
     /// The first moment after `at` with an event.
     pub(crate) fn next(&self, at: f64) -> Option<u64> {
-        let behind = self.moments.partition_point(|moment| *moment as f64 <= at);
-        self.moments.get(behind).copied()
+        let after = self.moments.partition_point(|moment| *moment as f64 <= at);
+        self.moments.get(after).copied()
     }
 
     /// The last moment before `at` with an event.
@@ -190,16 +190,19 @@ impl Recording {
 
     /// The state to draw at a time.
     pub(crate) fn view(&self, at: f64) -> View {
-        let seen = self.members.values().filter_map(|changes| newest(changes, at));
+        let samples = self.members.values().filter_map(|changes| newest(changes, at));
         let sent = self.messages.partition_point(|flight| flight.sent as f64 <= at);
         let flying = self.messages[..sent].iter().rev();
-        let flying = flying.take_while(|flight| (flight.sent + self.longest) as f64 > at);
+        let flying = flying.take_while(|flight| (flight.sent + self.max_flight_ms) as f64 > at);
         View {
-            details: seen.clone().map(|seen| seen.detail.clone()).collect(),
+            details: samples.clone().map(|sample| sample.detail.clone()).collect(),
             scene: Scene {
-                members: seen.map(|seen| seen.member.clone()).collect(),
+                members: samples.map(|sample| sample.member.clone()).collect(),
                 faults: newest(&self.faults, at).cloned().unwrap_or_default(),
-                messages: flying.filter(|flight| flight.flies(at)).map(|f| f.seen(at)).collect(),
+                messages: flying
+                    .filter(|flight| flight.is_in_flight(at))
+                    .map(|f| f.drawn_at(at))
+                    .collect(),
             },
         }
     }

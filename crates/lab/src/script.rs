@@ -54,7 +54,7 @@ pub struct Input {
     /// The time in virtual milliseconds.
     pub at: u64,
     /// The action.
-    pub act: Action,
+    pub action: Action,
 }
 
 /// An action on a cluster.
@@ -160,7 +160,7 @@ impl Script {
                 }
                 _ => {
                     let at = number(Some(first), "a time in ms")?;
-                    script.add(Input { at, act: Action::read(words)? })?;
+                    script.add(Input { at, action: Action::read(words)? })?;
                     continue;
                 }
             }
@@ -169,7 +169,7 @@ impl Script {
             }
         }
         let inputs = script.inputs.clone();
-        inputs.iter().try_for_each(|input| script.check(&input.act))?;
+        inputs.iter().try_for_each(|input| script.check(&input.action))?;
         Ok(script)
     }
 
@@ -177,10 +177,10 @@ impl Script {
     ///
     /// # Errors
     /// Fails if there is no such action or no such member.
-    pub fn act(&self, text: &str) -> Result<Action> {
-        let act = Action::read(words(text))?;
-        self.check(&act)?;
-        Ok(act)
+    pub fn parse_action(&self, text: &str) -> Result<Action> {
+        let action = Action::read(words(text))?;
+        self.check(&action)?;
+        Ok(action)
     }
 
     /// Adds an input, and removes all later ones.
@@ -197,8 +197,8 @@ impl Script {
         Ok(())
     }
 
-    fn check(&self, act: &Action) -> Result<()> {
-        let numbers = match act {
+    fn check(&self, action: &Action) -> Result<()> {
+        let numbers = match action {
             Action::Freeze(m) | Action::Thaw(m) | Action::Clock(m, _) | Action::Disk(m, _) => {
                 vec![*m]
             }
@@ -227,8 +227,8 @@ impl fmt::Display for Script {
         if self.members != defaults.members {
             write!(f, "members+{};", self.members)?;
         }
-        for Input { at, act } in &self.inputs {
-            write!(f, "{at}+{act};")?;
+        for Input { at, action } in &self.inputs {
+            write!(f, "{at}+{action};")?;
         }
         if !self.title.is_empty() {
             let words: Vec<_> = self.title.split_whitespace().map(escaped).collect();
@@ -241,7 +241,7 @@ impl fmt::Display for Script {
 impl Action {
     fn read<'a>(mut words: impl Iterator<Item = &'a str>) -> Result<Self> {
         let verb = words.next().ok_or("An action must follow the time.")?;
-        let act = match verb {
+        let action = match verb {
             "crash" => Self::Crash(members_in(&mut words)?),
             "start" => Self::Start(members_in(&mut words)?),
             "freeze" => Self::Freeze(member(words.next())?),
@@ -279,14 +279,15 @@ impl Action {
                 }
             },
             verb => {
-                let way = LINK_CONDITIONS.iter().find(|(_, name)| *name == verb);
-                let (way, _) = way.ok_or_else(|| format!("There is no action “{verb}”."))?;
-                Self::Link(member(words.next())?, member(words.next())?, *way)
+                let condition = LINK_CONDITIONS.iter().find(|(_, name)| *name == verb);
+                let (condition, _) =
+                    condition.ok_or_else(|| format!("There is no action “{verb}”."))?;
+                Self::Link(member(words.next())?, member(words.next())?, *condition)
             }
         };
         match words.next() {
             Some(word) => Err(format!("“{word}” is one word too many for “{verb}”.")),
-            None => Ok(act),
+            None => Ok(action),
         }
     }
 }
@@ -298,7 +299,9 @@ impl fmt::Display for Action {
             Self::Start(all) => write_all(f, "start", all),
             Self::Freeze(m) => write!(f, "freeze+{m}"),
             Self::Thaw(m) => write!(f, "thaw+{m}"),
-            Self::Link(a, b, way) => write!(f, "{}+{a}+{b}", name_of(&LINK_CONDITIONS, *way)),
+            Self::Link(a, b, condition) => {
+                write!(f, "{}+{a}+{b}", name_of(&LINK_CONDITIONS, *condition))
+            }
             Self::Part(side) => write_all(f, "part", side),
             Self::Heal => f.write_str("heal"),
             Self::Clock(m, percent) => write!(f, "clock+{m}+{percent}"),
@@ -324,9 +327,9 @@ fn name_of<T: PartialEq>(names: &[(T, &'static str)], wanted: T) -> &'static str
     names.iter().find(|(known, _)| *known == wanted).map_or("", |(_, name)| name)
 }
 
-fn number<T: std::str::FromStr>(word: Option<&str>, what: &str) -> Result<T> {
+fn number<T: std::str::FromStr>(word: Option<&str>, expected: &str) -> Result<T> {
     let word = word.unwrap_or_default();
-    word.parse().map_err(|_| format!("“{word}” is not {what}."))
+    word.parse().map_err(|_| format!("“{word}” is not {expected}."))
 }
 
 fn members(word: Option<&str>) -> Result<MemberNumber> {
@@ -422,7 +425,7 @@ mod tests {
         assert_eq!((script.seed, script.members, script.at), (7, 5, 1500));
         assert_eq!(script.inputs.len(), 15);
         assert_eq!(
-            script.inputs[9].act,
+            script.inputs[9].action,
             Action::Request(2, Operation::Put("a/b =".into(), "ü+=1".into()))
         );
         let link = script.to_string();
@@ -432,7 +435,7 @@ mod tests {
 
     #[test]
     fn invalid_scripts_are_refused() {
-        let wrong = [
+        let invalid = [
             ("members 2", "1, 3 or 5"),
             ("10 crash 4", "no member 4"),
             ("10 melt 1", "melt"),
@@ -443,9 +446,9 @@ mod tests {
             ("10 get 1", "key is missing"),
             ("10 break all", "no rule"),
         ];
-        for (text, words) in wrong {
+        for (text, expected) in invalid {
             let error = Script::parse(text).unwrap_err();
-            assert!(error.contains(words), "{text}: {error}");
+            assert!(error.contains(expected), "{text}: {error}");
         }
         let long = format!("10 put 1 a={}", "x".repeat(WORD_MAX));
         assert!(Script::parse(&long).is_ok() && Script::parse(&(long + "x")).is_err());
@@ -454,7 +457,7 @@ mod tests {
     #[test]
     fn an_earlier_action_replaces_the_later_ones() {
         let mut script = Script::parse("10 crash 1; 30 start 1; 30 heal").unwrap();
-        script.add(Input { at: 20, act: Action::Heal }).unwrap();
+        script.add(Input { at: 20, action: Action::Heal }).unwrap();
         assert_eq!(script.to_string(), "10+crash+1;20+heal;at+0");
     }
 }

@@ -7,13 +7,13 @@ use kvorum_web::rules::scene::Log;
 use crate::script::{Action, LinkCondition, MemberNumber, Operation, Rule};
 
 /// Describes an action of the user. `logs` are the logs of the affected members.
-pub(crate) fn act(act: &Action, logs: &[&Log]) -> String {
-    match act {
+pub(crate) fn act(action: &Action, logs: &[&Log]) -> String {
+    match action {
         Action::Crash(all) => crash(all, logs),
         Action::Start(all) => start(all, logs),
         Action::Freeze(m) => format!("You freeze member {m}: it is suspended while time passes."),
         Action::Thaw(m) => format!("Member {m} resumes."),
-        Action::Link(a, b, way) => link(*a, *b, *way),
+        Action::Link(a, b, condition) => link(*a, *b, *condition),
         Action::Part(side) => format!("You cut {} off from all others.", members(side)),
         Action::Heal => "You mend all links.".into(),
         Action::Clock(m, 100) => format!("The clock of member {m} is correct again."),
@@ -21,20 +21,20 @@ pub(crate) fn act(act: &Action, logs: &[&Log]) -> String {
             format!("The clock of member {m} runs at {percent} % from now on.")
         }
         Action::Disk(m, ms) => format!("The disk of member {m} takes {ms} ms to sync from now on."),
-        Action::Request(m, operation) => question(*m, operation),
+        Action::Request(m, operation) => request(*m, operation),
         Action::Break(rule) => broken_rule(*rule).into(),
     }
 }
 
 fn crash(all: &[MemberNumber], logs: &[&Log]) -> String {
-    let (of, their) = (members(all), if all.len() == 1 { "its disk" } else { "their disks" });
+    let (subject, disks) = (members(all), if all.len() == 1 { "its disk" } else { "their disks" });
     let lost: u64 = logs.iter().map(|log| log.last - log.synced).sum();
     let lost = match lost {
-        0 => format!("All of the [log] was [synced] to {their}."),
-        1 => format!("An [entry] that was not [synced] to {their} yet is lost."),
-        lost => format!("{lost} entries that were not [synced] to {their} yet are lost."),
+        0 => format!("All of the [log] was [synced] to {disks}."),
+        1 => format!("An [entry] that was not [synced] to {disks} yet is lost."),
+        lost => format!("{lost} entries that were not [synced] to {disks} yet are lost."),
     };
-    format!("The power of {of} fails. {lost}")
+    format!("The power of {subject} fails. {lost}")
 }
 
 fn start(all: &[MemberNumber], logs: &[&Log]) -> String {
@@ -45,7 +45,7 @@ fn start(all: &[MemberNumber], logs: &[&Log]) -> String {
     }
 }
 
-fn question(member: MemberNumber, operation: &Operation) -> String {
+fn request(member: MemberNumber, operation: &Operation) -> String {
     match operation {
         Operation::Put(key, value) => {
             format!("A client asks member {member} to put {key} = {value}.")
@@ -69,8 +69,8 @@ pub(crate) fn answer(member: &str, result: &Result<Response, Error>) -> String {
         Ok(Response::Range(range)) => match range.kvs.first() {
             Some(kv) => format!(
                 "{} = {}, as of [revision] {}",
-                plain(&kv.key),
-                plain(&kv.value),
+                without_suffix(&kv.key),
+                without_suffix(&kv.value),
                 range.header.revision
             ),
             None => format!("no such key, as of [revision] {}", range.header.revision),
@@ -81,8 +81,8 @@ pub(crate) fn answer(member: &str, result: &Result<Response, Error>) -> String {
     format!("Member {member} answers: {answer}.")
 }
 
-fn link(a: MemberNumber, b: MemberNumber, way: LinkCondition) -> String {
-    match way {
+fn link(a: MemberNumber, b: MemberNumber, condition: LinkCondition) -> String {
+    match condition {
         LinkCondition::Good => format!("The link between {a} and {b} works again."),
         LinkCondition::Slow => format!("The link between {a} and {b} becomes slow."),
         LinkCondition::Lossy => format!("The link between {a} and {b} loses every third message."),
@@ -111,17 +111,17 @@ fn broken_rule(rule: Option<Rule>) -> &'static str {
 /// Describes that an entry is committed. `holders` are the members that have it on disk.
 pub(crate) fn committed(index: u64, holders: &[MemberNumber], count: usize) -> String {
     if holders.len() > count / 2 {
-        let have = if holders.len() == 1 { "has it on its disk" } else { "have it on their disks" };
+        let verb = if holders.len() == 1 { "has it on its disk" } else { "have it on their disks" };
         return format!(
-            "Entry {index} is [committed]: {} {have}, a [quorum]. It cannot be lost any more.",
+            "Entry {index} is [committed]: {} {verb}, a [quorum]. It cannot be lost any more.",
             members(holders)
         );
     }
-    let who = match holders {
+    let location = match holders {
         [] => "it is on no disk yet".into(),
         some => format!("it is on the disk of {} only", members(some)),
     };
-    format!("Entry {index} counts as [committed], but {who}.")
+    format!("Entry {index} counts as [committed], but {location}.")
 }
 
 /// Describes a violated invariant.
@@ -153,7 +153,7 @@ pub(crate) fn members(numbers: &[MemberNumber]) -> String {
 }
 
 /// A key or a value as text, without the NUL byte and the request id that make each write unique.
-pub(crate) fn plain(bytes: &[u8]) -> String {
-    let seen = bytes.split(|byte| *byte == 0).next().unwrap_or_default();
-    String::from_utf8_lossy(seen).into_owned()
+pub(crate) fn without_suffix(bytes: &[u8]) -> String {
+    let visible = bytes.split(|byte| *byte == 0).next().unwrap_or_default();
+    String::from_utf8_lossy(visible).into_owned()
 }

@@ -21,9 +21,9 @@ enum Subject {
     /// The last action of the user.
     Action,
     /// A member has lost its leader.
-    Alone(String),
+    LostLeader(String),
     /// A member stands for election.
-    Stands(String),
+    Campaigns(String),
     /// A member leads a term.
     Leads(u64),
     /// An entry, by index and term, is in the log of its leader.
@@ -39,55 +39,62 @@ pub(crate) struct Story {
     /// The index of the latest event for each subject.
     last: BTreeMap<Subject, usize>,
     /// The pending requests by id, each with the index of its event and its write as text.
-    asked: BTreeMap<u64, (usize, String)>,
+    pending: BTreeMap<u64, (usize, String)>,
     /// The index up to which entries are known to be committed.
     committed: u64,
 }
 
 impl Story {
-    fn push(&mut self, at: u64, kind: Kind, because: Option<usize>, text: String) -> usize {
-        self.recording.event(Event { at, kind, text, because, counts: None })
+    fn push(&mut self, at: u64, kind: Kind, cause: Option<usize>, text: String) -> usize {
+        self.recording.event(Event { at, kind, text, cause, counter: None })
     }
 
     /// Sets the lessons' counter that an event increments.
-    fn count(&mut self, what: &'static str, event: usize) {
-        self.recording.events[event].counts = Some(what);
+    fn count(&mut self, counter: &'static str, event: usize) {
+        self.recording.events[event].counter = Some(counter);
     }
 
-    fn last(&self, about: &Subject) -> Option<usize> {
-        self.last.get(about).copied()
+    fn last(&self, subject: &Subject) -> Option<usize> {
+        self.last.get(subject).copied()
     }
 
     /// Records an action of the user.
-    pub(crate) fn act(&mut self, at: u64, act: &Action) {
-        let to: &[MemberNumber] = match act {
+    pub(crate) fn act(&mut self, at: u64, action: &Action) {
+        let affected: &[MemberNumber] = match action {
             Action::Crash(all) | Action::Start(all) => all,
             _ => &[],
         };
-        let logs = to.iter().filter_map(|member| self.recording.latest(&member.to_string()));
-        let text = sentences::act(act, &logs.map(|seen| &seen.member.log).collect::<Vec<_>>());
+        let logs = affected.iter().filter_map(|member| self.recording.latest(&member.to_string()));
+        let text =
+            sentences::act(action, &logs.map(|sample| &sample.member.log).collect::<Vec<_>>());
         let event = self.push(at, Kind::Action, None, text);
         self.last.insert(Subject::Action, event);
     }
 
     /// Records that a client sends request `id` to a member.
-    pub(crate) fn ask(&mut self, at: u64, member: MemberNumber, operation: &Operation, id: u64) {
+    pub(crate) fn request(
+        &mut self,
+        at: u64,
+        member: MemberNumber,
+        operation: &Operation,
+        id: u64,
+    ) {
         let text = sentences::act(&Action::Request(member, operation.clone()), &[]);
         let event = self.push(at, Kind::Client, None, text);
-        let (counts, words) = match operation {
+        let (counter, write_text) = match operation {
             Operation::Put(key, value) => ("puts", format!("{key}={value}")),
             Operation::Delete(key) => ("deletes", format!("del {key}")),
             Operation::Get(_, false) => ("gets", String::new()),
             Operation::Get(_, true) => ("serializable gets", String::new()),
         };
-        self.count(counts, event);
-        self.asked.insert(id, (event, words));
+        self.count(counter, event);
+        self.pending.insert(id, (event, write_text));
     }
 
     /// Records that a request was sent to a member that is down.
-    pub(crate) fn unheard(&mut self, at: u64, member: MemberNumber, id: u64) {
-        let asked = self.asked.remove(&id).map(|(event, _)| event);
-        self.push(at, Kind::Client, asked, format!("Nobody answers: member {member} is down."));
+    pub(crate) fn unreachable(&mut self, at: u64, member: MemberNumber, id: u64) {
+        let request = self.pending.remove(&id).map(|(event, _)| event);
+        self.push(at, Kind::Client, request, format!("Nobody answers: member {member} is down."));
     }
 
     /// Records the answer to a client.
@@ -98,10 +105,11 @@ impl Story {
         id: u64,
         result: &Result<Response, Error>,
     ) {
-        let (asked, words) = self.asked.remove(&id).unzip();
-        let committed = words.and_then(|words| self.last(&Subject::Committed(words)));
+        let (request, write_text) = self.pending.remove(&id).unzip();
+        let committed =
+            write_text.and_then(|write_text| self.last(&Subject::Committed(write_text)));
         let text = sentences::answer(member, result);
-        let event = self.push(at, Kind::Client, committed.or(asked), text);
+        let event = self.push(at, Kind::Client, committed.or(request), text);
         self.count(if result.is_ok() { "answers" } else { "errors" }, event);
     }
 
@@ -110,7 +118,7 @@ impl Story {
         if message.kind != "vote-answer" {
             return;
         }
-        let (term, stands) = (message.term, Subject::Stands(to.into()));
+        let (term, campaigns) = (message.term, Subject::Campaigns(to.into()));
         let text = match message.reject {
             false => format!(
                 "Member {from} gives member {to} its [vote]: {to} asked first in [term] {term}, and \
@@ -121,32 +129,32 @@ impl Story {
                 or has a newer log."
             ),
         };
-        let event = self.push(at, Kind::Election, self.last(&stands), text);
+        let event = self.push(at, Kind::Election, self.last(&campaigns), text);
         if !message.reject {
-            self.last.insert(stands, event);
+            self.last.insert(campaigns, event);
         }
     }
 
     /// Records that a member cannot start from its directory.
-    pub(crate) fn does_not_start(&mut self, at: u64, member: &str, why: &str) {
-        let because = self.last(&Subject::Action);
-        self.push(at, Kind::Broken, because, format!("Member {member} does not start: {why}."));
+    pub(crate) fn start_failed(&mut self, at: u64, member: &str, why: &str) {
+        let cause = self.last(&Subject::Action);
+        self.push(at, Kind::Broken, cause, format!("Member {member} does not start: {why}."));
     }
 
     /// Records the current state of a member, and an event for each change. `durable` has the last
     /// durable index of each member.
-    pub(crate) fn looks(&mut self, at: u64, now: MemberSample, durable: &[u64]) {
+    pub(crate) fn record_member(&mut self, at: u64, now: MemberSample, durable: &[u64]) {
         let before = self.recording.latest(&now.member.name).cloned();
-        let runs = |seen: &MemberSample| seen.member.lifecycle != ProcessState::Down;
+        let runs = |sample: &MemberSample| sample.member.lifecycle != ProcessState::Down;
         if let Some(before) = before.as_ref().filter(|before| runs(before) && runs(&now)) {
             self.role(at, before, &now, durable.len());
             self.dropped(at, before, &now);
         }
         let before = before.unwrap_or_default();
         if let (Some(reason), None) = (&now.detail.reason, &before.detail.reason) {
-            let because = self.last(&Subject::Action);
+            let cause = self.last(&Subject::Action);
             let text = format!("Member {} stops serving: {reason}.", now.member.name);
-            self.push(at, Kind::Broken, because, text);
+            self.push(at, Kind::Broken, cause, text);
         }
         if now.member.role == Role::Leader {
             self.written(at, before.member.log.last, &now);
@@ -158,13 +166,14 @@ impl Story {
     /// Records a change of a member's role or leader. `count` is the size of the cluster.
     fn role(&mut self, at: u64, before: &MemberSample, now: &MemberSample, count: usize) {
         let (
-            MemberSample { member: before, detail: knew },
-            MemberSample { member: now, detail: knows },
+            MemberSample { member: before, detail: old_detail },
+            MemberSample { member: now, detail: new_detail },
         ) = (before, now);
         let (name, term) = (now.name.as_str(), now.term);
-        let (stands, alone) = (Subject::Stands(name.into()), Subject::Alone(name.into()));
-        let silence = self.last(&alone).or(self.last(&Subject::Action));
-        let (because, text, about) = match (before.role, now.role) {
+        let (campaigns, lost_leader) =
+            (Subject::Campaigns(name.into()), Subject::LostLeader(name.into()));
+        let leader_loss = self.last(&lost_leader).or(self.last(&Subject::Action));
+        let (cause, text, subject) = match (before.role, now.role) {
             (Role::Leader, Role::Leader) => return,
             (_, Role::Leader) => {
                 let quorum = count / 2 + 1;
@@ -172,65 +181,65 @@ impl Story {
                     "Member {name} leads [term] {term}: it has {quorum} of {count} votes, a \
                      [quorum]."
                 );
-                (self.last(&stands), text, Subject::Leads(term))
+                (self.last(&campaigns), text, Subject::Leads(term))
             }
             (Role::Leader, _) => {
                 let why = match term > before.term {
                     true => format!("it has seen [term] {term}"),
                     false => "it cannot reach a [quorum]".into(),
                 };
-                let because = self.last(&Subject::Leads(term)).or(self.last(&Subject::Action));
-                (because, format!("Member {name} steps down: {why}."), alone)
+                let cause = self.last(&Subject::Leads(term)).or(self.last(&Subject::Action));
+                (cause, format!("Member {name} steps down: {why}."), lost_leader)
             }
             (_, Role::Candidate) if term > before.term => {
                 let text = format!(
                     "Member {name} stands for [election] in [term] {term}, and votes for itself."
                 );
-                (self.last(&stands).or(silence), text, stands)
+                (self.last(&campaigns).or(leader_loss), text, campaigns)
             }
             (Role::Follower, Role::Candidate) => {
                 let text = format!(
                     "Member {name} hears from no [leader]. It asks the others whether they would \
                      vote for it."
                 );
-                (silence, text, stands)
+                (leader_loss, text, campaigns)
             }
-            (_, Role::Follower) if knows.leader != knew.leader => {
-                match (&knows.leader, &knew.leader) {
+            (_, Role::Follower) if new_detail.leader != old_detail.leader => {
+                match (&new_detail.leader, &old_detail.leader) {
                     (Some(leader), _) => {
                         let text = format!("Member {name} follows member {leader}.");
-                        let because = self.last(&Subject::Leads(term));
-                        self.last.remove(&alone);
-                        self.push(at, Kind::Election, because, text);
+                        let cause = self.last(&Subject::Leads(term));
+                        self.last.remove(&lost_leader);
+                        self.push(at, Kind::Election, cause, text);
                         return;
                     }
                     (None, Some(leader)) if term == before.term => {
                         let text = format!("Member {name} has lost its [leader], member {leader}.");
-                        (self.last(&Subject::Action), text, alone)
+                        (self.last(&Subject::Action), text, lost_leader)
                     }
                     _ => return,
                 }
             }
             _ => return,
         };
-        let event = self.push(at, Kind::Election, because, text);
-        self.last.insert(about, event);
+        let event = self.push(at, Kind::Election, cause, text);
+        self.last.insert(subject, event);
     }
 
     /// Records that uncommitted entries were replaced by those of the leader.
     fn dropped(&mut self, at: u64, before: &MemberSample, now: &MemberSample) {
         let kept = &now.detail.entries;
         let first = kept.first().map_or(u64::MAX, |entry| entry.index);
-        let gone = before.detail.entries.iter().filter(|entry| {
+        let dropped = before.detail.entries.iter().filter(|entry| {
             entry.index >= first && !kept.contains(entry) && !entry.text.is_empty()
         });
-        let gone: Vec<&str> = gone.map(|entry| entry.text.as_str()).collect();
-        if !gone.is_empty() {
+        let dropped: Vec<&str> = dropped.map(|entry| entry.text.as_str()).collect();
+        if !dropped.is_empty() {
             let text = format!(
                 "Member {} drops {}, which was never [committed]: the log of the [leader] has other \
                  entries.",
                 now.member.name,
-                gone.join(", ")
+                dropped.join(", ")
             );
             let event = self.push(at, Kind::Log, self.last(&Subject::Leads(now.member.term)), text);
             self.count("dropped", event);
@@ -238,28 +247,29 @@ impl Story {
     }
 
     /// Records that a leader has written new entries.
-    fn written(&mut self, at: u64, known: u64, now: &MemberSample) {
-        for entry in now.detail.entries.iter().filter(|entry| entry.index > known) {
+    fn written(&mut self, at: u64, previous_index: u64, now: &MemberSample) {
+        for entry in now.detail.entries.iter().filter(|entry| entry.index > previous_index) {
             if entry.text.is_empty() || entry.term != now.member.term {
                 continue;
             }
-            let asked = self.asked.values().filter(|(_, words)| *words == entry.text);
-            let because = asked.map(|(event, _)| *event).max();
+            let requests =
+                self.pending.values().filter(|(_, write_text)| *write_text == entry.text);
+            let cause = requests.map(|(event, _)| *event).max();
             let text = format!(
                 "Member {}, the [leader], writes {} into its [log] as entry {}, and sends it to \
                 the others.",
                 now.member.name, entry.text, entry.index
             );
-            let event = self.push(at, Kind::Log, because, text);
+            let event = self.push(at, Kind::Log, cause, text);
             self.last.insert(Subject::Written(entry.index, entry.term), event);
         }
     }
 
     /// Records that the leader has committed new entries.
     fn committed(&mut self, at: u64, now: &MemberSample, durable: &[u64]) {
-        let known = self.committed;
-        self.committed = known.max(now.member.log.committed);
-        let new = known + 1..=self.committed;
+        let previous_index = self.committed;
+        self.committed = previous_index.max(now.member.log.committed);
+        let new = previous_index + 1..=self.committed;
         for entry in now.detail.entries.iter().filter(|entry| new.contains(&entry.index)) {
             if entry.text.is_empty() {
                 continue;
@@ -267,16 +277,16 @@ impl Story {
             let holders = (1..).zip(durable).filter(|(_, last)| **last >= entry.index);
             let holders: Vec<MemberNumber> = holders.map(|(member, _)| member).collect();
             let text = sentences::committed(entry.index, &holders, durable.len());
-            let because = self.last(&Subject::Written(entry.index, entry.term));
-            let event = self.push(at, Kind::Log, because, text);
+            let cause = self.last(&Subject::Written(entry.index, entry.term));
+            let event = self.push(at, Kind::Log, cause, text);
             self.last.insert(Subject::Committed(entry.text.clone()), event);
         }
     }
 
     /// Records that an invariant was violated.
     pub(crate) fn broken(&mut self, at: u64, property: &str, details: &str) {
-        let because = self.last.values().copied().max();
-        let event = self.push(at, Kind::Broken, because, sentences::broken(property, details));
+        let cause = self.last.values().copied().max();
+        let event = self.push(at, Kind::Broken, cause, sentences::broken(property, details));
         self.count("broken promises", event);
     }
 }

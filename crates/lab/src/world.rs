@@ -18,7 +18,7 @@ use storage::Crash;
 
 use crate::recording::{Detail, Entry, Flight, MemberSample};
 use crate::script::{Action, LinkCondition, MemberNumber, Operation, Rule, Script};
-use crate::sentences::plain;
+use crate::sentences::without_suffix;
 use crate::story::Story;
 
 /// The latency between members, which is long enough to be visible in slow motion.
@@ -28,20 +28,20 @@ const LATENCY_MS: u64 = 20;
 const SYNC_MS: u64 = 10;
 
 /// The additional latency of a slow link.
-const SLOW_MS: u64 = 150;
+const SLOW_LINK_DELAY_MS: u64 = 150;
 
 /// The number of frames out of 1000 that a lossy link loses.
-const LOSSY: u64 = 333;
+const LOSS_PER_1000: u64 = 333;
 
 /// The number of log entries that are shown.
-const ENTRIES: u64 = 12;
+const SHOWN_ENTRIES: u64 = 12;
 
 /// A simulated cluster and its recording.
 pub(crate) struct World {
     cluster: Cluster,
     names: Vec<String>,
     /// The condition of each link that has a fault.
-    ways: BTreeMap<(MemberNumber, MemberNumber), LinkCondition>,
+    link_faults: BTreeMap<(MemberNumber, MemberNumber), LinkCondition>,
     /// The speed of each changed clock, in percent.
     clocks: BTreeMap<String, u64>,
     invariants: Invariants,
@@ -72,7 +72,7 @@ impl World {
         let mut world = Self {
             cluster,
             names: names.clone(),
-            ways: BTreeMap::new(),
+            link_faults: BTreeMap::new(),
             clocks: BTreeMap::new(),
             invariants: Invariants::default(),
             history: History::default(),
@@ -108,14 +108,14 @@ impl World {
     }
 
     /// Applies an action to the cluster.
-    pub(crate) fn act(&mut self, act: &Action) {
+    pub(crate) fn act(&mut self, action: &Action) {
         if self.over {
             return;
         }
-        if !matches!(act, Action::Request(..)) {
-            self.story.act(self.now(), act);
+        if !matches!(action, Action::Request(..)) {
+            self.story.act(self.now(), action);
         }
-        match act {
+        match action {
             Action::Crash(members) => {
                 members.iter().for_each(|member| self.crash(&member.to_string()));
             }
@@ -124,30 +124,30 @@ impl World {
             }
             Action::Freeze(member) => self.cluster.freeze(&member.to_string()),
             Action::Thaw(member) => self.cluster.thaw(&member.to_string()),
-            Action::Link(a, b, way) => {
-                self.ways.insert((*a.min(b), *a.max(b)), *way);
-                self.relink();
+            Action::Link(a, b, condition) => {
+                self.link_faults.insert((*a.min(b), *a.max(b)), *condition);
+                self.apply_link_faults();
             }
             Action::Part(side) => {
                 let count = self.names.len() as MemberNumber;
                 let pairs = (1..=count).flat_map(|a| (a + 1..=count).map(move |b| (a, b)));
                 for pair in pairs {
                     let apart = side.contains(&pair.0) != side.contains(&pair.1);
-                    self.ways
+                    self.link_faults
                         .insert(pair, if apart { LinkCondition::Cut } else { LinkCondition::Good });
                 }
-                self.relink();
+                self.apply_link_faults();
             }
             Action::Heal => {
-                self.ways.clear();
-                self.relink();
+                self.link_faults.clear();
+                self.apply_link_faults();
             }
             Action::Clock(member, percent) => {
                 self.cluster.set_clock_rate(&member.to_string(), percent * 10);
                 self.clocks.insert(member.to_string(), *percent);
             }
             Action::Disk(member, ms) => self.cluster.slow_disk(&member.to_string(), Some(*ms)),
-            Action::Request(member, operation) => self.ask(*member, operation),
+            Action::Request(member, operation) => self.send_request(*member, operation),
             Action::Break(rule) => self.cluster.set_host_fault(rule.map(Rule::fault)),
         }
         self.cluster.touched.extend(self.names.iter().cloned());
@@ -163,16 +163,16 @@ impl World {
         if self.cluster.is_running(name) {
             return;
         }
-        if let Err(why) = self.cluster.start(name) {
-            self.story.does_not_start(self.cluster.now(), name, &why);
+        if let Err(error) = self.cluster.start(name) {
+            self.story.start_failed(self.cluster.now(), name, &error);
         }
     }
 
     /// Applies the conditions of the links to the network, and records them.
-    fn relink(&mut self) {
-        self.ways.retain(|_, way| *way != LinkCondition::Good);
+    fn apply_link_faults(&mut self) {
+        self.link_faults.retain(|_, condition| *condition != LinkCondition::Good);
         self.cluster.net.clear();
-        for ((a, b), way) in &self.ways {
+        for ((a, b), condition) in &self.link_faults {
             for (from, to) in [(a, b), (b, a)] {
                 let filter = Filter {
                     from: Some(from.to_string()),
@@ -181,16 +181,18 @@ impl World {
                 };
                 self.cluster.net.rule(
                     filter,
-                    match way {
+                    match condition {
                         LinkCondition::Cut => FrameFault::Drop,
-                        LinkCondition::Lossy => FrameFault::Lose(LOSSY),
-                        LinkCondition::Slow | LinkCondition::Good => FrameFault::Delay(SLOW_MS),
+                        LinkCondition::Lossy => FrameFault::Lose(LOSS_PER_1000),
+                        LinkCondition::Slow | LinkCondition::Good => {
+                            FrameFault::Delay(SLOW_LINK_DELAY_MS)
+                        }
                     },
                 );
             }
         }
-        let fault = |((a, b), way): (&(MemberNumber, MemberNumber), &LinkCondition)| {
-            let kind = match way {
+        let fault = |((a, b), condition): (&(MemberNumber, MemberNumber), &LinkCondition)| {
+            let kind = match condition {
                 LinkCondition::Good => return None,
                 LinkCondition::Slow => FaultKind::Slow,
                 LinkCondition::Lossy => FaultKind::Lossy,
@@ -198,13 +200,13 @@ impl World {
             };
             Some(Fault { between: (a.to_string(), b.to_string()), kind })
         };
-        let faults = self.ways.iter().filter_map(fault);
+        let faults = self.link_faults.iter().filter_map(fault);
         self.story.recording.faults(self.cluster.now(), faults.collect());
     }
 
     /// Sends a request of a client. Each write is unique, so that its log entry can be found: the
     /// value, or the end of the range, has a hidden suffix with the request id.
-    fn ask(&mut self, member: MemberNumber, operation: &Operation) {
+    fn send_request(&mut self, member: MemberNumber, operation: &Operation) {
         let (name, id) = (&member.to_string(), self.history.next());
         let request = match operation {
             Operation::Put(key, value) => Request::Put(PutRequest {
@@ -223,10 +225,10 @@ impl World {
                 ..RangeRequest::default()
             }),
         };
-        self.history.ask(name, request.clone(), &self.invariants.truth);
-        self.story.ask(self.cluster.now(), member, operation, id);
+        self.history.request(name, request.clone(), &self.invariants.truth);
+        self.story.request(self.cluster.now(), member, operation, id);
         if !self.cluster.send_message(name, &ClientMessage::Request(Call::new(id, request))) {
-            self.story.unheard(self.cluster.now(), member, id);
+            self.story.unreachable(self.cluster.now(), member, id);
             self.history.lost(name);
         }
     }
@@ -242,12 +244,12 @@ impl World {
         let touched = self.cluster.touched.clone();
         let mut check = self.invariants.check_cluster(&mut self.cluster, &self.history, None);
         for flight in self.cluster.flights.as_mut().map(std::mem::take).unwrap_or_default() {
-            self.sent(flight);
+            self.record_frame(flight);
         }
         for name in touched {
             let member = self.member(&name);
             let durable = self.names.iter().map(|name| self.cluster.durable_index(name));
-            self.story.looks(now, member, &durable.collect::<Vec<_>>());
+            self.story.record_member(now, member, &durable.collect::<Vec<_>>());
             match self.cluster.process_id(&name) {
                 Some(process_id)
                     if self.process_ids.insert(name.clone(), process_id) != Some(process_id) =>
@@ -270,7 +272,7 @@ impl World {
         }
     }
 
-    fn sent(&mut self, flight: net::Flight) {
+    fn record_frame(&mut self, flight: net::Flight) {
         let net::Flight { sent, arrives, from, to, bytes } = flight;
         let Ok(Frame::Peer { body, .. }) = Frame::decode(&bytes) else { return };
         let Ok(body) = PeerBody::decode(body) else { return };
@@ -315,7 +317,7 @@ impl World {
             (None, false) => ProcessState::Up,
         };
         let view = node.log_view().unwrap_or_default();
-        let first = view.first.max((view.last + 1).saturating_sub(ENTRIES)).max(1);
+        let first = view.first.max((view.last + 1).saturating_sub(SHOWN_ENTRIES)).max(1);
         let entries = (first..=view.last).filter_map(|index| {
             let (term, data) = node.entry(index)?;
             let text = testing::request_of(data).map(|(_, request)| text_of(&request));
@@ -371,8 +373,8 @@ fn kind(body: &PeerBody<'_>) -> MessageKind {
 /// A write as a short text.
 fn text_of(request: &Request) -> String {
     match request {
-        Request::Put(put) => format!("{}={}", plain(&put.key), plain(&put.value)),
-        Request::DeleteRange(delete) => format!("del {}", plain(&delete.key)),
+        Request::Put(put) => format!("{}={}", without_suffix(&put.key), without_suffix(&put.value)),
+        Request::DeleteRange(delete) => format!("del {}", without_suffix(&delete.key)),
         _ => "…".into(),
     }
 }

@@ -2,8 +2,8 @@
 
 use leptos::prelude::*;
 
+use super::format::RULES;
 use super::player;
-use super::words::RULES;
 use crate::recording::Detail;
 use kvorum_web::parts::Part;
 use kvorum_web::rules::scene::{FaultKind, ProcessState};
@@ -20,38 +20,39 @@ pub(super) fn Actions(picked: RwSignal<Option<Part>>) -> impl IntoView {
             <p class="hint-line">"Pick a member to crash it, or a link to cut it."</p>
         }
         .into_any(),
-        Some(Part::Member(name)) => view! { <OfMember name/> }.into_any(),
-        Some(Part::Link(a, b)) => view! { <OfLink a b/> }.into_any(),
+        Some(Part::Member(name)) => view! { <MemberActions name/> }.into_any(),
+        Some(Part::Link(a, b)) => view! { <LinkActions a b/> }.into_any(),
     };
     view! {
         <div class="acts">
             {body}
-            <OfAll/>
-            <p class="error" role="alert">{move || player.refused.get()}</p>
+            <ClusterActions/>
+            <p class="error" role="alert">{move || player.action_error.get()}</p>
         </div>
     }
 }
 
 #[component]
-fn OfMember(name: String) -> impl IntoView {
+fn MemberActions(name: String) -> impl IntoView {
     let player = player();
-    let known = StoredValue::new(name.clone());
+    let stored_name = StoredValue::new(name.clone());
     let lifecycle = Memo::new(move |_| {
         player.view.with(|view| {
             let members = &view.scene.members;
-            members.iter().find(|m| m.name == *known.read_value()).map(|m| m.lifecycle)
+            members.iter().find(|m| m.name == *stored_name.read_value()).map(|m| m.lifecycle)
         })
     });
     let detail = Memo::new(move |_| {
         player.view.with(|view| {
-            let at = view.scene.position_of(&known.read_value())?;
+            let at = view.scene.position_of(&stored_name.read_value())?;
             view.details.get(at).cloned()
         })
     });
-    let act =
-        move |verb: &'static str| move |_| player.act(&format!("{verb} {}", known.read_value()));
+    let act = move |verb: &'static str| {
+        move |_| player.act(&format!("{verb} {}", stored_name.read_value()))
+    };
     let set_clock = move |event| {
-        player.act(&format!("clock {} {}", known.read_value(), event_target_value(&event)));
+        player.act(&format!("clock {} {}", stored_name.read_value(), event_target_value(&event)));
     };
     let clock = move |(percent, words): (u64, &'static str)| {
         let chosen = move || detail.with(|d| d.as_ref().is_some_and(|d| d.clock == percent));
@@ -100,7 +101,7 @@ fn summary(detail: &Detail) -> String {
 }
 
 #[component]
-fn OfLink(a: String, b: String) -> impl IntoView {
+fn LinkActions(a: String, b: String) -> impl IntoView {
     let player = player();
     let name = format!("Link {a} – {b}");
     let label = name.clone();
@@ -132,7 +133,7 @@ fn OfLink(a: String, b: String) -> impl IntoView {
 }
 
 #[component]
-fn OfAll() -> impl IntoView {
+fn ClusterActions() -> impl IntoView {
     let player = player();
     let faults = Memo::new(move |_| player.view.with(|view| !view.scene.faults.is_empty()));
     let rule = move |(name, words): (&'static str, &'static str)| {
@@ -144,7 +145,7 @@ fn OfAll() -> impl IntoView {
             <Show when=move || faults.get()>
                 <button type="button" on:click=move |_| player.act("heal")>"Mend all links"</button>
             </Show>
-            <Show when=move || player.earlier.with(|earlier| !earlier.is_empty())>
+            <Show when=move || player.undo_stack.with(|stack| !stack.is_empty())>
                 <button type="button" on:click=move |_| player.undo()>"Undo"</button>
             </Show>
             <label class="inline">

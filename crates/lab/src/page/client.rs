@@ -34,7 +34,7 @@ pub(super) fn Client(picked: RwSignal<Option<Part>>) -> impl IntoView {
         let name = |member: &kvorum_web::rules::scene::Member| member.name.clone();
         player.view.with(|view| view.scene.members.iter().map(name).collect::<Vec<_>>())
     });
-    let ask = move |verb: &str, rest: String| {
+    let send = move |verb: &str, rest: String| {
         player.act(&format!(
             "{verb} {} {}{rest}",
             member.get_untracked(),
@@ -43,7 +43,7 @@ pub(super) fn Client(picked: RwSignal<Option<Part>>) -> impl IntoView {
     };
     let put = move |event: SubmitEvent| {
         event.prevent_default();
-        ask("put", format!("={}", escaped(value.read_untracked().as_bytes())));
+        send("put", format!("={}", escaped(value.read_untracked().as_bytes())));
         // The next put gets another value, so that puts can be distinguished.
         value.update(|value| {
             if let Ok(number) = value.parse::<u64>() {
@@ -84,11 +84,11 @@ pub(super) fn Client(picked: RwSignal<Option<Part>>) -> impl IntoView {
                 />
             </label>
             <button type="submit" class="primary">"Put"</button>
-            <button type="button" on:click=move |_| ask("get", String::new())>"Get"</button>
+            <button type="button" on:click=move |_| send("get", String::new())>"Get"</button>
             <button
                 type="button"
                 title="The member answers from its own store, which may be stale"
-                on:click=move |_| ask("read", String::new())
+                on:click=move |_| send("read", String::new())
             >
                 "Get, serializable"
             </button>

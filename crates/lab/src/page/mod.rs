@@ -5,11 +5,11 @@
 
 mod actions;
 mod client;
+mod format;
 mod player;
 mod share;
 mod story;
 mod transport;
-mod words;
 
 use std::collections::BTreeMap;
 
@@ -29,18 +29,18 @@ use story::Story;
 use transport::Transport;
 
 /// The names of the counters on which the steps of a lesson can wait. Each begins at 0.
-const COUNTED: [&str; 6] = ["puts", "deletes", "gets", "serializable gets", "answers", "errors"];
+const COUNTERS: [&str; 6] = ["puts", "deletes", "gets", "serializable gets", "answers", "errors"];
 
 /// Shows the Lab.
 pub fn start() {
-    std::panic::set_hook(Box::new(|panic| stop(&panic.to_string())));
+    std::panic::set_hook(Box::new(|panic| show_panic(&panic.to_string())));
     kvorum_web::remove_loading();
     mount_to_body(LabPage);
 }
 
 /// Shows why the Lab has stopped. This uses the DOM directly, because Leptos cannot be used after a
 /// panic.
-fn stop(why: &str) {
+fn show_panic(error: &str) {
     let Some(main) = document().query_selector("main").ok().flatten() else { return };
     main.set_class_name("stopped");
     main.set_inner_html(
@@ -48,7 +48,7 @@ fn stop(why: &str) {
          <p><a href='?lab'>Begin with a new cluster</a></p></section>",
     );
     if let Some(text) = main.query_selector("p").ok().flatten() {
-        text.set_text_content(Some(why));
+        text.set_text_content(Some(error));
     }
 }
 
@@ -69,7 +69,7 @@ fn LabPage() -> impl IntoView {
     provide_context(player);
     let lessons = Lessons::new(Stage::Lab, facts(player));
     lessons.show_asked();
-    let on_key = window_event_listener(ev::keydown, move |event| press(player, &event));
+    let on_key = window_event_listener(ev::keydown, move |event| handle_key(player, &event));
     let on_hash = window_event_listener(ev::hashchange, move |_| player.open_link(&hash()));
     on_cleanup(move || {
         on_key.remove();
@@ -92,20 +92,20 @@ fn LabPage() -> impl IntoView {
             </button>
             <Share/>
         </header>
-        {move || match player.wrong.get() {
-            None => view! { <Bench lessons/> }.into_any(),
-            Some(why) => view! { <WrongScript why/> }.into_any(),
+        {move || match player.script_error.get() {
+            None => view! { <Workspace lessons/> }.into_any(),
+            Some(error) => view! { <InvalidScript error/> }.into_any(),
         }}
     }
 }
 
 #[component]
-fn WrongScript(why: String) -> impl IntoView {
+fn InvalidScript(error: String) -> impl IntoView {
     view! {
         <main>
             <section class="panel" role="alert">
                 <h2>"This link is invalid"</h2>
-                <p>{why}</p>
+                <p>{error}</p>
                 <p><a href="?lab">"Begin with a new cluster"</a></p>
             </section>
         </main>
@@ -115,16 +115,16 @@ fn WrongScript(why: String) -> impl IntoView {
 /// The values that the conditions of lessons read, as of the moment that is shown.
 fn facts(player: Player) -> Signal<Facts> {
     // A memo, because the time changes sixty times a second, and this count only with an event.
-    let happened = Memo::new(move |_| {
+    let event_count = Memo::new(move |_| {
         let at = player.at.get();
         player.events.with(|events| events.partition_point(|event| event.at as f64 <= at))
     });
     let counted = Memo::new(move |_| {
-        let mut counts = BTreeMap::from(COUNTED.map(|name| (name, 0)));
+        let mut counts = BTreeMap::from(COUNTERS.map(|name| (name, 0)));
         player.events.with(|events| {
-            let events = events.iter().take(happened.get());
-            events.filter_map(|event| event.counts).for_each(|what| {
-                *counts.entry(what).or_default() += 1;
+            let events = events.iter().take(event_count.get());
+            events.filter_map(|event| event.counter).for_each(|counter| {
+                *counts.entry(counter).or_default() += 1;
             });
         });
         counts
@@ -139,12 +139,12 @@ fn facts(player: Player) -> Signal<Facts> {
 }
 
 #[component]
-fn Bench(lessons: Lessons) -> impl IntoView {
+fn Workspace(lessons: Lessons) -> impl IntoView {
     let player = player();
     let picked = RwSignal::new(None::<Part>);
     let scene = Signal::derive(move || player.view.with(|view| view.scene.clone()));
     view! {
-        <main class="lab" on:click=leave_buttons>
+        <main class="lab" on:click=blur_button>
             <LessonPanel lessons/>
             <section class="panel live" aria-label="The cluster">
                 <SharedMoment/>
@@ -161,22 +161,33 @@ fn Bench(lessons: Lessons) -> impl IntoView {
 }
 
 /// Removes the focus from a button after a click, so that the space key plays and pauses again.
-fn leave_buttons(event: MouseEvent) {
-    let on = document().active_element().and_then(|on| on.dyn_into::<HtmlElement>().ok());
+fn blur_button(event: MouseEvent) {
+    let focused =
+        document().active_element().and_then(|focused| focused.dyn_into::<HtmlElement>().ok());
     // A click by keyboard has `detail() == 0`.
-    if let Some(on) = on.filter(|on| event.detail() > 0 && on.matches("button").unwrap_or(false)) {
-        let _ = on.blur();
+    if let Some(focused) =
+        focused.filter(|focused| event.detail() > 0 && focused.matches("button").unwrap_or(false))
+    {
+        let _ = focused.blur();
     }
 }
 
-fn press(player: Player, event: &KeyboardEvent) {
-    let on = event.target().and_then(|target| target.dyn_into::<Element>().ok());
-    let is_on = |what: &str| on.as_ref().is_some_and(|on| on.matches(what).unwrap_or(false));
-    if event.ctrl_key() || event.meta_key() || event.alt_key() || is_on("input, select, textarea") {
+fn handle_key(player: Player, event: &KeyboardEvent) {
+    let target_element = event.target().and_then(|target| target.dyn_into::<Element>().ok());
+    let target_is = |selector: &str| {
+        target_element
+            .as_ref()
+            .is_some_and(|target_element| target_element.matches(selector).unwrap_or(false))
+    };
+    if event.ctrl_key()
+        || event.meta_key()
+        || event.alt_key()
+        || target_is("input, select, textarea")
+    {
         return;
     }
     match event.key().as_str() {
-        " " if !is_on("button, a, [role='button']") => player.toggle(),
+        " " if !target_is("button, a, [role='button']") => player.toggle(),
         "ArrowRight" => player.step(true),
         "ArrowLeft" => player.step(false),
         _ => return,

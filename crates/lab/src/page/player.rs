@@ -10,29 +10,29 @@ use kvorum_web::parts::{now_ms, prefers_reduced_motion};
 use leptos::prelude::*;
 use wasm_bindgen::JsValue;
 
-use super::words::{SPEED, SPEEDS};
+use super::format::{DEFAULT_SPEED, SPEEDS};
 use crate::lab::Lab;
 use crate::recording::{Event, View};
 use crate::script::Script;
 
 /// The most steps of the simulation per animation frame. They take a few milliseconds.
-const STEPS: u64 = 500;
+const STEPS_PER_FRAME: u64 = 500;
 
 /// The most real time that one animation frame accounts for, so that a hidden page does not jump
 /// ahead.
-const FRAME_MS: f64 = 100.0;
+const MAX_FRAME_MS: f64 = 100.0;
 
 /// Plays a simulation. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(super) struct Player {
     lab: StoredValue<Option<Lab>, LocalStorage>,
     /// The error in the script, if there is one.
-    pub(super) wrong: RwSignal<Option<String>>,
+    pub(super) script_error: RwSignal<Option<String>>,
     /// The moment that is shown, in virtual ms.
     pub(super) at: RwSignal<f64>,
     /// The time up to which the cluster is simulated.
     pub(super) end: RwSignal<f64>,
-    pub(super) plays: RwSignal<bool>,
+    pub(super) playing: RwSignal<bool>,
     /// The speed, as an index of [`SPEEDS`].
     pub(super) speed: RwSignal<usize>,
     pub(super) view: RwSignal<View>,
@@ -40,13 +40,13 @@ pub(super) struct Player {
     /// Whether an invariant was violated, which ends the run.
     pub(super) is_over: RwSignal<bool>,
     /// The reason why the last action was refused.
-    pub(super) refused: RwSignal<Option<String>>,
+    pub(super) action_error: RwSignal<Option<String>>,
     /// The title and the time of the shared moment, if the page was opened by a link.
     pub(super) shared: RwSignal<Option<(String, u64)>>,
     /// The moment at which to pause.
     pause_at: StoredValue<Option<f64>>,
     /// The script before each action, for undo.
-    pub(super) earlier: RwSignal<Vec<String>>,
+    pub(super) undo_stack: RwSignal<Vec<String>>,
     /// The time at which the pending animation frame was requested, if there is one.
     frame: StoredValue<Option<f64>>,
 }
@@ -56,30 +56,30 @@ impl Player {
     pub(super) fn open(script: &str) -> Self {
         let player = Self {
             lab: StoredValue::new_local(None),
-            wrong: RwSignal::default(),
+            script_error: RwSignal::default(),
             at: RwSignal::default(),
             end: RwSignal::default(),
-            plays: RwSignal::default(),
-            speed: RwSignal::new(SPEED),
+            playing: RwSignal::default(),
+            speed: RwSignal::new(DEFAULT_SPEED),
             view: RwSignal::default(),
             events: RwSignal::default(),
             is_over: RwSignal::default(),
-            refused: RwSignal::default(),
+            action_error: RwSignal::default(),
             shared: RwSignal::default(),
             pause_at: StoredValue::default(),
-            earlier: RwSignal::default(),
+            undo_stack: RwSignal::default(),
             frame: StoredValue::default(),
         };
         player.open_link(script);
         // Without a script the simulation plays at once, so that visitors see a cluster start.
-        player.plays.set(script.is_empty() && !prefers_reduced_motion());
+        player.playing.set(script.is_empty() && !prefers_reduced_motion());
         player
     }
 
     /// Shows the script of a link.
     pub(super) fn open_link(self, script: &str) {
-        self.begin(script);
-        let link = self.ask(|lab| (lab.title().to_owned(), lab.at()));
+        self.load(script);
+        let link = self.with_lab(|lab| (lab.title().to_owned(), lab.at()));
         self.shared.set(link.filter(|(_, at)| *at > 0));
     }
 
@@ -88,22 +88,22 @@ impl Player {
         let Some((_, at)) = self.shared.get_untracked() else { return };
         self.seek(0.0);
         self.pause_at.set_value(Some(at as f64));
-        self.plays.set(true);
+        self.playing.set(true);
     }
 
     /// Loads another script.
-    pub(super) fn begin(self, script: &str) {
+    pub(super) fn load(self, script: &str) {
         match Script::parse(script) {
             Ok(script) => {
                 let lab = Lab::new(script);
                 let at = lab.at();
                 self.lab.set_value(Some(lab));
-                self.wrong.set(None);
-                self.refused.set(None);
+                self.script_error.set(None);
+                self.action_error.set(None);
                 self.events.update(Vec::clear);
                 self.seek(at as f64);
             }
-            Err(why) => self.wrong.set(Some(why)),
+            Err(error) => self.script_error.set(Some(error)),
         }
     }
 
@@ -111,51 +111,51 @@ impl Player {
     pub(super) fn seek(self, at: f64) {
         self.at.set(at.max(0.0));
         self.pause_at.set_value(None);
-        self.wake();
+        self.request_frame();
     }
 
     /// Plays or pauses the simulation.
     pub(super) fn toggle(self) {
-        self.plays.update(|plays| *plays = !*plays);
-        self.wake();
+        self.playing.update(|plays| *plays = !*plays);
+        self.request_frame();
     }
 
     /// Moves to the next or the previous moment with an event.
     pub(super) fn step(self, ahead: bool) {
-        self.plays.set(false);
+        self.playing.set(false);
         let at = self.at.get_untracked();
-        let to = self.ask(|lab| if ahead { lab.next(at) } else { lab.previous(at) });
+        let to = self.with_lab(|lab| if ahead { lab.next(at) } else { lab.previous(at) });
         if let Some(to) = to {
             self.seek(to as f64);
         }
     }
 
     /// Applies an action at this moment. The simulation after it is discarded.
-    pub(super) fn act(self, act: &str) {
+    pub(super) fn act(self, action: &str) {
         let at = self.at.get_untracked();
         let Some(before) = self.script() else { return };
-        match self.ask(|lab| lab.act(at as u64, act)) {
-            Some(Err(why)) => self.refused.set(Some(why)),
+        match self.with_lab(|lab| lab.act(at as u64, action)) {
+            Some(Err(error)) => self.action_error.set(Some(error)),
             _ => {
-                self.refused.set(None);
-                self.earlier.update(|earlier| earlier.push(before));
+                self.action_error.set(None);
+                self.undo_stack.update(|stack| stack.push(before));
                 self.events.update(Vec::clear);
-                self.wake();
+                self.request_frame();
             }
         }
     }
 
     /// Undoes the last action, by returning to the previous script.
     pub(super) fn undo(self) {
-        let last = self.earlier.try_update(Vec::pop).flatten();
+        let last = self.undo_stack.try_update(Vec::pop).flatten();
         if let Some(script) = last {
-            self.plays.set(false);
-            self.begin(&script);
+            self.playing.set(false);
+            self.load(&script);
         }
     }
 
     /// Returns the URL of this moment, and puts it in the address bar.
-    pub(super) fn address(self) -> Option<String> {
+    pub(super) fn share_url(self) -> Option<String> {
         let script = self.script()?;
         let location = window().location();
         let (origin, path) = (location.origin().ok()?, location.pathname().ok()?);
@@ -168,27 +168,27 @@ impl Player {
 
     /// The title for links.
     pub(super) fn title(self) -> String {
-        self.ask(|lab| lab.title().to_owned()).unwrap_or_default()
+        self.with_lab(|lab| lab.title().to_owned()).unwrap_or_default()
     }
 
     pub(super) fn set_title(self, title: &str) {
-        self.ask(|lab| lab.set_title(title));
+        self.with_lab(|lab| lab.set_title(title));
     }
 
     /// The script that leads to this moment.
     fn script(self) -> Option<String> {
         let at = self.at.get_untracked() as u64;
-        self.ask(|lab| lab.script(at).to_string())
+        self.with_lab(|lab| lab.script(at).to_string())
     }
 
     /// Calls `f` with the simulation, if there is one.
-    fn ask<T>(self, ask: impl FnOnce(&mut Lab) -> T) -> Option<T> {
-        self.lab.try_update_value(|lab| lab.as_mut().map(ask)).flatten()
+    fn with_lab<T>(self, f: impl FnOnce(&mut Lab) -> T) -> Option<T> {
+        self.lab.try_update_value(|lab| lab.as_mut().map(f)).flatten()
     }
 
     /// Requests an animation frame, unless one is pending. `draw` requests more while the
     /// simulation plays or catches up.
-    fn wake(self) {
+    fn request_frame(self) {
         if self.frame.get_value().is_none() {
             self.frame.set_value(Some(now_ms()));
             request_animation_frame(move || self.draw());
@@ -197,34 +197,36 @@ impl Player {
 
     fn draw(self) {
         let now = now_ms();
-        let passed = self.frame.get_value().map_or(0.0, |last| (now - last).min(FRAME_MS));
+        let elapsed = self.frame.get_value().map_or(0.0, |last| (now - last).min(MAX_FRAME_MS));
         self.frame.set_value(None);
         let mut at = self.at.get_untracked();
-        if self.plays.get_untracked() {
-            at += passed * SPEEDS[self.speed.get_untracked()];
+        if self.playing.get_untracked() {
+            at += elapsed * SPEEDS[self.speed.get_untracked()];
             if let Some(pause) = self.pause_at.get_value().filter(|pause| *pause <= at) {
                 at = pause;
                 self.pause_at.set_value(None);
-                self.plays.set(false);
+                self.playing.set(false);
             }
         }
-        let Some(done) = self.ask(|lab| lab.advance(at as u64, STEPS)) else { return };
+        let Some(done) = self.with_lab(|lab| lab.advance(at as u64, STEPS_PER_FRAME)) else {
+            return;
+        };
         if !done {
             // The simulation has not reached this moment, and continues in the next frame.
-            return self.wake();
+            return self.request_frame();
         }
-        let Some((end, is_over)) = self.ask(|lab| (lab.now() as f64, lab.is_over())) else {
+        let Some((end, is_over)) = self.with_lab(|lab| (lab.now() as f64, lab.is_over())) else {
             return;
         };
         // The simulation has ended before this moment: an invariant was violated, or the maximum
         // length is reached.
         if at >= end + 1.0 {
             at = end;
-            self.plays.set(false);
+            self.playing.set(false);
         }
         self.show(at, end, is_over);
-        if self.plays.get_untracked() {
-            self.wake();
+        if self.playing.get_untracked() {
+            self.request_frame();
         }
     }
 
@@ -237,11 +239,11 @@ impl Player {
             self.is_over.set(is_over);
         }
         let known = self.events.with_untracked(Vec::len);
-        let new = self.ask(|lab| lab.events().get(known..).unwrap_or_default().to_vec());
+        let new = self.with_lab(|lab| lab.events().get(known..).unwrap_or_default().to_vec());
         if let Some(new) = new.filter(|new| !new.is_empty()) {
             self.events.update(|events| events.extend(new));
         }
-        if let Some(view) = self.ask(|lab| lab.view(at)) {
+        if let Some(view) = self.with_lab(|lab| lab.view(at)) {
             self.view.set(view);
         }
     }

@@ -17,8 +17,8 @@ pub(super) fn Share() -> impl IntoView {
     let player = player();
     let (copied, is_shared) = (RwSignal::new(None::<bool>), RwSignal::new(false));
     let share = move || {
-        player.plays.set(false);
-        let Some(address) = player.address() else { return };
+        player.playing.set(false);
+        let Some(address) = player.share_url() else { return };
         is_shared.set(true);
         spawn_local(async move {
             copied.set(Some(copy(&address).await));

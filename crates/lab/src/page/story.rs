@@ -3,13 +3,13 @@
 
 use leptos::prelude::*;
 
+use super::format::{causes, clock};
 use super::player;
-use super::words::{causes, clock};
 use crate::recording::Event;
 use kvorum_web::parts::prose;
 
 /// The most events that are shown.
-const SHOWN: usize = 60;
+const MAX_SHOWN: usize = 60;
 
 #[component]
 pub(super) fn Story() -> impl IntoView {
@@ -23,7 +23,7 @@ pub(super) fn Story() -> impl IntoView {
     let shown = move || {
         let last = count.get();
         player.events.with(|events| {
-            let newest = (last.saturating_sub(SHOWN)..last.min(events.len())).rev();
+            let newest = (last.saturating_sub(MAX_SHOWN)..last.min(events.len())).rev();
             newest.map(|at| (at, events[at].clone())).collect::<Vec<_>>()
         })
     };
@@ -53,7 +53,7 @@ fn Item(at: usize, event: Event, opened: RwSignal<Option<usize>>) -> impl IntoVi
     let when = event.at as f64;
     let go = move |when: f64| {
         move |_| {
-            player.plays.set(false);
+            player.playing.set(false);
             player.seek(when);
         }
     };
@@ -81,7 +81,7 @@ fn Item(at: usize, event: Event, opened: RwSignal<Option<usize>>) -> impl IntoVi
                 {clock(when)}
             </button>
             <span>{prose(&event.text)}</span>
-            <Show when=move || event.because.is_some()>
+            <Show when=move || event.cause.is_some()>
                 <button
                     type="button"
                     class="why"

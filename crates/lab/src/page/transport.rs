@@ -2,17 +2,17 @@
 
 use leptos::prelude::*;
 
+use super::format::{SPEEDS, clock, speed};
 use super::player;
-use super::words::{SPEEDS, clock, speed};
 use crate::recording::{Event, Kind};
 
 /// The minimum length of the timeline.
-const SHORTEST_MS: f64 = 2000.0;
+const MIN_LENGTH_MS: f64 = 2000.0;
 
 #[component]
 pub(super) fn Transport() -> impl IntoView {
     let player = player();
-    let plays = move || player.plays.get();
+    let plays = move || player.playing.get();
     let ended = move || player.is_over.get() && player.at.get() >= player.end.get();
     let change_speed = move |by: isize| {
         player.speed.update(|speed| {
@@ -78,7 +78,7 @@ pub(super) fn Transport() -> impl IntoView {
 #[component]
 fn Timeline() -> impl IntoView {
     let player = player();
-    let length = Memo::new(move |_| player.end.get().max(SHORTEST_MS));
+    let length = Memo::new(move |_| player.end.get().max(MIN_LENGTH_MS));
     // Only important events have a mark, because there are too many others.
     let marks = move || {
         player.events.with(|events| {
@@ -92,7 +92,7 @@ fn Timeline() -> impl IntoView {
         })
     };
     let seek = move |event| {
-        player.plays.set(false);
+        player.playing.set(false);
         player.seek(event_target_value(&event).parse().unwrap_or_default());
     };
     view! {

@@ -7,7 +7,7 @@ use crate::recording::Event;
 pub(super) const SPEEDS: [f64; 7] = [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0];
 
 /// The initial index into [`SPEEDS`]. At this speed, a message is in flight for 0.4 s.
-pub(super) const SPEED: usize = 2;
+pub(super) const DEFAULT_SPEED: usize = 2;
 
 /// The options of the menu "Rules": the name of each rule in a script, and its label.
 pub(super) const RULES: [(&str, &str); 5] = [
@@ -19,10 +19,10 @@ pub(super) const RULES: [(&str, &str); 5] = [
 ];
 
 /// The indexes of the events that led to an event, the direct cause first.
-pub(super) fn causes(events: &[Event], of: usize) -> Vec<usize> {
+pub(super) fn causes(events: &[Event], effect: usize) -> Vec<usize> {
     let before = |at: &usize| events.get(*at).and_then(|event| event.because);
     // Causes are older than their effects, so this always ends.
-    std::iter::successors(before(&of).filter(|cause| *cause < of), |at| {
+    std::iter::successors(before(&effect).filter(|cause| *cause < effect), |at| {
         before(at).filter(|cause| cause < at)
     })
     .collect()
@@ -37,10 +37,10 @@ pub(super) fn clock(ms: f64) -> String {
     }
 }
 
-pub(super) fn speed(of: f64) -> String {
-    match of {
+pub(super) fn speed(factor: f64) -> String {
+    match factor {
         1.0 => "real time".into(),
-        _ => format!("{} times slower", (1.0 / of).round()),
+        _ => format!("{} times slower", (1.0 / factor).round()),
     }
 }
 
@@ -52,7 +52,7 @@ mod tests {
     #[test]
     fn causes_are_traced_to_the_first() {
         let event =
-            |because| Event { at: 0, kind: Kind::Log, text: String::new(), because, counts: None };
+            |cause| Event { at: 0, kind: Kind::Log, text: String::new(), cause, counter: None };
         let events = [event(None), event(Some(0)), event(Some(3)), event(Some(1))];
         assert_eq!(causes(&events, 3), [1, 0]);
         assert!(causes(&events, 0).is_empty() && causes(&events, 2).is_empty());
