@@ -1,8 +1,8 @@
-//! A bucket that speaks S3, for the tests in JavaScript. It prints its variables as JSON, and runs
+//! An S3-compatible bucket for the JavaScript tests. Prints its `AWS_…` variables as JSON, and runs
 //! until it is killed.
 
 #[path = "../tests/program/bucket.rs"]
-#[expect(dead_code, reason = "only the tests in Rust cut the bucket off")]
+#[expect(dead_code, reason = "only the Rust tests simulate outages")]
 mod bucket;
 
 use std::collections::BTreeMap;

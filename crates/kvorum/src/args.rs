@@ -24,7 +24,7 @@ pub(crate) struct Args {
     pub(crate) command: Command,
 }
 
-/// What to run.
+/// The subcommands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Serve the page on this machine and open it; the default command
@@ -33,30 +33,28 @@ pub(crate) enum Command {
     Hub(HubArgs),
     /// Run a member that keeps its data in a directory here, with etcd's flags and API
     Server(Box<ServerArgs>),
-    /// Read, write and look after a cluster, with the commands of etcdctl: see `kvorum ctl help`
+    /// Read, write and administer a cluster, with the commands of etcdctl: see `kvorum ctl help`
     #[command(disable_help_flag = true)]
     Ctl {
         /// A command, its flags and arguments
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-        words: Vec<OsString>,
+        args: Vec<OsString>,
     },
-    /// Measure how many requests a cluster answers, and how fast
+    /// Measure the throughput and latency of a cluster
     Bench(BenchArgs),
     /// Forward TCP connections to members, so that clients need only one address
     Gateway {
-        /// The command of the gateway
         #[command(subcommand)]
         command: GatewayCommand,
     },
-    /// Send requests on to members, and share watches of the same keys
+    /// Forward requests to members, and share watches of the same keys
     GrpcProxy {
-        /// The command of the proxy
         #[command(subcommand)]
         command: ProxyCommand,
     },
     /// Print the completion script for a shell
     Completion {
-        /// Which shell
+        /// The shell to print the script for
         shell: Shell,
     },
     /// Write the man pages into a directory

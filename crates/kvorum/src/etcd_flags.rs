@@ -6,8 +6,8 @@
 //!  --config-file, instead of both ─┘
 //! ```
 //!
-//! etcd reads its flags as Go does: with one dash or two, and with `=` or without. A flag may come
-//! several times.
+//! etcd parses flags as Go does: with one dash or two, and with or without `=`. A flag may be
+//! repeated.
 
 mod file;
 mod older;
@@ -25,12 +25,12 @@ use self::older::{DEBUG, EXPERIMENTAL, Missing, RENAMED};
 use crate::args::Args;
 
 /// The prefix of environment variables that set flags.
-const ENV: &str = "ETCD_";
+const ENV_PREFIX: &str = "ETCD_";
 /// The flag that names a configuration file. All other flags are then ignored.
-const FILE: &str = "config-file";
+const CONFIG_FILE: &str = "config-file";
 
 /// Commands of etcd that do not run a member.
-const OTHERS: [&str; 2] = ["gateway", "grpc-proxy"];
+const OTHER_COMMANDS: [&str; 2] = ["gateway", "grpc-proxy"];
 
 /// Flags of etcd that have no effect in Kvorum, because it lacks the feature or configures it
 /// itself. If they are given, there is a warning.
@@ -92,9 +92,9 @@ const UNUSED_SWITCHES: &[&str] = &[
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct CommandLine {
     /// The program's name, then its arguments.
-    pub(crate) words: Vec<String>,
+    pub(crate) args: Vec<String>,
     /// Warnings about flags that do not have their usual effect.
-    pub(crate) notes: Vec<String>,
+    pub(crate) warnings: Vec<String>,
     /// Whether the program was started under the name `etcd`.
     pub(crate) is_etcd: bool,
 }
@@ -109,135 +109,136 @@ pub(crate) struct EarlyExit {
 /// The values of the given flags, by name.
 type FlagValues = BTreeMap<String, String>;
 
-/// Parses a command line. If it runs a server, it may have etcd's form.
+/// Translates the arguments and the environment. A server's flags may use etcd's syntax.
 pub(crate) fn read(
-    words: Vec<String>,
+    args: Vec<String>,
     env: impl Iterator<Item = (String, String)>,
 ) -> Result<CommandLine, EarlyExit> {
     let mut command = Args::command();
     command.build();
-    let program = words.first().map(Path::new).and_then(Path::file_name);
+    let program = args.first().map(Path::new).and_then(Path::file_name);
     let is_etcd = program.is_some_and(|program| program == "etcd");
-    let subcommand = words.iter().skip(1).position(|word| command.find_subcommand(word).is_some());
+    let subcommand = args.iter().skip(1).position(|arg| command.find_subcommand(arg).is_some());
     let (mut line, rest) = match subcommand.map(|at| at + 1) {
-        _ if is_etcd && words.get(1).is_none_or(|word| !OTHERS.contains(&&**word)) => {
-            (vec![words[0].clone(), "server".into()], &words[1..])
+        _ if is_etcd && args.get(1).is_none_or(|arg| !OTHER_COMMANDS.contains(&&**arg)) => {
+            (vec![args[0].clone(), "server".into()], &args[1..])
         }
-        Some(at) if words[at] == "server" => (words[..=at].to_vec(), &words[at + 1..]),
+        Some(at) if args[at] == "server" => (args[..=at].to_vec(), &args[at + 1..]),
         found => {
-            let mut words = if found.is_none() { insert_open(words) } else { words };
-            if let Some(command) = words.iter().find_map(|word| command.find_subcommand(word)) {
-                tidy_lists(command, &mut words);
+            let mut args = if found.is_none() { insert_open(args) } else { args };
+            if let Some(command) = args.iter().find_map(|arg| command.find_subcommand(arg)) {
+                normalize_lists(command, &mut args);
             }
-            return Ok(CommandLine { words, notes: Vec::new(), is_etcd });
+            return Ok(CommandLine { args, warnings: Vec::new(), is_etcd });
         }
     };
-    let flags = Flags(command.find_subcommand("server").expect("there is a server"));
-    let mut notes = Vec::new();
-    let mut given = flags.of_words(rest)?;
-    if given.contains_key("help") {
+    let flags = Flags(command.find_subcommand("server").expect("the subcommand exists"));
+    let mut warnings = Vec::new();
+    let mut flag_values = flags.parse_args(rest)?;
+    if flag_values.contains_key("help") {
         line.push("--help".into());
-        return Ok(CommandLine { words: line, notes, is_etcd });
+        return Ok(CommandLine { args: line, warnings, is_etcd });
     }
-    let mut of_env = flags.of_env(env, &mut notes);
-    let file = given.remove(FILE).or(of_env.remove(FILE));
+    let mut from_env = flags.parse_env(env, &mut warnings);
+    let file = flag_values.remove(CONFIG_FILE).or(from_env.remove(CONFIG_FILE));
     if let Some(file) = file.filter(|file| !file.is_empty()) {
-        notes =
-            vec![format!("{file} is the configuration; other flags and variables do not count")];
-        given = flags.of_file(&file, &mut notes)?;
+        warnings =
+            vec![format!("{file} is the configuration; other flags and variables are ignored")];
+        flag_values = flags.parse_file(&file, &mut warnings)?;
     } else {
-        of_env.append(&mut given);
-        given = of_env;
+        from_env.append(&mut flag_values);
+        flag_values = from_env;
     }
-    let tidied = given.into_iter().filter_map(|(name, value)| match flags.used(&name) {
-        Some(arg) => tidy(arg, &value).map(|value| (name, value)),
-        None => Some((name, value)),
-    });
-    given = tidied.collect();
-    if given.remove(DEBUG).is_some_and(|debug| debug == "true") {
-        given.entry("log-level".into()).or_insert(DEBUG.into());
+    let normalized =
+        flag_values.into_iter().filter_map(|(name, value)| match flags.supported(&name) {
+            Some(arg) => normalize(arg, &value).map(|value| (name, value)),
+            None => Some((name, value)),
+        });
+    flag_values = normalized.collect();
+    if flag_values.remove(DEBUG).is_some_and(|debug| debug == "true") {
+        flag_values.entry("log-level".into()).or_insert(DEBUG.into());
     }
     if is_etcd {
-        let name = given.get("name").map_or("default", String::as_str);
+        let name = flag_values.get("name").map_or("default", String::as_str);
         let data = format!("{name}.etcd");
         // Users who start `etcd` do not expect a web page at its address.
         let defaults =
             [("data-dir", &*data), ("log-format", "json"), ("log-level", "info"), ("site", "none")];
         for (name, value) in defaults {
-            given.entry(name.into()).or_insert(value.into());
+            flag_values.entry(name.into()).or_insert(value.into());
         }
     }
     let mut unused = Vec::new();
-    for (name, value) in given {
-        if flags.used(&name).is_some() {
+    for (name, value) in flag_values {
+        if flags.supported(&name).is_some() {
             line.push(format!("--{name}={value}"));
         } else if let Some(missing) = Missing::find(&name) {
-            let Missing { harmless, why, is_refused, .. } = missing;
+            let Missing { harmless, reason, is_refused, .. } = missing;
             match value == *harmless {
                 true => {}
                 false if *is_refused => {
                     return Err(EarlyExit::new(
                         1,
-                        format!("--{name}={value} is not possible: {why}"),
+                        format!("--{name}={value} is not possible: {reason}"),
                     ));
                 }
-                false => notes.push(format!("--{name}={value} has no effect: {why}")),
+                false => warnings.push(format!("--{name}={value} has no effect: {reason}")),
             }
         } else {
             unused.push(format!("--{name}"));
         }
     }
     if !unused.is_empty() {
-        notes.push(format!("these flags change nothing in Kvorum: {}", unused.join(", ")));
+        warnings.push(format!("these flags change nothing in Kvorum: {}", unused.join(", ")));
     }
-    Ok(CommandLine { words: line, notes, is_etcd })
+    Ok(CommandLine { args: line, warnings, is_etcd })
 }
 
 /// Inserts the command `open` if there is no command.
-fn insert_open(mut words: Vec<String>) -> Vec<String> {
-    let asks = ["-h", "--help", "-V", "--version"];
-    let is_alone = words.get(1).is_none_or(|word| word.starts_with('-'))
-        && !words.iter().any(|word| asks.contains(&word.as_str()));
-    if is_alone {
-        words.insert(1, "open".into());
+fn insert_open(mut args: Vec<String>) -> Vec<String> {
+    let info_flags = ["-h", "--help", "-V", "--version"];
+    let has_no_command = args.get(1).is_none_or(|arg| arg.starts_with('-'))
+        && !args.iter().any(|arg| info_flags.contains(&arg.as_str()));
+    if has_no_command {
+        args.insert(1, "open".into());
     }
-    words
+    args
 }
 
 /// Removes spaces and empty items from the lists in a command line that has no flags of etcd.
-fn tidy_lists(command: &Command, words: &mut [String]) {
-    for at in 0..words.len() {
-        let Some(flag) = words[at].strip_prefix("--") else { continue };
+fn normalize_lists(command: &Command, args: &mut [String]) {
+    for at in 0..args.len() {
+        let Some(flag) = args[at].strip_prefix("--") else { continue };
         let name = flag.split_once('=').map_or(flag, |(name, _)| name);
         let mut lists = command.get_arguments().filter(|arg| arg.get_value_delimiter().is_some());
         let Some(list) = lists.find(|arg| arg.get_long() == Some(name)) else { continue };
         let (value, start) = match flag.split_once('=') {
             Some((name, value)) => (value, (at, format!("--{name}="))),
-            None => (words.get(at + 1).map_or("", String::as_str), (at + 1, String::new())),
+            None => (args.get(at + 1).map_or("", String::as_str), (at + 1, String::new())),
         };
-        if let Some(value) = tidy(list, value) {
-            words[start.0] = start.1 + &value;
+        if let Some(value) = normalize(list, value) {
+            args[start.0] = start.1 + &value;
         }
     }
 }
 
-/// All flags of a server: those that clap knows, and the rest of etcd's.
+/// All flags of a server: those defined with clap, and etcd's remaining ones.
 struct Flags<'a>(&'a Command);
 
 impl Flags<'_> {
     /// Finds a flag that has an effect in Kvorum.
-    fn used(&self, name: &str) -> Option<&Arg> {
+    fn supported(&self, name: &str) -> Option<&Arg> {
         self.0.get_arguments().find(|arg| arg.get_long() == Some(name))
     }
 
     /// Whether a flag is boolean; `None` if etcd has no flag of this name.
     fn is_switch(&self, name: &str) -> Option<bool> {
-        if let Some(arg) = self.used(name) {
+        if let Some(arg) = self.supported(name) {
             return Some(is_switch(arg));
         }
         let missing = Missing::find(name).map(Missing::is_switch);
         let is_in = |lists: [&[&str]; 2]| lists.iter().any(|list| list.contains(&name));
-        let unused = (name == FILE || is_in([UNUSED, older::UNUSED])).then_some(false);
+        let unused = (name == CONFIG_FILE || is_in([UNUSED, older::UNUSED])).then_some(false);
         let switch = name == DEBUG || is_in([UNUSED_SWITCHES, older::UNUSED_SWITCHES]);
         let switch = switch.then_some(true);
         missing.or(unused).or(switch)
@@ -246,17 +247,17 @@ impl Flags<'_> {
     /// The current name of a flag, and whether it is boolean.
     fn find<'a>(&self, name: &'a str) -> Option<(&'a str, bool)> {
         let renamed = RENAMED.iter().find(|(old, _)| *old == name);
-        let today = renamed.map_or(name, |(_, today)| *today);
-        let stable = today.strip_prefix(EXPERIMENTAL).unwrap_or(today);
-        [today, stable].into_iter().find_map(|name| Some((name, self.is_switch(name)?)))
+        let current = renamed.map_or(name, |(_, current)| *current);
+        let stable = current.strip_prefix(EXPERIMENTAL).unwrap_or(current);
+        [current, stable].into_iter().find_map(|name| Some((name, self.is_switch(name)?)))
     }
 
-    fn of_words(&self, words: &[String]) -> Result<FlagValues, EarlyExit> {
-        let mut given = FlagValues::new();
-        let mut words = words.iter();
-        while let Some(word) = words.next() {
-            let Some(flag) = word.strip_prefix('-').filter(|flag| !flag.is_empty()) else {
-                return Err(EarlyExit::new(1, format!("{word:?} is not a valid flag")));
+    fn parse_args(&self, args: &[String]) -> Result<FlagValues, EarlyExit> {
+        let mut flag_values = FlagValues::new();
+        let mut args = args.iter();
+        while let Some(arg) = args.next() {
+            let Some(flag) = arg.strip_prefix('-').filter(|flag| !flag.is_empty()) else {
+                return Err(EarlyExit::new(1, format!("{arg:?} is not a valid flag")));
             };
             let flag = flag.strip_prefix('-').unwrap_or(flag);
             let (name, value) = match flag.split_once('=') {
@@ -275,70 +276,71 @@ impl Flags<'_> {
             let value = match value {
                 Some(value) => value,
                 None if switch => "true",
-                None => words
+                None => args
                     .next()
                     .ok_or_else(|| EarlyExit::new(2, format!("flag needs an argument: -{name}")))?,
             };
-            given.insert(name.into(), of_go(switch, value));
+            flag_values.insert(name.into(), normalize_go_bool(switch, value));
         }
-        Ok(given)
+        Ok(flag_values)
     }
 
-    fn of_env(
+    fn parse_env(
         &self,
         env: impl Iterator<Item = (String, String)>,
-        notes: &mut Vec<String>,
+        warnings: &mut Vec<String>,
     ) -> FlagValues {
-        let mut given = FlagValues::new();
+        let mut flag_values = FlagValues::new();
         for (variable, value) in env {
-            let Some(name) = variable.strip_prefix(ENV) else { continue };
+            let Some(name) = variable.strip_prefix(ENV_PREFIX) else { continue };
             match self.find(&name.to_lowercase().replace('_', "-")) {
                 Some((name, switch)) if !value.is_empty() => {
-                    given.insert(name.into(), of_go(switch, &value));
+                    flag_values.insert(name.into(), normalize_go_bool(switch, &value));
                 }
                 Some(_) => {}
-                None => notes.push(format!("{variable} is not a variable that etcd knows")),
+                None => warnings.push(format!("{variable} is not a variable that etcd knows")),
             }
         }
-        given
+        flag_values
     }
 
     /// The flags that a configuration file sets.
-    fn of_file(&self, path: &str, notes: &mut Vec<String>) -> Result<FlagValues, EarlyExit> {
-        let settings = file::read(path)
-            .map_err(|error| EarlyExit::new(1, format!("cannot use --{FILE} {path}: {error}")))?;
-        let (mut given, mut unknown) = (FlagValues::new(), Vec::new());
+    fn parse_file(&self, path: &str, warnings: &mut Vec<String>) -> Result<FlagValues, EarlyExit> {
+        let settings = file::read(path).map_err(|error| {
+            EarlyExit::new(1, format!("cannot use --{CONFIG_FILE} {path}: {error}"))
+        })?;
+        let (mut flag_values, mut unknown) = (FlagValues::new(), Vec::new());
         for (key, value) in settings {
             let Some((name, switch)) = self.find(&key) else {
                 unknown.push(key);
                 continue;
             };
             let is_duration = || {
-                let parser = self.used(name).map(Arg::get_value_parser);
+                let parser = self.supported(name).map(Arg::get_value_parser);
                 parser.is_some_and(|parser| parser.type_id() == TypeId::of::<Duration>())
             };
             let value = match &value {
                 Value::Null => continue,
-                Value::Array(values) => values.iter().map(text).collect::<Vec<_>>().join(","),
-                value => text(value),
+                Value::Array(values) => values.iter().map(flag_text).collect::<Vec<_>>().join(","),
+                value => flag_text(value),
             };
             // In Go, a number without a unit is a duration in nanoseconds.
             let is_number = value.parse::<f64>().is_ok();
             let value = if is_number && is_duration() { format!("{value}ns") } else { value };
             // etcd ignores empty values.
             if !value.is_empty() {
-                let value = if switch { of_yaml(&value) } else { value };
-                given.insert(name.into(), of_go(switch, &value));
+                let value = if switch { normalize_yaml_bool(&value) } else { value };
+                flag_values.insert(name.into(), normalize_go_bool(switch, &value));
             }
         }
         if !unknown.is_empty() {
             // etcd ignores these without a warning.
-            notes.push(format!(
+            warnings.push(format!(
                 "{path} has settings that etcd does not know: {}",
                 unknown.join(", ")
             ));
         }
-        Ok(given)
+        Ok(flag_values)
     }
 }
 
@@ -348,7 +350,7 @@ fn is_switch(arg: &Arg) -> bool {
 
 /// Converts a value to the form that clap accepts: lists have no spaces and no empty items. `None`
 /// if the value is empty, which means the default.
-fn tidy(arg: &Arg, value: &str) -> Option<String> {
+fn normalize(arg: &Arg, value: &str) -> Option<String> {
     let Some(comma) = arg.get_value_delimiter() else {
         let is_choice = !is_switch(arg) && !arg.get_possible_values().is_empty();
         return (!value.is_empty() || !is_choice).then(|| value.to_owned());
@@ -360,11 +362,11 @@ fn tidy(arg: &Arg, value: &str) -> Option<String> {
 
 /// Converts a YAML value to the text of a flag. Templates may write large numbers as
 /// `8.589934592e+09`.
-fn text(value: &Value) -> String {
+fn flag_text(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         Value::Number(number) => match number.as_f64().filter(|_| number.is_f64()) {
-            Some(whole) if whole.fract() == 0.0 => format!("{whole:.0}"),
+            Some(float) if float.fract() == 0.0 => format!("{float:.0}"),
             _ => number.to_string(),
         },
         value => value.to_string(),
@@ -372,7 +374,7 @@ fn text(value: &Value) -> String {
 }
 
 /// Translates YAML's spellings of booleans that Go does not accept.
-fn of_yaml(value: &str) -> String {
+fn normalize_yaml_bool(value: &str) -> String {
     match value.to_ascii_lowercase().as_str() {
         "y" | "yes" | "on" => "true".into(),
         "n" | "no" | "off" => "false".into(),
@@ -381,20 +383,20 @@ fn of_yaml(value: &str) -> String {
 }
 
 /// Translates Go's spellings of booleans.
-fn of_go(switch: bool, value: &str) -> String {
-    let word = match value {
+fn normalize_go_bool(switch: bool, value: &str) -> String {
+    let value = match value {
         "1" | "t" | "T" | "TRUE" | "True" if switch => "true",
         "0" | "f" | "F" | "FALSE" | "False" if switch => "false",
         value => value,
     };
-    word.into()
+    value.into()
 }
 
 /// The version, in etcd's format for tools that read it.
 fn version() -> String {
-    let (ours, os, arch) =
+    let (kvorum_version, os, arch) =
         (env!("CARGO_PKG_VERSION"), std::env::consts::OS, std::env::consts::ARCH);
-    format!("etcd Version: {ETCD_VERSION}\nKvorum Version: {ours}\nOS/Arch: {os}/{arch}")
+    format!("etcd Version: {ETCD_VERSION}\nKvorum Version: {kvorum_version}\nOS/Arch: {os}/{arch}")
 }
 
 impl EarlyExit {
@@ -407,20 +409,20 @@ impl EarlyExit {
 mod tests {
     use super::*;
 
-    fn line(words: &[&str], env: &[(&str, &str)]) -> Result<CommandLine, EarlyExit> {
+    fn line(args: &[&str], env: &[(&str, &str)]) -> Result<CommandLine, EarlyExit> {
         let env = env.iter().map(|(name, value)| ((*name).into(), (*value).into()));
-        read(words.iter().map(ToString::to_string).collect(), env)
+        read(args.iter().map(ToString::to_string).collect(), env)
     }
 
-    fn flags(words: &[&str], env: &[(&str, &str)]) -> Vec<String> {
-        line(words, env).expect("it runs").words.split_off(2)
+    fn flags(args: &[&str], env: &[(&str, &str)]) -> Vec<String> {
+        line(args, env).expect("valid flags").args.split_off(2)
     }
 
     #[test]
     fn flags_are_parsed_as_in_go_and_the_last_one_counts() {
-        let given =
+        let input =
             ["kvorum", "server", "-name", "a", "--name=b", "-snapshot-count", "7", "--name", "-c"];
-        assert_eq!(flags(&given, &[]), ["--name=-c", "--snapshot-count=7"]);
+        assert_eq!(flags(&input, &[]), ["--name=-c", "--snapshot-count=7"]);
         let env =
             [("ETCD_NAME", "e"), ("ETCD_DATA_DIR", "d"), ("ETCD_CORS", ""), ("ETCDCTL_API", "3")];
         assert_eq!(flags(&["kvorum", "server", "--name=f"], &env), ["--data-dir=d", "--name=f"]);
@@ -431,22 +433,22 @@ mod tests {
     #[test]
     fn only_a_server_has_etcds_defaults() {
         let hub = ["kvorum", "--log", "info", "hub", "--site", "server"];
-        assert_eq!(line(&hub, &[("ETCD_NAME", "a")]).expect("it runs").words, hub);
-        let etcd = line(&["/usr/bin/etcd", "--name=a"], &[]).expect("it runs");
+        assert_eq!(line(&hub, &[("ETCD_NAME", "a")]).expect("valid flags").args, hub);
+        let etcd = line(&["/usr/bin/etcd", "--name=a"], &[]).expect("valid flags");
         let defaults = "--data-dir=a.etcd --log-format=json --log-level=info --name=a --site=none";
-        assert_eq!(etcd.words.join(" "), format!("/usr/bin/etcd server {defaults}"));
+        assert_eq!(etcd.args.join(" "), format!("/usr/bin/etcd server {defaults}"));
     }
 
     #[test]
     fn without_a_command_the_page_is_opened() {
-        let words = |words: &[&str]| line(words, &[]).expect("it runs").words.join(" ");
-        assert_eq!(words(&["kvorum"]), "kvorum open");
-        assert_eq!(words(&["kvorum", "--port", "80"]), "kvorum open --port 80");
-        assert_eq!(words(&["kvorum", "--version"]), "kvorum --version");
-        assert_eq!(words(&["kvorum", "sevrer"]), "kvorum sevrer");
-        assert_eq!(words(&["kvorum", "--log=info", "hub"]), "kvorum --log=info hub");
+        let args = |args: &[&str]| line(args, &[]).expect("valid flags").args.join(" ");
+        assert_eq!(args(&["kvorum"]), "kvorum open");
+        assert_eq!(args(&["kvorum", "--port", "80"]), "kvorum open --port 80");
+        assert_eq!(args(&["kvorum", "--version"]), "kvorum --version");
+        assert_eq!(args(&["kvorum", "sevrer"]), "kvorum sevrer");
+        assert_eq!(args(&["kvorum", "--log=info", "hub"]), "kvorum --log=info hub");
         let hub = ["kvorum", "hub", "--cors", "a, b,", "--listen-client-urls=http://a:1,"];
-        assert_eq!(words(&hub), "kvorum hub --cors a,b --listen-client-urls=http://a:1");
+        assert_eq!(args(&hub), "kvorum hub --cors a,b --listen-client-urls=http://a:1");
     }
 
     #[test]
@@ -459,19 +461,20 @@ mod tests {
             "--memory-mlock",
             "--auth-token=simple",
         ];
-        let notes = line(&unused, &[("ETCD_PORT", "1")]).expect("it runs").notes;
-        let words = "these flags change nothing in Kvorum: --max-wals, --memory-mlock, --pre-vote";
-        assert_eq!(notes, ["ETCD_PORT is not a variable that etcd knows", words]);
-        for (flag, code, why) in [
+        let warnings = line(&unused, &[("ETCD_PORT", "1")]).expect("valid flags").warnings;
+        let ignored =
+            "these flags change nothing in Kvorum: --max-wals, --memory-mlock, --pre-vote";
+        assert_eq!(warnings, ["ETCD_PORT is not a variable that etcd knows", ignored]);
+        for (flag, code, reason) in [
             ("--discovery=http://h", 1, "--initial-cluster"),
             ("--foo=1", 2, "flag provided but not defined: -foo"),
             ("--name", 2, "flag needs an argument: -name"),
             ("junk", 1, "\"junk\" is not a valid flag"),
         ] {
-            let end = line(&["etcd", flag], &[]).expect_err(flag);
-            assert!(end.code == code && end.message.contains(why), "{flag}: {end:?}");
+            let exit = line(&["etcd", flag], &[]).expect_err(flag);
+            assert!(exit.code == code && exit.message.contains(reason), "{flag}: {exit:?}");
         }
-        let version = line(&["etcd", "--version"], &[]).expect_err("no server");
+        let version = line(&["etcd", "--version"], &[]).expect_err("an early exit");
         assert!(
             version.code == 0 && version.message.starts_with("etcd Version: 3."),
             "{version:?}"
@@ -480,26 +483,26 @@ mod tests {
 
     #[test]
     fn lists_may_have_spaces_and_a_trailing_comma_or_be_empty() {
-        let given = [
+        let input = [
             "etcd",
             "--listen-client-urls=http://a:1, http://b:2 ,",
             "--listen-metrics-urls=",
             "--log-level=",
             "--cert-file=",
         ];
-        let words = flags(&given, &[("ETCD_CORS", " a , b,"), ("ETCD_LISTEN_PEER_URLS", ",")]);
-        for word in ["--listen-client-urls=http://a:1,http://b:2", "--cors=a,b", "--cert-file="] {
-            assert!(words.contains(&word.into()), "{word}: {words:?}");
+        let args = flags(&input, &[("ETCD_CORS", " a , b,"), ("ETCD_LISTEN_PEER_URLS", ",")]);
+        for flag in ["--listen-client-urls=http://a:1,http://b:2", "--cors=a,b", "--cert-file="] {
+            assert!(args.contains(&flag.into()), "{flag}: {args:?}");
         }
-        assert!(words.contains(&"--log-level=info".into()), "the default: {words:?}");
-        for word in ["--listen-metrics-urls", "--listen-peer-urls"] {
-            assert!(!words.iter().any(|given| given.starts_with(word)), "{word}: {words:?}");
+        assert!(args.contains(&"--log-level=info".into()), "the default: {args:?}");
+        for flag in ["--listen-metrics-urls", "--listen-peer-urls"] {
+            assert!(!args.iter().any(|input| input.starts_with(flag)), "{flag}: {args:?}");
         }
     }
 
     #[test]
     fn flags_of_older_etcd_versions_are_accepted() {
-        let given = [
+        let input = [
             "etcd",
             "--experimental-initial-corrupt-check",
             "--experimental-corrupt-check-time=240m",
@@ -512,23 +515,23 @@ mod tests {
             "--debug",
             "--proxy=off",
         ];
-        let read = line(&given, &[]).expect("it runs");
-        let used =
+        let read = line(&input, &[]).expect("valid flags");
+        let supported =
             ["--log-level=debug", "--log-outputs=stdout", "--watch-progress-notify-interval=5s"];
-        assert!(used.iter().all(|flag| read.words.contains(&(*flag).into())), "{read:?}");
-        let notes = [
+        assert!(supported.iter().all(|flag| read.args.contains(&(*flag).into())), "{read:?}");
+        let warnings = [
             "--enable-v2=true has no effect: the v2 API is not served; clients must use v3",
             "these flags change nothing in Kvorum: --corrupt-check-time, \
              --experimental-initial-corrupt-check, --log-package-levels, --logger",
         ];
-        assert_eq!(read.notes, notes);
-        for (flag, why) in [
+        assert_eq!(read.warnings, warnings);
+        for (flag, reason) in [
             ("--proxy=on", "removed the proxy"),
             ("--ca-file=x", "it is --trusted-ca-file"),
             ("--peer-ca-file=x", "it is --peer-trusted-ca-file"),
         ] {
-            let end = line(&["etcd", flag], &[]).expect_err(flag);
-            assert!(end.code == 1 && end.message.contains(why), "{flag}: {end:?}");
+            let exit = line(&["etcd", flag], &[]).expect_err(flag);
+            assert!(exit.code == 1 && exit.message.contains(reason), "{flag}: {exit:?}");
         }
     }
 
@@ -536,9 +539,9 @@ mod tests {
     fn configured(text: &str) -> CommandLine {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("etcd.yml");
-        std::fs::write(&path, text).expect("writes");
+        std::fs::write(&path, text).expect("write the file");
         let path = path.to_str().expect("a path");
-        line(&["kvorum", "server", "--config-file", path], &[]).expect("it runs")
+        line(&["kvorum", "server", "--config-file", path], &[]).expect("valid flags")
     }
 
     #[test]
@@ -568,8 +571,8 @@ mod tests {
             "--strict-reconfig-check=false",
             "--watch-progress-notify-interval=5000000000ns",
         ];
-        assert_eq!(line.words[2..], flags);
-        let [_, unknown, unused] = &line.notes[..] else { panic!("{:?}", line.notes) };
+        assert_eq!(line.args[2..], flags);
+        let [_, unknown, unused] = &line.warnings[..] else { panic!("{:?}", line.warnings) };
         assert!(unknown.ends_with("has settings that etcd does not know: nmae"), "{unknown}");
         assert!(unused.contains("--socket-reuse-port"), "{unused}");
     }
@@ -582,21 +585,21 @@ mod tests {
                     log-outputs: [stderr, x]\nwal-dir:\nstrict-reconfig-check: false\n\
                     unknown: 1\nproxy: 'off'\n\
                     peer-transport-security:\n  allowed-cn: [a, b]\n  auto-tls: true\n";
-        std::fs::write(&path, text).expect("writes");
+        std::fs::write(&path, text).expect("write the file");
         let path = path.to_str().expect("a path");
-        let given = flags(
+        let input = flags(
             &["kvorum", "server", "--name=b", "--config-file", path],
             &[("ETCD_DATA_DIR", "d")],
         );
         assert!(
-            given.contains(&"--watch-progress-notify-interval=5000000000ns".into()),
-            "{given:?}"
+            input.contains(&"--watch-progress-notify-interval=5000000000ns".into()),
+            "{input:?}"
         );
         assert!(
-            given.contains(&"--name=a".into()) && !given.contains(&"--data-dir=d".into()),
-            "{given:?}"
+            input.contains(&"--name=a".into()) && !input.contains(&"--data-dir=d".into()),
+            "{input:?}"
         );
-        let gone = line(&["etcd"], &[("ETCD_CONFIG_FILE", "/none")]).expect_err("no file");
-        assert!(gone.message.contains("cannot use --config-file /none"), "{gone:?}");
+        let error = line(&["etcd"], &[("ETCD_CONFIG_FILE", "/none")]).expect_err("no file");
+        assert!(error.message.contains("cannot use --config-file /none"), "{error:?}");
     }
 }

@@ -38,11 +38,11 @@ where
     if let Some(code) = ctl::run_if_invoked_as_etcd_tool() {
         return code;
     }
-    let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
+    let argv = std::env::args_os().map(|arg| arg.to_string_lossy().into_owned()).collect();
     let env = std::env::vars_os().filter_map(|(name, value)| {
         Some((name.into_string().ok()?, value.to_string_lossy().into_owned()))
     });
-    let line = match etcd_flags::read(words, env) {
+    let line = match etcd_flags::read(argv, env) {
         Ok(line) => line,
         Err(EarlyExit { message, code }) => {
             match code {
@@ -52,9 +52,9 @@ where
             return ExitCode::from(code);
         }
     };
-    let args = Args::parse_from(&line.words);
-    if let Command::Ctl { words } = args.command {
-        return ctl::run("kvorum ctl", words);
+    let args = Args::parse_from(&line.args);
+    if let Command::Ctl { args } = args.command {
+        return ctl::run("kvorum ctl", args);
     }
     match start(args, line, open) {
         Ok(()) => ExitCode::SUCCESS,
@@ -79,14 +79,14 @@ where
         _ => None,
     };
     log::start(&args.log, server)?;
-    line.notes.iter().for_each(|note| tracing::warn!("{note}"));
+    line.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     match args.command {
         Command::Open(args) => block_on(hub::open(args)),
         Command::Hub(args) => block_on(hub::run(args, |page| eprintln!("kvorum hub: {page}"))),
         Command::Server(args) => {
             let signal = block_on(server::run(*args, open))?;
             if line.is_etcd {
-                // Like etcd, the process still dies of the signal after an orderly end.
+                // Like etcd, re-raise the signal after a graceful shutdown.
                 signal_hook::low_level::emulate_default_handler(signal)?;
             }
             Ok(())
@@ -104,7 +104,7 @@ where
     }
 }
 
-/// Runs `work` to its end on all processors.
+/// Runs `work` to completion on a multi-threaded runtime.
 fn block_on<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let result = runtime.block_on(work);

@@ -61,7 +61,7 @@ pub(crate) fn start(filter: &str, args: Option<&LogArgs>) -> Result<()> {
         Some(Level::Info) => "warn,kvorum=info,sidecar=info,news=info",
         Some(Level::Warn) => "warn",
         Some(Level::Error) => "error",
-        None => by_level(filter),
+        None => normalize_level(filter),
     };
     let filter = EnvFilter::try_new(filter).context("cannot use --log")?;
     let log = tracing_subscriber::fmt().with_env_filter(filter);
@@ -79,7 +79,7 @@ pub(crate) fn start(filter: &str, args: Option<&LogArgs>) -> Result<()> {
 }
 
 /// Translates zap's name of a level. `EnvFilter` would treat it as the name of a module.
-fn by_level(filter: &str) -> &str {
+fn normalize_level(filter: &str) -> &str {
     match Level::from_str(filter, true) {
         Ok(Level::Warn) => "warn",
         Ok(Level::Error) => "error",
@@ -89,9 +89,9 @@ fn by_level(filter: &str) -> &str {
 
 /// A writer to all of these outputs.
 fn writer(outputs: &[String]) -> Result<BoxMakeWriter> {
-    let mut all: Option<BoxMakeWriter> = None;
+    let mut combined: Option<BoxMakeWriter> = None;
     for output in outputs {
-        let one = match output.as_str() {
+        let writer = match output.as_str() {
             // systemd writes a service's stderr to its journal.
             "default" | "stderr" | "systemd/journal" => BoxMakeWriter::new(stderr),
             "stdout" => BoxMakeWriter::new(stdout),
@@ -101,12 +101,12 @@ fn writer(outputs: &[String]) -> Result<BoxMakeWriter> {
                 BoxMakeWriter::new(Arc::new(file))
             }
         };
-        all = Some(match all {
-            None => one,
-            Some(all) => BoxMakeWriter::new(all.and(one)),
+        combined = Some(match combined {
+            None => writer,
+            Some(combined) => BoxMakeWriter::new(combined.and(writer)),
         });
     }
-    Ok(all.unwrap_or_else(|| BoxMakeWriter::new(stderr)))
+    Ok(combined.unwrap_or_else(|| BoxMakeWriter::new(stderr)))
 }
 
 /// Formats each event as a line of JSON.
@@ -134,19 +134,19 @@ where
         mut writer: Writer<'_>,
         event: &Event<'_>,
     ) -> fmt::Result {
-        let (about, mut ts, mut fields) = (event.metadata(), String::new(), Fields::default());
+        let (metadata, mut ts, mut fields) = (event.metadata(), String::new(), Fields::default());
         SystemTime.format_time(&mut Writer::new(&mut ts))?;
         event.record(&mut fields);
         let file =
-            about.file().unwrap_or_default().rsplit_once("src/").map_or("", |(_, file)| file);
+            metadata.file().unwrap_or_default().rsplit_once("src/").map_or("", |(_, file)| file);
         let msg = match fields.0.remove("message") {
             Some(Value::String(text)) => text,
-            _ => about.name().to_owned(),
+            _ => metadata.name().to_owned(),
         };
         let line = Line {
-            level: about.level().as_str().to_lowercase(),
+            level: metadata.level().as_str().to_lowercase(),
             ts,
-            caller: format!("{file}:{}", about.line().unwrap_or_default()),
+            caller: format!("{file}:{}", metadata.line().unwrap_or_default()),
             msg,
             fields: fields.0,
         };
@@ -186,7 +186,7 @@ mod tests {
         }
         assert!(Level::from_str("loud", true).is_err());
         assert_eq!(
-            ["WARNING", "fatal", "kvorum=debug"].map(by_level),
+            ["WARNING", "fatal", "kvorum=debug"].map(normalize_level),
             ["warn", "error", "kvorum=debug"]
         );
     }

@@ -24,15 +24,15 @@ use prometheus::{
 pub(crate) use self::calls::Followed;
 pub(crate) use self::peers::Traffic;
 
-const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
+const TEXT_FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
 /// etcd's buckets for the disk: from 1 ms, doubling.
 const DISK_BUCKETS: (f64, usize) = (0.001, 14);
 
 /// All metrics of one server. Clones share their counters.
 #[derive(Clone)]
-pub(crate) struct Metrics(Arc<All>);
+pub(crate) struct Metrics(Arc<Inner>);
 
-struct All {
+struct Inner {
     registry: Registry,
     syncs: Histogram,
     commits: Histogram,
@@ -43,7 +43,7 @@ struct All {
     committed: IntGauge,
     applied: IntGauge,
     pending: IntGauge,
-    failed: IntCounter,
+    failed_proposals: IntCounter,
     quota: IntGauge,
     size: IntGauge,
     size_in_use: IntGauge,
@@ -57,8 +57,8 @@ struct All {
     archived_until: IntGauge,
     watch_streams: IntGauge,
     keys: IntGauge,
-    follows: IntGauge,
-    behind: IntGauge,
+    follow_connected: IntGauge,
+    follow_lag: IntGauge,
     slow_applies: IntCounter,
     apply_timer: Mutex<apply::ApplyTimer>,
     slow_reads: IntCounter,
@@ -79,12 +79,12 @@ impl Metrics {
         #[cfg(target_os = "linux")]
         registry
             .register(Box::new(prometheus::process_collector::ProcessCollector::for_self()))
-            .expect("it is the first");
-        let gauge = |name, about| register(&registry, IntGauge::new(name, about));
-        let counter = |name, about| counter(&registry, name, about);
-        let times = |name, about| exponential(&registry, name, about, DISK_BUCKETS);
-        let gauges = |name, about, labels| {
-            register(&registry, IntGaugeVec::new(Opts::new(name, about), labels))
+            .expect("the registry is empty");
+        let gauge = |name, help| register(&registry, IntGauge::new(name, help));
+        let counter = |name, help| counter(&registry, name, help);
+        let histogram = |name, help| exponential_histogram(&registry, name, help, DISK_BUCKETS);
+        let gauges = |name, help, labels| {
+            register(&registry, IntGaugeVec::new(Opts::new(name, help), labels))
         };
         for (name, label, version) in [
             ("etcd_server_version", "server_version", ETCD_VERSION),
@@ -94,13 +94,16 @@ impl Metrics {
                 ETCD_CLUSTER_VERSION.trim_end_matches(".0"),
             ),
         ] {
-            let about = "The version of etcd whose API this is";
-            let made = IntGaugeVec::new(Opts::new(name, about), &[label]);
-            register(&registry, made).with_label_values(&[version]).set(1);
+            let help = "The version of etcd whose API this is";
+            let metric = IntGaugeVec::new(Opts::new(name, help), &[label]);
+            register(&registry, metric).with_label_values(&[version]).set(1);
         }
-        Self(Arc::new(All {
-            syncs: times("etcd_disk_wal_fsync_duration_seconds", "How long syncs of the log take"),
-            commits: times(
+        Self(Arc::new(Inner {
+            syncs: histogram(
+                "etcd_disk_wal_fsync_duration_seconds",
+                "How long syncs of the log take",
+            ),
+            commits: histogram(
                 "etcd_disk_backend_commit_duration_seconds",
                 "How long steps of work on the store take",
             ),
@@ -114,8 +117,11 @@ impl Metrics {
             committed: gauge("etcd_server_proposals_committed_total", "Last committed index"),
             applied: gauge("etcd_server_proposals_applied_total", "Last applied index"),
             pending: gauge("etcd_server_proposals_pending", "Writes that wait to be committed"),
-            failed: counter("etcd_server_proposals_failed_total", "Writes that timed out"),
-            quota: gauge("etcd_server_quota_backend_bytes", "Bytes that all versions may have"),
+            failed_proposals: counter(
+                "etcd_server_proposals_failed_total",
+                "Writes that timed out",
+            ),
+            quota: gauge("etcd_server_quota_backend_bytes", "The storage quota in bytes"),
             size: gauge("etcd_mvcc_db_total_size_in_bytes", "Bytes of the store on the disk"),
             size_in_use: gauge(
                 "etcd_mvcc_db_total_size_in_use_in_bytes",
@@ -124,25 +130,25 @@ impl Metrics {
             puts: gauge("etcd_mvcc_put_total", "Puts that this member has seen"),
             deletes: gauge("etcd_mvcc_delete_total", "Deletions that this member has seen"),
             revision: gauge("etcd_debugging_mvcc_current_revision", "The store's revision"),
-            level: gauge("kvorum_cluster_level", "What all members know of each other's logs"),
+            level: gauge("kvorum_cluster_level", "The data format that all members support"),
             compact_revision: gauge(
                 "etcd_debugging_mvcc_compact_revision",
                 "The revision of the last compaction",
             ),
             watchers: gauge("etcd_debugging_mvcc_watcher_total", "Watches at this member"),
-            leases: gauge("etcd_debugging_lease_total", "Leases that there are"),
+            leases: gauge("etcd_debugging_lease_total", "Number of leases"),
             archived_until: gauge(
                 "kvorum_archived_until_seconds",
                 "Unix time before which every change is in the archive; 0 unless this member leads",
             ),
             id: gauges("etcd_server_id", "This member's id", &["server_id"]),
             watch_streams: gauge("etcd_debugging_mvcc_watch_stream_total", "Streams of watches"),
-            keys: gauge("etcd_debugging_mvcc_keys_total", "Keys that there are"),
-            follows: gauge(
+            keys: gauge("etcd_debugging_mvcc_keys_total", "Number of keys"),
+            follow_connected: gauge(
                 "kvorum_follow_connected",
                 "Whether the cluster that this one follows answers",
             ),
-            behind: gauge(
+            follow_lag: gauge(
                 "kvorum_follow_behind_revisions",
                 "Revisions that this member is behind the followed cluster",
             ),
@@ -172,30 +178,30 @@ impl Metrics {
     }
 
     /// Sets the interval at which the member sends heartbeats as the leader.
-    pub(crate) fn with_heartbeat(self, every: Duration) -> Self {
+    pub(crate) fn with_heartbeat(self, interval: Duration) -> Self {
         // A member has a single interval, which is set before it starts.
-        let _ = self.0.heartbeat.set(every);
+        let _ = self.0.heartbeat.set(interval);
         self
     }
 
     /// Records a sync of the log.
-    pub(crate) fn synced(&self, took: Duration) {
-        self.0.syncs.observe(took.as_secs_f64());
+    pub(crate) fn synced(&self, elapsed: Duration) {
+        self.0.syncs.observe(elapsed.as_secs_f64());
     }
 
-    /// Records a step of work on the store.
-    pub(crate) fn stepped(&self, took: Duration) {
-        self.0.commits.observe(took.as_secs_f64());
+    /// Records the duration of one step of a store job.
+    pub(crate) fn stepped(&self, elapsed: Duration) {
+        self.0.commits.observe(elapsed.as_secs_f64());
     }
 
     /// Sets the Unix time before which every change is in the archive.
     pub(crate) fn archived_until(&self, seconds: u64) {
-        self.0.archived_until.set(index(seconds));
+        self.0.archived_until.set(saturating_i64(seconds));
     }
 
     /// Records a write that timed out.
     pub(crate) fn write_failed(&self) {
-        self.0.failed.inc();
+        self.0.failed_proposals.inc();
     }
 
     /// Records a linearizable read that timed out.
@@ -203,7 +209,7 @@ impl Metrics {
         self.0.slow_reads.inc();
     }
 
-    /// The counters of the traffic with a peer; `None` if the member knows no peer of this name.
+    /// The traffic counters of a peer; `None` if no member has this name.
     pub(crate) fn of_peer(&self, name: &str) -> Option<Traffic> {
         self.0.peers.traffic(name)
     }
@@ -213,7 +219,7 @@ impl Metrics {
         self.0.peers.failed(name);
     }
 
-    /// The counters of the bytes from clients and to clients.
+    /// The counters of the bytes received from clients and sent to them.
     pub(crate) fn of_clients(&self) -> (IntCounter, IntCounter) {
         (self.0.client_received.clone(), self.0.client_sent.clone())
     }
@@ -226,25 +232,26 @@ impl Metrics {
         counts: Counts,
         watch_streams: usize,
     ) {
-        let (all, now) = (&self.0, Instant::now());
-        let mut apply_timer = all.apply_timer.lock().unwrap_or_else(PoisonError::into_inner);
+        let (inner, now) = (&self.0, Instant::now());
+        let mut apply_timer = inner.apply_timer.lock().unwrap_or_else(PoisonError::into_inner);
         if apply_timer.is_slow(began, now, &counts) {
-            all.slow_applies.inc();
+            inner.slow_applies.inc();
         }
         drop(apply_timer);
-        // As in etcd, a heartbeat is late if it comes more than two intervals after the previous
-        // one.
-        let late = now.saturating_duration_since(due);
-        if all.is_leader.get() == 1 && all.heartbeat.get().is_some_and(|every| late > *every) {
-            all.late_heartbeats.inc();
+        // As in etcd, a heartbeat is late if more than two intervals have passed since the last.
+        let delay = now.saturating_duration_since(due);
+        if inner.is_leader.get() == 1
+            && inner.heartbeat.get().is_some_and(|interval| delay > *interval)
+        {
+            inner.late_heartbeats.inc();
         }
-        all.puts.set(index(counts.puts));
-        all.deletes.set(index(counts.deletes));
-        all.pending.set(index(counts.proposals as u64));
-        all.watchers.set(index(counts.watchers as u64));
-        all.leases.set(index(counts.leases as u64));
-        all.compact_revision.set(counts.compact_revision);
-        all.watch_streams.set(index(watch_streams as u64));
+        inner.puts.set(saturating_i64(counts.puts));
+        inner.deletes.set(saturating_i64(counts.deletes));
+        inner.pending.set(saturating_i64(counts.proposals as u64));
+        inner.watchers.set(saturating_i64(counts.watchers as u64));
+        inner.leases.set(saturating_i64(counts.leases as u64));
+        inner.compact_revision.set(counts.compact_revision);
+        inner.watch_streams.set(saturating_i64(watch_streams as u64));
     }
 
     /// Sets the number of keys from the last count.
@@ -255,47 +262,46 @@ impl Metrics {
     /// Sets how many revisions this member is behind the cluster that it follows; `None` if that
     /// cluster does not answer.
     pub(crate) fn set_follow_lag(&self, behind: Option<i64>) {
-        self.0.follows.set(i64::from(behind.is_some()));
+        self.0.follow_connected.set(i64::from(behind.is_some()));
         if let Some(behind) = behind {
-            self.0.behind.set(behind);
+            self.0.follow_lag.set(behind);
         }
     }
 
     /// Updates the metrics from a report of the member. `last` is the previous report.
     pub(crate) fn reported(&self, report: &MemberReport, last: Option<&MemberReport>) {
-        let all = &self.0;
-        all.has_leader.set(i64::from(report.leader.is_some()));
-        all.is_leader.set(i64::from(report.role == Role::Leader));
-        all.committed.set(index(report.commit));
-        all.applied.set(index(report.applied));
-        all.revision.set(report.revision);
-        all.level.set(i64::from(report.level));
-        let before = last.and_then(|last| last.leader.as_ref());
-        if report.leader.is_some() && report.leader.as_ref() != before {
-            all.leader_changes.inc();
+        let inner = &self.0;
+        inner.has_leader.set(i64::from(report.leader.is_some()));
+        inner.is_leader.set(i64::from(report.role == Role::Leader));
+        inner.committed.set(saturating_i64(report.commit));
+        inner.applied.set(saturating_i64(report.applied));
+        inner.revision.set(report.revision);
+        inner.level.set(i64::from(report.level));
+        let last_leader = last.and_then(|last| last.leader.as_ref());
+        if report.leader.is_some() && report.leader.as_ref() != last_leader {
+            inner.leader_changes.inc();
         }
-        all.peers.reported(report, last);
+        inner.peers.reported(report, last);
     }
 
     /// All metrics, in the text format of Prometheus. `status` is the member's answer to a status
     /// request, if there is one; `members` are the members of the cluster.
     pub(crate) fn page(&self, status: Option<StatusResponse>, members: &[Member]) -> HttpResponse {
-        let all = &self.0;
+        let inner = &self.0;
         if let Some(status) = status {
-            // Alerts divide by the quota. If there is none, the largest number prevents false
-            // alerts.
+            // Alerts divide by the quota, so report an unlimited quota as the largest number.
             let quota = Some(status.db_size_quota).filter(|quota| *quota > 0);
-            all.quota.set(quota.unwrap_or(i64::MAX));
-            all.size.set(status.db_size);
-            all.size_in_use.set(status.db_size_in_use);
-            all.is_learner.set(i64::from(status.is_learner));
+            inner.quota.set(quota.unwrap_or(i64::MAX));
+            inner.size.set(status.db_size);
+            inner.size_in_use.set(status.db_size_in_use);
+            inner.is_learner.set(i64::from(status.is_learner));
             let id = format!("{:x}", status.header.member_id);
-            all.id.with_label_values(&[&id]).set(1);
+            inner.id.with_label_values(&[&id]).set(1);
         }
-        let mut families = all.registry.gather();
+        let mut families = inner.registry.gather();
         peers::show_ids(&mut families, members);
         match TextEncoder::new().encode_to_string(&families) {
-            Ok(text) => ([(CONTENT_TYPE, TEXT)], text).into_response(),
+            Ok(text) => ([(CONTENT_TYPE, TEXT_FORMAT)], text).into_response(),
             Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
         }
     }
@@ -306,33 +312,35 @@ impl Metrics {
     }
 }
 
-fn register<M: Collector + Clone + 'static>(registry: &Registry, made: prometheus::Result<M>) -> M {
-    let metric = made.expect("its name is well formed");
-    registry.register(Box::new(metric.clone())).expect("no two have one name");
+fn register<M: Collector + Clone + 'static>(
+    registry: &Registry,
+    result: prometheus::Result<M>,
+) -> M {
+    let metric = result.expect("a valid metric name");
+    registry.register(Box::new(metric.clone())).expect("metric names are unique");
     metric
 }
 
-fn counter(registry: &Registry, name: &str, about: &str) -> IntCounter {
-    register(registry, IntCounter::new(name, about))
+fn counter(registry: &Registry, name: &str, help: &str) -> IntCounter {
+    register(registry, IntCounter::new(name, help))
 }
 
-fn counters(registry: &Registry, name: &str, about: &str, labels: &[&str]) -> IntCounterVec {
-    register(registry, IntCounterVec::new(Opts::new(name, about), labels))
+fn counters(registry: &Registry, name: &str, help: &str, labels: &[&str]) -> IntCounterVec {
+    register(registry, IntCounterVec::new(Opts::new(name, help), labels))
 }
 
-/// A histogram of seconds with `count` buckets. The first one ends at `first`, and each other ends
-/// at twice the value of the previous one.
-fn exponential(
+/// A histogram of seconds with `count` buckets, whose bounds start at `first` and double.
+fn exponential_histogram(
     registry: &Registry,
     name: &str,
-    about: &str,
+    help: &str,
     (first, count): (f64, usize),
 ) -> Histogram {
-    let buckets = exponential_buckets(first, 2.0, count).expect("they grow");
-    let options = HistogramOpts::new(name, about).buckets(buckets);
+    let buckets = exponential_buckets(first, 2.0, count).expect("valid buckets");
+    let options = HistogramOpts::new(name, help).buckets(buckets);
     register(registry, Histogram::with_opts(options))
 }
 
-fn index(index: u64) -> i64 {
-    i64::try_from(index).unwrap_or(i64::MAX)
+fn saturating_i64(value: u64) -> i64 {
+    i64::try_from(value).unwrap_or(i64::MAX)
 }

@@ -16,9 +16,9 @@ use tokio::time::{sleep, timeout};
 use crate::log::USER_LOG;
 
 /// The time after which a member that does not accept a connection counts as down.
-const CONNECT: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause after a failed accept, because the process may have too many open files.
-const PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The subcommands of `gateway`, as in etcd.
 #[derive(Debug, Subcommand)]
@@ -74,8 +74,8 @@ pub(crate) async fn run(args: GatewayArgs) -> Result<()> {
         match listener.accept().await {
             Ok((client, _)) => drop(tokio::spawn(members.serve(client))),
             Err(error) => {
-                tracing::warn!("a connection could not be taken: {error}");
-                sleep(PAUSE).await;
+                tracing::warn!("cannot accept a connection: {error}");
+                sleep(ACCEPT_BACKOFF).await;
             }
         }
     }
@@ -100,8 +100,8 @@ impl Members {
     /// Connects to the next member that is up. Members that count as down are tried last.
     async fn connect(&self) -> Option<TcpStream> {
         let first = self.next.fetch_add(1, Ordering::Relaxed);
-        let in_turn = (0..self.all.len()).map(|n| &self.all[(first + n) % self.all.len()]);
-        let (up, down): (Vec<_>, Vec<_>) = in_turn.partition(|member| !member.is_down());
+        let round_robin = (0..self.all.len()).map(|n| &self.all[(first + n) % self.all.len()]);
+        let (up, down): (Vec<_>, Vec<_>) = round_robin.partition(|member| !member.is_down());
         for member in up.into_iter().chain(down) {
             if let Some(stream) = member.connect(self.retry_delay).await {
                 return Some(stream);
@@ -118,13 +118,13 @@ impl Member {
     }
 
     async fn connect(&self, retry_delay: Duration) -> Option<TcpStream> {
-        let why = match timeout(CONNECT, TcpStream::connect(&self.address)).await {
+        let why = match timeout(CONNECT_TIMEOUT, TcpStream::connect(&self.address)).await {
             Ok(Ok(stream)) => {
                 self.set_down_until(None);
                 return Some(stream);
             }
             Ok(Err(error)) => error.to_string(),
-            Err(_) => "it does not answer".into(),
+            Err(_) => "timed out".into(),
         };
         tracing::warn!("{} cannot be reached: {why}", self.address);
         self.set_down_until(Some(Instant::now() + retry_delay));

@@ -1,5 +1,4 @@
-//! The HTTP client with which `object_store` reaches a bucket. It uses the connections and the TLS
-//! that the rest of the program has.
+//! The HTTP client for `object_store`. It is built on this program's own connection and TLS code.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,10 +18,9 @@ use tokio::time::timeout;
 
 use crate::ctl::address::{Address, connect};
 
-/// The time limit for a new connection.
-const CONNECT: Duration = Duration::from_secs(5);
-/// The time limit for the headers of a response. The time for the upload is added to it.
-const ANSWER: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The timeout for the response headers, in addition to the time allowed for the upload.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The slowest upload that does not time out.
 const MIN_UPLOAD_BYTES_PER_MS: u64 = 100;
 
@@ -36,11 +34,11 @@ impl HttpConnector for Connector {
     }
 }
 
-/// A client that keeps its connections.
+/// A client with a connection pool for each host.
 #[derive(Clone, Default)]
 struct Client(Arc<Mutex<BTreeMap<String, Host>>>);
 
-/// A host, and the connections to it that are not in use.
+/// A host and its idle connections.
 struct Host {
     address: Address,
     idle: Vec<SendRequest<HttpRequestBody>>,
@@ -64,7 +62,7 @@ impl Client {
                 let address = address(url).map_err(|why| failed(HttpErrorKind::Unknown, why))?;
                 hosts.insert(url.to_owned(), Host { address, idle: Vec::new() });
             }
-            let host = hosts.get_mut(url).expect("it is there by now");
+            let host = hosts.get_mut(url).expect("inserted above");
             while let Some(idle) = host.idle.pop() {
                 if idle.is_ready() {
                     return Ok(idle);
@@ -72,15 +70,15 @@ impl Client {
             }
             host.address.clone()
         };
-        let stream = timeout(CONNECT, connect(address)).await;
-        let stream = stream.map_err(|late| HttpError::new(HttpErrorKind::Connect, late))?;
+        let stream = timeout(CONNECT_TIMEOUT, connect(address)).await;
+        let stream = stream.map_err(|elapsed| HttpError::new(HttpErrorKind::Connect, elapsed))?;
         let stream = stream.map_err(|error| HttpError::new(HttpErrorKind::Connect, error))?;
-        let made = handshake(stream).await;
-        let (requests, connection) =
-            made.map_err(|error| HttpError::new(HttpErrorKind::Connect, error))?;
+        let result = handshake(stream).await;
+        let (sender, connection) =
+            result.map_err(|error| HttpError::new(HttpErrorKind::Connect, error))?;
         // If the connection fails, so does the request.
         tokio::spawn(async { drop(connection.await) });
-        Ok(requests)
+        Ok(sender)
     }
 }
 
@@ -92,19 +90,22 @@ impl HttpService for Client {
         let url = format!("{}://{host}", uri.scheme_str().unwrap_or("https"));
         if !request.headers().contains_key(HOST) {
             let host = HeaderValue::from_str(&host);
-            request.headers_mut().insert(HOST, host.expect("an authority is a header's value"));
+            request.headers_mut().insert(HOST, host.expect("an authority is a valid header"));
         }
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
-        *request.uri_mut() = path.parse::<Uri>().expect("it is part of a URI");
+        *request.uri_mut() = path.parse::<Uri>().expect("a path is a valid URI");
         let mut connection = self.connection(&url).await?;
-        let sending =
+        let upload_time =
             Duration::from_millis(request.body().content_length() as u64 / MIN_UPLOAD_BYTES_PER_MS);
-        let answer = timeout(ANSWER + sending, connection.send_request(request)).await;
-        let answer = answer.map_err(|late| HttpError::new(HttpErrorKind::Timeout, late))?;
-        let answer = answer.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error))?;
+        let response =
+            timeout(RESPONSE_TIMEOUT + upload_time, connection.send_request(request)).await;
+        let response =
+            response.map_err(|elapsed| HttpError::new(HttpErrorKind::Timeout, elapsed))?;
+        let response =
+            response.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error))?;
         let client = self.clone();
         tokio::spawn(async move {
-            // It is ready once the answer has been read.
+            // Return the connection to the pool once the response has been read.
             if connection.ready().await.is_ok()
                 && let Some(host) = client.hosts().get_mut(&url)
             {
@@ -112,7 +113,7 @@ impl HttpService for Client {
             }
         });
         let to_http_error = |error| HttpError::new(HttpErrorKind::Interrupted, error);
-        Ok(answer.map(|body| {
+        Ok(response.map(|body| {
             HttpResponseBody::new(http_body_util::BodyExt::map_err(body, to_http_error))
         }))
     }

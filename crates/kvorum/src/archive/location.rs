@@ -1,4 +1,4 @@
-//! Where an archive is: a directory, or a bucket that speaks S3.
+//! The storage of an archive: a local directory or an S3 bucket.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write as _};
@@ -18,28 +18,27 @@ use tokio::time::timeout;
 
 use super::http::Connector;
 
-/// How long a request to a bucket is repeated. The caller tries again later, too.
-const RETRY: Duration = Duration::from_secs(10);
+/// How long a failed request to a bucket is retried. The caller also retries, later.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRIES: usize = 3;
-/// The longest time for a whole answer.
-const ANSWER_MAX: Duration = Duration::from_secs(5 * 60);
-/// What the names of files begin with that are not written whole yet.
-const TEMPORARY: &str = ".new-";
+/// The timeout for a complete response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
+/// The name prefix of files that are still being written.
+const TEMP_PREFIX: &str = ".new-";
 
-/// The storage of an archive.
 #[derive(Clone, Debug)]
 pub(super) enum Location {
     Directory(PathBuf),
     Bucket {
         store: AmazonS3,
-        /// What the names of all objects begin with.
+        /// The common prefix of all object keys.
         prefix: Key,
     },
 }
 
 impl Location {
-    /// Opens `s3://BUCKET/PREFIX`, `file:///DIR` or a directory. For a bucket, the variables
-    /// `AWS_…` have the other settings.
+    /// Opens `s3://BUCKET/PREFIX`, `file:///DIR` or a directory. The other settings of a bucket
+    /// come from the `AWS_…` variables.
     pub(super) fn open(url: &str) -> Result<Self> {
         let Some((scheme, rest)) = url.split_once("://") else {
             return Ok(Self::Directory(url.into()));
@@ -54,7 +53,7 @@ impl Location {
     fn bucket(name: &str) -> Result<Self> {
         if name.contains('@') {
             bail!(
-                "a URL is shown in logs: put the credentials into AWS_ACCESS_KEY_ID and \
+                "URLs appear in logs: put the credentials into AWS_ACCESS_KEY_ID and \
                  AWS_SECRET_ACCESS_KEY"
             );
         }
@@ -69,7 +68,8 @@ impl Location {
         let endpoints = [AmazonS3ConfigKey::Endpoint, AmazonS3ConfigKey::S3Endpoint];
         let is_plain = |key| builder.get_config_value(key)?.starts_with("http://").then_some(());
         let allows_http = endpoints.iter().any(|key| is_plain(key).is_some());
-        let retry = RetryConfig { max_retries: RETRIES, retry_timeout: RETRY, ..<_>::default() };
+        let retry =
+            RetryConfig { max_retries: RETRIES, retry_timeout: RETRY_TIMEOUT, ..<_>::default() };
         let store = builder
             .with_bucket_name(bucket)
             .with_allow_http(allows_http)
@@ -93,7 +93,7 @@ impl Storage for Location {
                 {
                     Ok(_) => Ok(true),
                     Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => Ok(false),
-                    Err(error) => Err(explained(error)),
+                    Err(error) => Err(root_cause(error)),
                 }
             }
         }
@@ -103,12 +103,12 @@ impl Storage for Location {
         match self {
             Self::Directory(dir) => {
                 let path = dir.join(name);
-                let cannot = format!("cannot read {}", path.display());
+                let context = format!("cannot read {}", path.display());
                 let read = spawn_blocking(move || fs::read(path)).await?;
-                Ok(read.context(cannot)?.into())
+                Ok(read.context(context)?.into())
             }
             Self::Bucket { store, prefix } => {
-                in_time(async { store.get(&key(prefix, name)).await?.bytes().await }).await
+                with_timeout(async { store.get(&key(prefix, name)).await?.bytes().await }).await
             }
         }
     }
@@ -117,42 +117,44 @@ impl Storage for Location {
         match self {
             Self::Directory(dir) => {
                 let path = dir.join(name);
-                let cannot = format!("cannot remove {}", path.display());
+                let context = format!("cannot remove {}", path.display());
                 match spawn_blocking(move || remove(&path)).await? {
-                    Err(error) if error.kind() != ErrorKind::NotFound => Err(error).context(cannot),
+                    Err(error) if error.kind() != ErrorKind::NotFound => {
+                        Err(error).context(context)
+                    }
                     _ => Ok(()),
                 }
             }
             Self::Bucket { store, prefix } => match store.delete(&key(prefix, name)).await {
                 Ok(()) | Err(Error::NotFound { .. }) => Ok(()),
-                Err(error) => Err(explained(error)),
+                Err(error) => Err(root_cause(error)),
             },
         }
     }
 
-    async fn list(&self, inside: &str, behind: &str) -> Result<Vec<String>> {
+    async fn list(&self, subdir: &str, start_after: &str) -> Result<Vec<String>> {
         match self {
             Self::Directory(dir) => {
-                let (dir, inside) = (dir.clone(), inside.to_owned());
-                let cannot = format!("cannot read {}", dir.display());
-                let mut found = Vec::new();
-                let walk = move || walk(&dir, &inside, &mut found).map(|()| found);
-                let mut found = spawn_blocking(walk).await?.context(cannot)?;
-                found.retain(|name| **name > *behind);
-                Ok(found)
+                let (dir, subdir) = (dir.clone(), subdir.to_owned());
+                let context = format!("cannot read {}", dir.display());
+                let mut names = Vec::new();
+                let walk = move || walk(&dir, &subdir, &mut names).map(|()| names);
+                let mut names = spawn_blocking(walk).await?.context(context)?;
+                names.retain(|name| **name > *start_after);
+                Ok(names)
             }
             Self::Bucket { store, prefix } => {
-                let within = key(prefix, inside);
-                let listed = match behind {
-                    "" => store.list(Some(&within)),
-                    _ => store.list_with_offset(Some(&within), &key(prefix, behind)),
+                let list_prefix = key(prefix, subdir);
+                let listed = match start_after {
+                    "" => store.list(Some(&list_prefix)),
+                    _ => store.list_with_offset(Some(&list_prefix), &key(prefix, start_after)),
                 };
-                let strip = format!("{prefix}/");
-                let named = listed.map_ok(|object| {
+                let root = format!("{prefix}/");
+                let names = listed.map_ok(|object| {
                     let name = object.location.to_string();
-                    name.strip_prefix(&strip).unwrap_or(&name).to_owned()
+                    name.strip_prefix(&root).unwrap_or(&name).to_owned()
                 });
-                in_time(named.try_collect()).await
+                with_timeout(names.try_collect()).await
             }
         }
     }
@@ -168,8 +170,8 @@ impl Storage for Location {
                 Ok(dirs.filter_map(|entry| entry.file_name().into_string().ok()).collect())
             }
             Self::Bucket { store, prefix } => {
-                let within = Some(prefix).filter(|prefix| !prefix.as_ref().is_empty());
-                let listed = in_time(store.list_with_delimiter(within)).await?;
+                let list_prefix = Some(prefix).filter(|prefix| !prefix.as_ref().is_empty());
+                let listed = with_timeout(store.list_with_delimiter(list_prefix)).await?;
                 let names = listed.common_prefixes.iter().filter_map(|path| path.filename());
                 Ok(names.map(str::to_owned).collect())
             }
@@ -177,8 +179,8 @@ impl Storage for Location {
     }
 }
 
-/// Whether something says where the credentials for a bucket come from. If nothing does,
-/// `object_store` would ask an address that only machines of AWS have.
+/// Whether a source of credentials is configured. Without one, `object_store` would query the
+/// instance metadata service, which exists only on AWS.
 fn has_credentials(builder: &AmazonS3Builder) -> bool {
     use AmazonS3ConfigKey as Setting;
     let all = |keys: &[Setting]| keys.iter().all(|key| builder.get_config_value(key).is_some());
@@ -202,55 +204,55 @@ fn key(prefix: &Key, name: &str) -> Key {
     }
 }
 
-/// Waits for an answer, whose connection may die in the middle without a word.
-async fn in_time<T>(answer: impl Future<Output = Result<T, Error>>) -> Result<T> {
-    let answer = timeout(ANSWER_MAX, answer).await;
-    answer.context("the bucket has stopped in the middle of an answer")?.map_err(explained)
+/// Applies [`RESPONSE_TIMEOUT`], because a connection may die silently in mid-response.
+async fn with_timeout<T>(response: impl Future<Output = Result<T, Error>>) -> Result<T> {
+    let response = timeout(RESPONSE_TIMEOUT, response).await;
+    response.context("the bucket's response timed out")?.map_err(root_cause)
 }
 
-/// The innermost cause of an error, which says what happened; the others name types and requests.
-fn explained(error: Error) -> anyhow::Error {
+/// The innermost cause of an error. The outer errors only name types and requests.
+fn root_cause(error: Error) -> anyhow::Error {
     let mut cause: &dyn std::error::Error = &error;
     while let Some(inner) = cause.source() {
         cause = inner;
     }
     let text = cause.to_string();
-    let part = |name: &str| {
+    let xml_element = |name: &str| {
         let (_, rest) = text.split_once(&format!("<{name}>"))?;
         Some(rest.split_once("</")?.0)
     };
-    match (part("Code"), part("Message")) {
-        // The rest of what a bucket answers may repeat credentials.
+    match (xml_element("Code"), xml_element("Message")) {
+        // Omit the rest of the response, which may echo credentials.
         (Some(code), Some(message)) => anyhow::anyhow!("{code}: {message}"),
         _ => anyhow::anyhow!("{text}"),
     }
 }
 
-/// Writes a file that is whole as soon as it has its name, and survives a crash.
+/// Creates a file atomically and durably. Returns false if it exists already.
 fn create(path: &Path, bytes: &[u8]) -> Result<bool> {
-    let cannot = || format!("cannot write {}", path.display());
-    let (dir, name) = (path.parent().expect("a cluster"), path.file_name().expect("a name"));
-    fs::create_dir_all(dir).with_context(cannot)?;
+    let context = || format!("cannot write {}", path.display());
+    let (dir, name) = (path.parent().expect("a parent"), path.file_name().expect("a file name"));
+    fs::create_dir_all(dir).with_context(context)?;
     let random = getrandom::u64().ok().context("the system gives no randomness")?;
-    let temporary = dir.join(format!("{TEMPORARY}{random:x}"));
+    let temporary = dir.join(format!("{TEMP_PREFIX}{random:x}"));
     let write = || {
-        // It holds all data, so only its owner may read it.
-        let mut owned = File::options();
-        let mut file = owned.write(true).create_new(true).mode(0o600).open(&temporary)?;
+        // The file holds the cluster's data, so only its owner may read it.
+        let mut options = File::options();
+        let mut file = options.write(true).create_new(true).mode(0o600).open(&temporary)?;
         file.write_all(bytes)?;
         file.sync_all()?;
-        // Unlike renaming, this replaces no other file.
+        // Unlike a rename, a hard link never replaces an existing file.
         let linked = fs::hard_link(&temporary, dir.join(name));
         File::open(dir)?.sync_all()?;
         linked
     };
     let written = write();
-    // A file that is left over is not listed as an object.
+    // A leftover temporary file is harmless: it is not listed as an object.
     let _ = fs::remove_file(&temporary);
     match written {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(false),
-        Err(error) => Err(error).with_context(cannot),
+        Err(error) => Err(error).with_context(context),
     }
 }
 
@@ -263,20 +265,20 @@ fn remove(path: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-fn walk(dir: &Path, inside: &str, found: &mut Vec<String>) -> std::io::Result<()> {
-    let entries = match fs::read_dir(dir.join(inside)) {
+fn walk(dir: &Path, subdir: &str, names: &mut Vec<String>) -> std::io::Result<()> {
+    let entries = match fs::read_dir(dir.join(subdir)) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         entries => entries?,
     };
     for entry in entries {
         let entry = entry?;
         let Ok(name) = entry.file_name().into_string() else { continue };
-        let name = format!("{inside}/{name}");
+        let name = format!("{subdir}/{name}");
         match entry.file_type()?.is_dir() {
-            true => walk(dir, &name, found)?,
+            true => walk(dir, &name, names)?,
             // A browser that is killed while it writes an object leaves an empty file.
             false if entry.metadata().is_ok_and(|file| file.len() == 0) => {}
-            false => found.push(name),
+            false => names.push(name),
         }
     }
     Ok(())

@@ -18,8 +18,8 @@ use sidecar::parse_duration;
 
 use self::location::Location;
 
-/// A file in a data directory that was made from an archive. It names the cluster there.
-const ORIGIN: &str = "member/archive";
+/// In a data directory that was restored from an archive: the file with the source cluster's id.
+const ORIGIN_FILE: &str = "member/archive";
 
 /// The flags of a server for its archive.
 #[derive(Clone, Debug, clap::Args)]
@@ -32,11 +32,11 @@ pub(crate) struct ArchiveArgs {
     #[arg(long, env = "KVORUM_ARCHIVE_INTERVAL", value_name = "DURATION", default_value = "5s",
         value_parser = parse_duration)]
     archive_interval: Duration,
-    /// What to keep of the archive, such as 48h,14d,8w: every moment of 48 hours, and then a state
-    /// for each of 14 days and 8 weeks [default: everything]
+    /// The retention of the archive, such as 48h,14d,8w: every revision for 48 hours, then one
+    /// state a day for 14 days and one a week for 8 weeks [default: everything]
     #[arg(long, env = "KVORUM_ARCHIVE_KEEP", value_name = "RULES", value_parser = parse_keep)]
     archive_keep: Option<Retention>,
-    /// Begin with the newest moment of the archive if this member has no data yet
+    /// Restore the latest archived revision if this member has no data yet
     #[arg(long, env = "KVORUM_ARCHIVE_RESTORE", value_name = "BOOL", default_value_t = false,
         num_args = 0..=1, require_equals = true, default_missing_value = "true",
         action = ArgAction::Set)]
@@ -48,7 +48,7 @@ pub(crate) struct ArchiveArgs {
 /// The flag for the key of an archive.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct KeyArgs {
-    /// A file with the key that encrypts the archive, such as `openssl rand -hex 32` makes
+    /// A file with the key that encrypts the archive; create one with `openssl rand -hex 32`
     #[arg(long, env = "KVORUM_ARCHIVE_KEY_FILE", value_name = "FILE")]
     archive_key_file: Option<PathBuf>,
 }
@@ -57,8 +57,8 @@ impl KeyArgs {
     /// Opens the archive at this URL with the key.
     fn open(&self, url: &str) -> Result<Archive> {
         let read = |path: &PathBuf| {
-            let cannot = || format!("the key in {}", path.display());
-            Key::new(&fs::read(path).with_context(cannot)?).with_context(cannot)
+            let context = || format!("the key in {}", path.display());
+            Key::new(&fs::read(path).with_context(context)?).with_context(context)
         };
         let key = self.archive_key_file.as_ref().map(read).transpose()?;
         let storage = Arc::new(Location::open(url)?);
@@ -67,22 +67,23 @@ impl KeyArgs {
 }
 
 impl ArchiveArgs {
-    /// Opens the archive, if there is to be one. A member that forms a new cluster may begin with
-    /// the newest moment in it; `is_alone` says whether it is the only one.
+    /// Opens the archive, if one is configured, and restores from it if the flags ask for that.
+    /// `is_alone` is `None` unless this member is about to form a new cluster; it is true if the
+    /// member is the only initial one.
     pub(crate) async fn open(
         &self,
         dir: &Path,
-        forms: Option<IsAlone>,
+        is_alone: Option<bool>,
     ) -> Result<Option<Settings>> {
         let Some(url) = &self.archive else { return Ok(None) };
         let archive = self.key.open(url).context("--archive")?;
         let at = self.archive_restore.then_some(RestorePoint::Newest);
-        if let Some(is_alone) = forms
+        if let Some(is_alone) = is_alone
             && let Some(cluster) = archive.to_restore(at, is_alone).await?
         {
             command::restore_newest(&archive, &cluster, dir).await?;
         }
-        let origin = fs::read_to_string(dir.join(ORIGIN)).ok();
+        let origin = fs::read_to_string(dir.join(ORIGIN_FILE)).ok();
         Ok(Some(Settings {
             archive,
             interval: self.archive_interval,
@@ -91,6 +92,3 @@ impl ArchiveArgs {
         }))
     }
 }
-
-/// Whether a cluster has only one initial member.
-type IsAlone = bool;

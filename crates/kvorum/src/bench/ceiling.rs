@@ -18,7 +18,7 @@ pub(crate) struct CeilingArgs {
     /// The URL to listen on
     #[arg(long, default_value = "http://127.0.0.1:2379")]
     listen_client_urls: ListenUrl,
-    /// Bytes of the value in answers to reads
+    /// Size of the value in range responses, in bytes
     #[arg(long, default_value_t = 8)]
     val_size: usize,
 }
@@ -31,7 +31,7 @@ pub(crate) async fn serve(args: &CeilingArgs) -> Result<()> {
     println!("answers with constants at {}", listener.local_addr()?);
     let value = vec![b'x'; args.val_size].into();
     let pair = pb::KeyValue { key: "key".into(), value, ..Default::default() };
-    let service = TowerToHyperService::new(KvServer::new(Constant(pair)));
+    let service = TowerToHyperService::new(KvServer::new(ConstantKv(pair)));
     loop {
         let (stream, _) = listener.accept().await?;
         stream.set_nodelay(true)?;
@@ -44,10 +44,10 @@ pub(crate) async fn serve(args: &CeilingArgs) -> Result<()> {
     }
 }
 
-struct Constant(pb::KeyValue);
+struct ConstantKv(pb::KeyValue);
 
 #[tonic::async_trait]
-impl Kv for Constant {
+impl Kv for ConstantKv {
     async fn put(&self, _: Request<pb::PutRequest>) -> Result<Response<pb::PutResponse>, Status> {
         Ok(Response::new(pb::PutResponse::default()))
     }

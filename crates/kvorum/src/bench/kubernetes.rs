@@ -13,14 +13,14 @@ use tonic::Status;
 
 use crate::net::connection::Connection;
 
-/// All objects are below this key.
+/// The key prefix of all objects.
 const PREFIX: &str = "/registry/pods/";
-/// The end of their key range (exclusive).
-const END: &str = "/registry/pods0";
+/// The exclusive end of the prefix's key range.
+const RANGE_END: &str = "/registry/pods0";
 /// Objects in a page, as in Kubernetes.
-const PAGE: i64 = 500;
+const PAGE_SIZE: i64 = 500;
 /// Objects that one transaction creates while the store is filled.
-const CREATED_AT_ONCE: u64 = 100;
+const CREATE_BATCH: u64 = 100;
 
 /// Flags of `kvorum bench kubernetes`.
 #[derive(Clone, Debug, Args)]
@@ -67,13 +67,13 @@ impl Client {
     }
 
     async fn fill(&mut self) -> Result<()> {
-        let count = pb::RangeRequest { count_only: true, ..all() };
+        let count = pb::RangeRequest { count_only: true, ..all_objects() };
         let existing = self.kv.range(count).await?.into_inner().count;
         if u64::try_from(existing)? >= self.args.objects {
             return Ok(());
         }
-        for first in (0..self.args.objects).step_by(CREATED_AT_ONCE as usize) {
-            let last = (first + CREATED_AT_ONCE).min(self.args.objects);
+        for first in (0..self.args.objects).step_by(CREATE_BATCH as usize) {
+            let last = (first + CREATE_BATCH).min(self.args.objects);
             let success = (first..last).map(|object| pb::RequestOp::Put(self.put(object, 0)));
             let txn = pb::TxnRequest { success: success.collect(), ..Default::default() };
             self.kv.txn(txn).await?;
@@ -103,7 +103,7 @@ impl Client {
 
     /// Lists all objects in pages, at the revision of the first page.
     async fn list(&mut self) -> Result<(), Status> {
-        let mut page = pb::RangeRequest { limit: PAGE, ..all() };
+        let mut page = pb::RangeRequest { limit: PAGE_SIZE, ..all_objects() };
         loop {
             let answer = self.kv.range(page.clone()).await?.into_inner();
             let Some(last) = answer.kvs.last().filter(|_| answer.more) else { return Ok(()) };
@@ -112,7 +112,7 @@ impl Client {
         }
     }
 
-    /// Updates an object, unless somebody else has done so since it was read.
+    /// Updates an object with a compare-and-swap on its revision.
     async fn update(&mut self, number: u64) -> Result<(), Status> {
         // Successive updates go to objects that are far apart.
         let object = number.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(31) % self.args.objects;
@@ -120,31 +120,34 @@ impl Client {
         let get = pb::RangeRequest { key: put.key.clone(), ..Default::default() };
         let read = self.kv.range(get.clone()).await?.into_inner();
         let revision = read.kvs.first().map_or(0, |kv| kv.mod_revision);
-        let same = pb::Compare::new(
+        let unchanged = pb::Compare::new(
             put.key.clone(),
             pb::CompareResult::Equal,
             pb::TargetUnion::ModRevision(revision),
         );
         let (success, failure) = (vec![pb::RequestOp::Put(put)], vec![pb::RequestOp::Range(get)]);
-        self.kv.txn(pb::TxnRequest { compare: vec![same], success, failure }).await?;
+        self.kv.txn(pb::TxnRequest { compare: vec![unchanged], success, failure }).await?;
         Ok(())
     }
 }
 
-fn all() -> pb::RangeRequest {
-    pb::RangeRequest { key: PREFIX.into(), range_end: END.into(), ..Default::default() }
+fn all_objects() -> pb::RangeRequest {
+    pb::RangeRequest { key: PREFIX.into(), range_end: RANGE_END.into(), ..Default::default() }
 }
 
-/// Watches all objects, and reads the events as they come.
+/// Watches all objects, and drains the events in a background task.
 async fn watch(connection: Connection) -> Result<JoinHandle<()>> {
     let (sender, requests) = mpsc::unbounded_channel();
-    let (key, range_end) = (PREFIX.into(), END.into());
+    let (key, range_end) = (PREFIX.into(), RANGE_END.into());
     let create = pb::WatchCreateRequest { key, range_end, prev_kv: true, ..Default::default() };
     sender.send(pb::WatchRequest::Create(create))?;
     let mut client = WatchClient::new(connection).max_decoding_message_size(usize::MAX);
     let mut events = client.watch(UnboundedReceiverStream::new(requests)).await?.into_inner();
     let created = events.message().await?;
-    ensure!(created.is_some_and(|one| one.created && !one.canceled), "there is no watch");
+    ensure!(
+        created.is_some_and(|response| response.created && !response.canceled),
+        "cannot create the watch"
+    );
     Ok(tokio::spawn(async move {
         // The server ends the stream once the sender is dropped.
         let _sender = sender;

@@ -1,7 +1,7 @@
 //! `kvorum bench`: measures the throughput and latency of clusters that speak etcd's API.
 //!
-//! Each caller waits for an answer before it sends its next request. With `--against`, two clusters
-//! take short turns, so that other load on the machine affects both alike.
+//! Each caller waits for an answer before it sends its next request. With `--against`, the two
+//! clusters are measured alternately, so that other load on the machine affects both alike.
 
 mod ceiling;
 mod kubernetes;
@@ -23,7 +23,7 @@ use crate::bench::report::Outcome;
 use crate::bench::work::{Caller, Work};
 use crate::net::connection::ConnectionArgs;
 
-/// Turns that each of two clusters gets.
+/// With `--against`, the requests are split into this many turns for each cluster.
 const TURNS: u64 = 10;
 
 /// Flags of `kvorum bench`, named as in etcd's benchmark tool.
@@ -65,7 +65,7 @@ pub(crate) async fn run(args: BenchArgs) -> Result<()> {
         Work::Growth(args) => return upkeep::growth(args).await,
         _ => {}
     }
-    ensure!(args.conns > 0 && args.clients > 0, "--conns and --clients must be 1 at least");
+    ensure!(args.conns > 0 && args.clients > 0, "--conns and --clients must be at least 1");
     let mut clusters = vec![Cluster::connect(&args, &args.endpoints).await?];
     if !args.against.is_empty() {
         clusters.push(Cluster::connect(&args, &args.against).await?);
@@ -74,7 +74,7 @@ pub(crate) async fn run(args: BenchArgs) -> Result<()> {
     for turn in 0..turns {
         let range = args.total * turn / turns..args.total * (turn + 1) / turns;
         for cluster in &mut clusters {
-            cluster.turn(&args, range.clone()).await?;
+            cluster.run_turn(&args, range.clone()).await?;
         }
     }
     let outcomes: Vec<Outcome> = clusters.into_iter().map(|cluster| cluster.outcome).collect();
@@ -106,14 +106,14 @@ impl Cluster {
     }
 
     /// Sends the requests with these numbers.
-    async fn turn(&mut self, args: &BenchArgs, numbers: std::ops::Range<u64>) -> Result<()> {
+    async fn run_turn(&mut self, args: &BenchArgs, numbers: std::ops::Range<u64>) -> Result<()> {
         let next = Arc::new(AtomicU64::new(numbers.start));
         let before = Usage::of(&self.outcome.name).await;
-        let since = Instant::now();
-        let mut running = Vec::new();
+        let started = Instant::now();
+        let mut tasks = Vec::new();
         for mut caller in self.callers.drain(..) {
             let (next, numbers, rate) = (next.clone(), numbers.clone(), args.rate);
-            running.push(tokio::spawn(async move {
+            tasks.push(tokio::spawn(async move {
                 let mut results = Vec::new();
                 loop {
                     let number = next.fetch_add(1, Ordering::Relaxed);
@@ -123,16 +123,16 @@ impl Cluster {
                     if rate > 0 {
                         let due =
                             Duration::from_secs_f64((number - numbers.start) as f64 / rate as f64);
-                        tokio::time::sleep_until((since + due).into()).await;
+                        tokio::time::sleep_until((started + due).into()).await;
                     }
-                    let began = Instant::now();
+                    let sent_at = Instant::now();
                     let answer = caller.ask(number).await;
-                    results.push((caller.kind(number), answer.map(|()| began.elapsed())));
+                    results.push((caller.kind(number), answer.map(|()| sent_at.elapsed())));
                 }
             }));
         }
         let progress = tokio::spawn(show_progress(self.outcome.name.clone(), next, args.total));
-        for caller in running {
+        for caller in tasks {
             let (caller, results) = caller.await?;
             self.callers.push(caller);
             results.into_iter().for_each(|(kind, answer)| self.outcome.saw(kind, answer));
@@ -142,7 +142,7 @@ impl Cluster {
             // Remove the progress bar.
             eprint!("\r\x1b[K");
         }
-        self.outcome.took(since.elapsed(), before, Usage::of(&self.outcome.name).await);
+        self.outcome.took(started.elapsed(), before, Usage::of(&self.outcome.name).await);
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Resource usage of a server's process, if it runs on this machine and the system shows it.
+//! Resource usage of a server's process, read from `/proc` if it runs on this machine.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ impl Usage {
         let first = endpoints.split(',').next().unwrap_or_default();
         let address = first.split_once("://").map_or(first, |(_, address)| address);
         let port = address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
-        let process = port.and_then(process);
+        let process = port.and_then(find_listener);
         Self {
             cpu: process.as_deref().and_then(cpu),
             memory: process.as_deref().and_then(memory).map(|memory| memory.now),
@@ -33,7 +33,7 @@ impl Usage {
 }
 
 /// The directory in `/proc` of the process that listens on this port.
-fn process(port: u16) -> Option<String> {
+fn find_listener(port: u16) -> Option<String> {
     // Fields: sl, local_address, rem_address, st (0A is listening), …; the tenth is the inode.
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|path| fs::read_to_string(path).ok());
     let tables = tables.into_iter().flatten().collect::<String>();
@@ -45,11 +45,13 @@ fn process(port: u16) -> Option<String> {
     });
     let sockets: Vec<PathBuf> = sockets.collect();
     let processes = fs::read_dir("/proc").ok()?.flatten().map(|entry| entry.path());
-    let holds = |process: &Path| {
+    let owns_socket = |process: &Path| {
         let files = fs::read_dir(process.join("fd")).into_iter().flatten().flatten();
-        files.filter_map(|file| fs::read_link(file.path()).ok()).any(|to| sockets.contains(&to))
+        files
+            .filter_map(|file| fs::read_link(file.path()).ok())
+            .any(|target| sockets.contains(&target))
     };
-    let mut found = processes.filter(|process| holds(process));
+    let mut found = processes.filter(|process| owns_socket(process));
     found.next().map(|process| process.display().to_string())
 }
 
@@ -61,14 +63,14 @@ fn cpu(process: &str) -> Option<Duration> {
     Some(Duration::from_millis(10) * ticks.sum::<Result<u32, _>>().ok()?)
 }
 
-/// Resident memory of a process in bytes: now, and at its peak.
+/// Resident memory of a process in bytes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Memory {
     pub(super) now: u64,
     pub(super) most: u64,
 }
 
-/// Memory of the process whose directory in `/proc` this is.
+/// Reads the memory usage from a process's directory in `/proc`.
 pub(super) fn memory(process: &str) -> Option<Memory> {
     let status = fs::read_to_string(format!("{process}/status")).ok()?;
     let field = |name: &str| {
@@ -83,9 +85,9 @@ async fn syncs(address: &str) -> Option<f64> {
     let mut stream = TcpStream::connect(address).await.ok()?;
     let request = format!("GET /metrics HTTP/1.1\r\nConnection: close\r\nHost: {address}\r\n\r\n");
     stream.write_all(request.as_bytes()).await.ok()?;
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).await.ok()?;
-    let answer = String::from_utf8_lossy(&answer).into_owned();
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).await.ok()?;
+    let response = String::from_utf8_lossy(&response).into_owned();
     let name = "etcd_disk_wal_fsync_duration_seconds_count ";
-    answer.lines().find_map(|line| line.strip_prefix(name))?.trim().parse().ok()
+    response.lines().find_map(|line| line.strip_prefix(name))?.trim().parse().ok()
 }

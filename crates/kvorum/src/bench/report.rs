@@ -11,15 +11,15 @@ use crate::bench::process::Usage;
 /// Bars of the histogram.
 const BARS: usize = 10;
 /// Characters in the longest bar.
-const WIDTH: usize = 40;
+const BAR_WIDTH: usize = 40;
 
 /// The results of one cluster.
 pub(crate) struct Outcome {
     pub(crate) name: String,
-    /// The latency of each request that was answered.
-    took: Vec<Duration>,
+    /// The latency of each successful request; sorted after each turn.
+    latencies: Vec<Duration>,
     /// Latencies by kind of request, if there are several kinds.
-    kinds: BTreeMap<&'static str, Vec<Duration>>,
+    latencies_by_kind: BTreeMap<&'static str, Vec<Duration>>,
     pub(crate) errors: BTreeMap<String, u64>,
     seconds: f64,
     cpu: Option<Duration>,
@@ -31,8 +31,8 @@ impl Outcome {
     pub(crate) fn of(name: &str) -> Self {
         Self {
             name: name.to_owned(),
-            took: Vec::new(),
-            kinds: BTreeMap::new(),
+            latencies: Vec::new(),
+            latencies_by_kind: BTreeMap::new(),
             errors: BTreeMap::new(),
             seconds: 0.0,
             cpu: None,
@@ -41,20 +41,20 @@ impl Outcome {
         }
     }
 
-    /// Records the end of a request.
+    /// Records the latency or the error of a request.
     pub(crate) fn saw(&mut self, kind: Option<&'static str>, answer: Result<Duration, Status>) {
         match answer {
-            Ok(took) => {
-                self.took.push(took);
+            Ok(latency) => {
+                self.latencies.push(latency);
                 if let Some(kind) = kind {
-                    self.kinds.entry(kind).or_default().push(took);
+                    self.latencies_by_kind.entry(kind).or_default().push(latency);
                 }
             }
             Err(error) => *self.errors.entry(error.message().to_owned()).or_default() += 1,
         }
     }
 
-    /// Records the end of a turn.
+    /// Records the duration and the resource usage of a turn.
     pub(crate) fn took(&mut self, time: Duration, before: Usage, after: Usage) {
         self.seconds += time.as_secs_f64();
         if let (Some(before), Some(after)) = (before.cpu, after.cpu) {
@@ -62,27 +62,26 @@ impl Outcome {
         }
         self.memory = after.memory;
         self.syncs += after.syncs.unwrap_or_default() - before.syncs.unwrap_or_default();
-        self.took.sort_unstable();
-        self.kinds.values_mut().for_each(|took| took.sort_unstable());
+        self.latencies.sort_unstable();
+        self.latencies_by_kind.values_mut().for_each(|latencies| latencies.sort_unstable());
     }
 
-    /// The latency in milliseconds within which this part of all requests was answered.
-    fn within(&self, part: f64) -> f64 {
-        within(&self.took, part)
+    fn quantile_ms(&self, quantile: f64) -> f64 {
+        quantile_ms(&self.latencies, quantile)
     }
 
-    /// Names and values. Figures that the system does not show are left out.
+    /// The rows of the report. Figures that could not be measured are left out.
     fn figures(&self) -> Vec<(String, f64)> {
-        let count = self.took.len() as f64;
-        let sum: Duration = self.took.iter().sum();
+        let count = self.latencies.len() as f64;
+        let sum: Duration = self.latencies.iter().sum();
         let mut figures = vec![
             ("requests a second", count / self.seconds.max(f64::MIN_POSITIVE)),
             ("mean ms", sum.as_secs_f64() * 1000.0 / count.max(1.0)),
-            ("p50 ms", self.within(0.5)),
-            ("p90 ms", self.within(0.9)),
-            ("p99 ms", self.within(0.99)),
-            ("p99.9 ms", self.within(0.999)),
-            ("slowest ms", self.within(1.0)),
+            ("p50 ms", self.quantile_ms(0.5)),
+            ("p90 ms", self.quantile_ms(0.9)),
+            ("p99 ms", self.quantile_ms(0.99)),
+            ("p99.9 ms", self.quantile_ms(0.999)),
+            ("slowest ms", self.quantile_ms(1.0)),
         ];
         let cpu = self.cpu.map(|cpu| cpu.as_secs_f64() * 1e6 / count.max(1.0));
         figures.extend(cpu.map(|cpu| ("CPU us a request", cpu)));
@@ -90,9 +89,9 @@ impl Outcome {
         figures.extend((self.syncs > 0.0).then(|| ("requests a sync", count / self.syncs)));
         let mut figures: Vec<(String, f64)> =
             figures.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-        for (kind, took) in &self.kinds {
-            figures.push((format!("{kind} p50 ms"), within(took, 0.5)));
-            figures.push((format!("{kind} p99 ms"), within(took, 0.99)));
+        for (kind, latencies) in &self.latencies_by_kind {
+            figures.push((format!("{kind} p50 ms"), quantile_ms(latencies, 0.5)));
+            figures.push((format!("{kind} p99 ms"), quantile_ms(latencies, 0.99)));
         }
         figures
     }
@@ -101,14 +100,14 @@ impl Outcome {
     fn histogram(&self) -> Vec<(f64, usize)> {
         // Bounds grow by a constant factor, so that a few slow requests do not squeeze all others
         // into one bar.
-        let (first, last) = (self.within(0.0).max(0.001), self.within(1.0).max(0.001));
+        let (first, last) = (self.quantile_ms(0.0).max(0.001), self.quantile_ms(1.0).max(0.001));
         let step = (last / first).powf(1.0 / BARS as f64);
         let mut from = 0;
         let bars = (1..=BARS).map(|bar| {
             let to = if bar == BARS { last } else { first * step.powi(bar as i32) };
             let up_to = match bar == BARS {
-                true => self.took.len(),
-                false => self.took.partition_point(|took| took.as_secs_f64() * 1000.0 <= to),
+                true => self.latencies.len(),
+                false => self.took.partition_point(|latency| latency.as_secs_f64() * 1000.0 <= to),
             };
             (to, up_to - std::mem::replace(&mut from, up_to))
         });
@@ -116,11 +115,11 @@ impl Outcome {
     }
 }
 
-/// The latency in milliseconds within which this part of the requests was answered.
-fn within(took: &[Duration], part: f64) -> f64 {
-    let index = (took.len() as f64 * part) as usize;
-    let took = took.get(index.min(took.len().saturating_sub(1)));
-    took.copied().unwrap_or_default().as_secs_f64() * 1000.0
+/// A quantile of sorted latencies, in milliseconds.
+fn quantile_ms(latencies: &[Duration], quantile: f64) -> f64 {
+    let index = (latencies.len() as f64 * quantile) as usize;
+    let latency = latencies.get(index.min(took.len().saturating_sub(1)));
+    latency.copied().unwrap_or_default().as_secs_f64() * 1000.0
 }
 
 /// The results as a table, with the ratio of the second cluster to the first.
@@ -141,11 +140,11 @@ pub(crate) fn text(outcomes: &[Outcome]) -> String {
         out.push('\n');
     }
     for outcome in outcomes {
-        out += &format!("\n{}, requests by the time that they took:\n", outcome.name);
+        out += &format!("\n{}, latency histogram:\n", outcome.name);
         let bars = outcome.histogram();
-        let most = bars.iter().map(|(_, count)| *count).max().unwrap_or_default().max(1);
+        let max_count = bars.iter().map(|(_, count)| *count).max().unwrap_or_default().max(1);
         for (to, count) in bars {
-            let bar = "#".repeat(count * WIDTH / most);
+            let bar = "#".repeat(count * BAR_WIDTH / max_count);
             out += &format!("  up to {to:>9.3} ms  {count:>9}  {bar}\n");
         }
         for (error, count) in &outcome.errors {
@@ -157,7 +156,7 @@ pub(crate) fn text(outcomes: &[Outcome]) -> String {
 
 /// The results as JSON, with an object for each cluster.
 pub(crate) fn json(outcomes: &[Outcome]) -> Value {
-    let one = |outcome: &Outcome| {
+    let to_json = |outcome: &Outcome| {
         let name = |name: &str| name.replace([' ', '.'], "_").to_lowercase();
         let figures =
             outcome.figures().into_iter().map(|(label, value)| (name(&label), json!(value)));
@@ -165,12 +164,12 @@ pub(crate) fn json(outcomes: &[Outcome]) -> Value {
         let histogram = outcome.histogram().into_iter();
         let histogram = histogram.map(|(to, count)| json!({"up_to_ms": to, "requests": count}));
         object.insert("endpoints".into(), json!(outcome.name));
-        object.insert("requests".into(), json!(outcome.took.len()));
+        object.insert("requests".into(), json!(outcome.latencies.len()));
         object.insert("errors".into(), json!(outcome.errors));
         object.insert("histogram".into(), histogram.collect());
         Value::Object(object)
     };
-    outcomes.iter().map(one).collect()
+    outcomes.iter().map(to_json).collect()
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use tonic::transport::{Channel, Endpoint};
 
 use crate::bench::process::{Memory, memory};
 
-const START_MAX: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// A quota that no benchmark reaches.
 const QUOTA: &str = "--quota-backend-bytes=17179869184";
 
@@ -26,8 +26,8 @@ pub(super) struct Server {
 }
 
 impl Server {
-    /// Starts this program, or `etcd` if there is one, and waits until it answers. The data goes
-    /// below the current directory, so that the user chooses the disk.
+    /// Starts `etcd` if given, or else this program, and waits until it answers. The data directory
+    /// is created in the current directory, so that the user can choose the disk.
     pub(super) async fn start(etcd: Option<&Path>, flags: &[&str]) -> Result<Self> {
         let (client, peer) = (free_port()?, free_port()?);
         let [url, peer_url] = [client, peer].map(|port| format!("http://127.0.0.1:{port}"));
@@ -49,7 +49,7 @@ impl Server {
 
     /// Starts the server again. Returns the time until it answered a linearizable read.
     pub(super) async fn start_again(&mut self) -> Result<Duration> {
-        let since = Instant::now();
+        let started = Instant::now();
         let program = self.command.get_program().to_owned();
         let child = self.command.spawn();
         let child = child.with_context(|| format!("{} cannot be started", program.display()))?;
@@ -57,10 +57,10 @@ impl Server {
         loop {
             let read = pb::RangeRequest { key: "k".into(), ..<_>::default() };
             match self.kv()?.range(read).await {
-                Ok(_) => return Ok(since.elapsed()),
+                Ok(_) => return Ok(started.elapsed()),
                 Err(error) => {
                     let why = || format!("{} does not serve: {error}", program.display());
-                    ensure!(since.elapsed() < START_MAX, why());
+                    ensure!(started.elapsed() < START_TIMEOUT, why());
                     tokio::time::sleep(Duration::from_millis(2)).await;
                 }
             }
@@ -81,14 +81,14 @@ impl Server {
         Ok(KvClient::new(channel).max_decoding_message_size(usize::MAX))
     }
 
-    /// The size of all files and directories whose names begin with one of `names`.
-    pub(super) fn disk(&self, names: &[&str]) -> Result<u64> {
-        sum(&self.dir, names)
+    /// The total size of the files and directories whose names start with one of `prefixes`.
+    pub(super) fn disk(&self, prefixes: &[&str]) -> Result<u64> {
+        total_size(&self.dir, prefixes)
     }
 
     pub(super) fn memory(&self) -> Result<Memory> {
         let id = self.child.as_ref().context("the server does not run")?.id();
-        memory(&format!("/proc/{id}")).context("the system does not show what memory it takes")
+        memory(&format!("/proc/{id}")).context("cannot read the memory usage")
     }
 }
 
@@ -96,7 +96,7 @@ impl Drop for Server {
     fn drop(&mut self) {
         self.kill();
         if let Err(error) = fs::remove_dir_all(&self.dir) {
-            eprintln!("{} is still there: {error}", self.dir.display());
+            eprintln!("cannot remove {}: {error}", self.dir.display());
         }
     }
 }
@@ -105,15 +105,15 @@ fn free_port() -> Result<u16> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
 }
 
-fn sum(dir: &Path, names: &[&str]) -> Result<u64> {
+fn total_size(dir: &Path, prefixes: &[&str]) -> Result<u64> {
     let mut bytes = 0;
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
-        let counts = names.iter().any(|begin| name.starts_with(begin));
+        let is_match = prefixes.iter().any(|prefix| name.starts_with(prefix));
         bytes += match entry.file_type()?.is_dir() {
-            true => sum(&entry.path(), if counts { &[""] } else { names })?,
-            false if counts => entry.metadata()?.len(),
+            true => total_size(&entry.path(), if is_match { &[""] } else { prefixes })?,
+            false if is_match => entry.metadata()?.len(),
             false => 0,
         };
     }

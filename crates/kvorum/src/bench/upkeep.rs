@@ -11,16 +11,16 @@ use crate::bench::process::Memory;
 use crate::bench::server::Server;
 
 const MIB: f64 = 1024.0 * 1024.0;
-/// Puts in a transaction: the most that etcd allows by default.
-const OPS: u64 = 128;
+/// The most that etcd allows by default.
+const PUTS_PER_TXN: u64 = 128;
 /// Transactions in flight at once.
 const CALLERS: u64 = 8;
 /// Restarts that are timed for each size.
-const STARTS: usize = 5;
+const RESTARTS: usize = 5;
 const VALUE_BYTES: usize = 1000;
 /// Random reads after a restart.
 const READS: u64 = 20_000;
-const GROWING_KEYS: u64 = 20_000;
+const GROWTH_KEYS: u64 = 20_000;
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct RecoveryArgs {
@@ -55,13 +55,13 @@ pub(super) async fn recovery(args: &RecoveryArgs) -> Result<()> {
         for program in [None].into_iter().chain(etcd) {
             let mut server = Server::start(program, &[]).await?;
             fill(&server, *keys, 256, 0).await?;
-            let mut took = Vec::new();
-            for _ in 0..STARTS {
+            let mut times = Vec::new();
+            for _ in 0..RESTARTS {
                 server.kill();
-                took.push(server.start_again().await?);
+                times.push(server.start_again().await?);
             }
-            took.sort_unstable();
-            let ms = [0, STARTS / 2, STARTS - 1].map(|at| took[at].as_millis());
+            times.sort_unstable();
+            let ms = [0, RESTARTS / 2, RESTARTS - 1].map(|at| times[at].as_millis());
             let [best, median, worst] = ms;
             let log = mib(server.disk(&["log", "wal"])?);
             let store = mib(server.disk(&["store", "snap"])?);
@@ -76,30 +76,30 @@ pub(super) async fn recovery(args: &RecoveryArgs) -> Result<()> {
 pub(super) async fn memory(args: &MemoryArgs) -> Result<()> {
     let keys = args.mib * 1024 * 1024 / (VALUE_BYTES as u64 + 8);
     let mut server = Server::start(None, &["--backend-cache-bytes=67108864"]).await?;
-    let took = fill(&server, keys, VALUE_BYTES, 0).await?;
-    println!("{keys} keys, {} MiB of keys and values, put in {took:.1?}", args.mib);
+    let elapsed = fill(&server, keys, VALUE_BYTES, 0).await?;
+    println!("{keys} keys, {} MiB of keys and values, put in {elapsed:.1?}", args.mib);
     println!("| | memory MiB | at most |\n| --- | ---: | ---: |");
     let show = |when: &str, memory: Memory| {
         println!("| {when} | {} | {} |", mib(memory.now), mib(memory.most));
     };
     show("after the puts", server.memory()?);
     server.kill();
-    let took = server.start_again().await?;
+    let elapsed = server.start_again().await?;
     show("after a start", server.memory()?);
-    let (since, mut kv) = (Instant::now(), server.kv()?);
+    let (started, mut kv) = (Instant::now(), server.kv()?);
     for n in 0..READS {
         // A prime step reaches keys all over the store.
         let n = (n * 7_919_u64.wrapping_mul(104_729)) % keys;
         let read = pb::RangeRequest { key: key(n).into(), ..<_>::default() };
         let found = kv.range(read).await?.into_inner().kvs;
-        let is_there = found.len() == 1 && found[0].value == value(n, 0, VALUE_BYTES);
-        ensure!(is_there, "key {n} is not what was put");
+        let is_intact = found.len() == 1 && found[0].value == value(n, 0, VALUE_BYTES);
+        ensure!(is_intact, "key {n} has the wrong value");
     }
     show("after the reads", server.memory()?);
     let disk = mib(server.disk(&[""])?);
     println!(
-        "\nstarted again in {took:.0?}; {READS} reads by one caller in {:.1?}",
-        since.elapsed()
+        "\nstarted again in {elapsed:.0?}; {READS} reads by one caller in {:.1?}",
+        started.elapsed()
     );
     println!("{disk} MiB on disk");
     Ok(())
@@ -108,19 +108,18 @@ pub(super) async fn memory(args: &MemoryArgs) -> Result<()> {
 /// Measures how a server's files grow while the same keys are put again and again.
 pub(super) async fn growth(args: &GrowthArgs) -> Result<()> {
     let server = Server::start(None, &[]).await?;
-    let round_bytes = GROWING_KEYS * (VALUE_BYTES as u64 + 8);
-    println!("{GROWING_KEYS} keys, {} MiB, put again in each round", mib(round_bytes));
+    let round_bytes = GROWTH_KEYS * (VALUE_BYTES as u64 + 8);
+    println!("{GROWTH_KEYS} keys, {} MiB, put again in each round", mib(round_bytes));
     println!("| round | written MiB | log MiB | store MiB |\n| --- | ---: | ---: | ---: |");
     for round in 1..=args.rounds {
-        fill(&server, GROWING_KEYS, VALUE_BYTES, round).await?;
+        fill(&server, GROWTH_KEYS, VALUE_BYTES, round).await?;
         let is_compacted = round % 5 == 0;
         if is_compacted {
             let read = pb::RangeRequest { key: key(0).into(), ..<_>::default() };
             let header = server.kv()?.range(read).await?.into_inner().header;
             let request = pb::CompactionRequest { revision: header.revision, physical: true };
             server.kv()?.compact(request).await?;
-            // The server returns freed space by rewriting its file in the background: wait for
-            // that.
+            // Wait for the background rewrite that frees the space.
             tokio::time::sleep(Duration::from_secs(3)).await;
         }
         let (log, store) = (mib(server.disk(&["log"])?), mib(server.disk(&["store"])?));
@@ -150,20 +149,20 @@ fn value(n: u64, round: u64, bytes: usize) -> Vec<u8> {
 
 /// Puts keys 0 to `keys` - 1. Returns how long that took.
 async fn fill(server: &Server, keys: u64, bytes: usize, round: u64) -> Result<Duration> {
-    let since = Instant::now();
+    let started = Instant::now();
     let mut callers = Vec::new();
     for caller in 0..CALLERS {
         let mut kv = server.kv()?;
         callers.push(tokio::spawn(async move {
-            let mut from = caller * OPS;
+            let mut from = caller * PUTS_PER_TXN;
             while from < keys {
                 let put = |n: u64| {
                     let (key, value) = (key(n).into(), value(n, round, bytes).into());
                     pb::RequestOp::Put(pb::PutRequest { key, value, ..<_>::default() })
                 };
-                let success = (from..(from + OPS).min(keys)).map(put).collect();
+                let success = (from..(from + PUTS_PER_TXN).min(keys)).map(put).collect();
                 kv.txn(pb::TxnRequest { success, ..<_>::default() }).await?;
-                from += CALLERS * OPS;
+                from += CALLERS * PUTS_PER_TXN;
             }
             Ok::<_, tonic::Status>(())
         }));
@@ -171,5 +170,5 @@ async fn fill(server: &Server, keys: u64, bytes: usize, round: u64) -> Result<Du
     for caller in callers {
         caller.await??;
     }
-    Ok(since.elapsed())
+    Ok(started.elapsed())
 }

@@ -15,7 +15,7 @@ use crate::bench::kubernetes::{self, KubernetesArgs};
 use crate::bench::upkeep::{GrowthArgs, MemoryArgs, RecoveryArgs};
 use crate::net::connection::Connection;
 
-/// What to measure.
+/// The benchmark to run.
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Work {
     /// Put keys
@@ -123,7 +123,7 @@ impl Keys {
         };
         let index = index % self.key_space_size.max(1);
         let (key, width) = (format!("{index:0width$}", width = self.key_size), self.key_size);
-        // If the number is longer than the key, its last digits tell keys apart.
+        // If the number has too many digits, keep the last ones.
         let key = key[key.len() - width..].to_owned().into();
         pb::PutRequest { key, value: vec![b'x'; self.val_size].into(), ..Default::default() }
     }
@@ -132,7 +132,7 @@ impl Keys {
 /// A client that sends a request and waits for the answer before the next one.
 pub(crate) struct Caller {
     kv: KvClient<Connection>,
-    does: Workload,
+    workload: Workload,
 }
 
 enum Workload {
@@ -164,7 +164,7 @@ impl Caller {
     /// Creates caller `number`.
     pub(crate) async fn new(work: &Work, connection: Connection, number: usize) -> Result<Self> {
         let kv = KvClient::new(connection.clone()).max_decoding_message_size(usize::MAX);
-        let does = match work {
+        let workload = match work {
             Work::Put(keys) => Workload::Put(keys.clone()),
             Work::TxnPut { keys, txn_ops } => Workload::Txn(keys.clone(), *txn_ops),
             Work::Range(args) => {
@@ -193,12 +193,12 @@ impl Caller {
                 bail!("this benchmark has no callers")
             }
         };
-        Ok(Self { kv, does })
+        Ok(Self { kv, workload })
     }
 
     /// The kind of request `number`, if the benchmark has several kinds.
     pub(crate) fn kind(&self, number: u64) -> Option<&'static str> {
-        match &self.does {
+        match &self.workload {
             Workload::Kubernetes(client) => Some(client.kind(number)),
             _ => None,
         }
@@ -206,7 +206,7 @@ impl Caller {
 
     /// Sends request `number`, and waits for its answer.
     pub(crate) async fn ask(&mut self, number: u64) -> Result<(), Status> {
-        match &mut self.does {
+        match &mut self.workload {
             Workload::Put(keys) => drop(self.kv.put(keys.put(number)).await?),
             Workload::Range(request) => drop(self.kv.range(request.clone()).await?),
             Workload::Pages(request) => {
@@ -230,13 +230,13 @@ impl Caller {
             }
             Workload::Watch { put, watches, streams } => {
                 let revision = self.kv.put(put.clone()).await?.into_inner().header.revision;
-                for (_, seen) in streams {
-                    let mut left = *watches;
-                    while left > 0 {
-                        let response = seen.message().await?;
+                for (_, responses) in streams {
+                    let mut remaining = *watches;
+                    while remaining > 0 {
+                        let response = responses.message().await?;
                         let response = response.ok_or_else(|| Status::unavailable("no watch"))?;
-                        let is_it = |event: &pb::Event| event.kv.mod_revision == revision;
-                        left -= usize::from(response.events.iter().any(is_it));
+                        let is_this_put = |event: &pb::Event| event.kv.mod_revision == revision;
+                        remaining -= usize::from(response.events.iter().any(is_this_put));
                     }
                 }
             }
@@ -256,28 +256,31 @@ impl Caller {
 
 /// Opens a stream with this many watches on a key.
 async fn watch(key: &api::Bytes, watches: usize, connection: Connection) -> Result<WatchStream> {
-    let (requests, sent) = mpsc::unbounded_channel();
+    let (requests, receiver) = mpsc::unbounded_channel();
     for _ in 0..watches {
         let create = pb::WatchCreateRequest { key: key.clone(), ..Default::default() };
         requests.send(pb::WatchRequest::Create(create))?;
     }
     let mut client = WatchClient::new(connection);
-    let mut seen = client.watch(UnboundedReceiverStream::new(sent)).await?.into_inner();
+    let mut responses = client.watch(UnboundedReceiverStream::new(receiver)).await?.into_inner();
     for _ in 0..watches {
-        let created = seen.message().await?;
-        anyhow::ensure!(created.is_some_and(|one| one.created && !one.canceled), "no watch");
+        let created = responses.message().await?;
+        anyhow::ensure!(
+            created.is_some_and(|response| response.created && !response.canceled),
+            "no watch"
+        );
     }
-    Ok((requests, seen))
+    Ok((requests, responses))
 }
 
 /// Grants a lease, and opens a stream that keeps it alive.
 async fn keep_alive(connection: Connection) -> Result<Workload> {
     let mut client = LeaseClient::new(connection);
     let id = client.lease_grant(pb::LeaseGrantRequest { ttl: 60, id: 0 }).await?.into_inner().id;
-    let (requests, sent) = mpsc::unbounded_channel();
+    let (requests, receiver) = mpsc::unbounded_channel();
     requests.send(pb::LeaseKeepAliveRequest { id })?;
     let mut answers =
-        client.lease_keep_alive(UnboundedReceiverStream::new(sent)).await?.into_inner();
+        client.lease_keep_alive(UnboundedReceiverStream::new(receiver)).await?.into_inner();
     answers.message().await?;
     Ok(Workload::KeepAlive { id, requests, answers })
 }

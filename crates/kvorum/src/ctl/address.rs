@@ -16,40 +16,40 @@ use crate::net::url::server_name;
 /// The address of an endpoint.
 #[derive(Clone)]
 pub(crate) enum Address {
-    Tcp { address: String, tls: Option<Secure> },
-    Unix { path: PathBuf, tls: Option<Secure> },
+    Tcp { address: String, tls: Option<TlsConfig> },
+    Unix { path: PathBuf, tls: Option<TlsConfig> },
 }
 
-/// The name that a member's certificate must have, and how it is checked.
-type Secure = (ServerName<'static>, Arc<ClientConfig>);
+/// The name that the server's certificate must have, and the client's TLS configuration.
+type TlsConfig = (ServerName<'static>, Arc<ClientConfig>);
 
 impl Address {
     /// Parses `HOST:PORT`, `http://…`, `https://…`, `unix://PATH` or `unixs://PATH`.
     pub(crate) fn parse(text: &str, target: &Target) -> Result<Self, String> {
-        let (speaks_tls, is_file, address) = match text.split_once("://") {
+        let (use_tls, is_unix, address) = match text.split_once("://") {
             None => (target.tls, false, text),
             Some(("http", address)) => (false, false, address),
             Some(("https", address)) => (true, false, address),
             Some(("unix", path)) => (false, true, path),
             Some(("unixs", path)) => (true, true, path),
-            Some((other, _)) => return Err(format!("{text}: {other}:// is not http://")),
+            Some((other, _)) => return Err(format!("{text}: unsupported scheme {other}://")),
         };
         let address = address.trim_end_matches('/').to_owned();
-        let tls = match speaks_tls {
+        let tls = match use_tls {
             false => None,
             true => {
                 let name = ServerName::try_from(server_name(&address).to_owned());
                 let name = name.map_err(|error| format!("{text}: {error}"))?;
-                let own = target.certificate.as_ref();
+                let identity = target.certificate.as_ref();
                 let config = tls::of_client(
                     target.authority.as_deref().map(Path::new),
-                    own.map(|(certificate, key)| (Path::new(certificate), Path::new(key))),
+                    identity.map(|(certificate, key)| (Path::new(certificate), Path::new(key))),
                     target.takes_any,
                 );
                 Some((name, Arc::new(config.map_err(|error| format!("{error:#}"))?)))
             }
         };
-        Ok(match is_file {
+        Ok(match is_unix {
             true => Self::Unix { path: address.into(), tls },
             false => Self::Tcp { address, tls },
         })

@@ -9,46 +9,47 @@ use ctl::File;
 
 /// Creates a directory, or checks that it is empty.
 pub(crate) fn create_dir(path: &str) -> Result<(), String> {
-    let made = fs::create_dir_all(path).and_then(|()| fs::read_dir(path)?.next().transpose());
-    match made {
+    let first_entry =
+        fs::create_dir_all(path).and_then(|()| fs::read_dir(path)?.next().transpose());
+    match first_entry {
         Ok(None) => Ok(()),
         Ok(Some(_)) => Err(format!("data-dir {path:?} not empty or could not be read")),
         Err(error) => Err(format!("cannot make the directory {path}: {error}")),
     }
 }
 
-/// Creates a file, which gets its name when it is finished.
+/// Creates a file under a temporary name. [`File::finish`] renames it to `path`.
 pub(crate) fn create(path: &str) -> Result<impl File, String> {
-    let (path, part) = (PathBuf::from(path), PathBuf::from(format!("{path}.part")));
+    let (path, temp_path) = (PathBuf::from(path), PathBuf::from(format!("{path}.part")));
     // A backup holds all data, so only its owner may read it.
-    let mut owned = fs::OpenOptions::new();
-    let file = owned.write(true).create(true).truncate(true).mode(0o600).open(&part);
-    let file = file.map_err(|error| format!("cannot create {}: {error}", part.display()))?;
-    Ok(PartialFile { file, part, path })
+    let mut options = fs::OpenOptions::new();
+    let file = options.write(true).create(true).truncate(true).mode(0o600).open(&temp_path);
+    let file = file.map_err(|error| format!("cannot create {}: {error}", temp_path.display()))?;
+    Ok(PartialFile { file, temp_path, path })
 }
 
 /// A file that has a temporary name until it is complete.
 struct PartialFile {
     file: fs::File,
-    part: PathBuf,
+    temp_path: PathBuf,
     path: PathBuf,
 }
 
 impl File for PartialFile {
     fn append(&mut self, bytes: &[u8]) -> Result<(), String> {
         let written = self.file.write_all(bytes);
-        written.map_err(|error| format!("cannot write {}: {error}", self.part.display()))
+        written.map_err(|error| format!("cannot write {}: {error}", self.temp_path.display()))
     }
 
     fn finish(self) -> Result<(), String> {
-        let done = self.file.sync_all().and_then(|()| fs::rename(&self.part, &self.path));
-        done.map_err(|error| format!("cannot write {}: {error}", self.path.display()))
+        let result = self.file.sync_all().and_then(|()| fs::rename(&self.temp_path, &self.path));
+        result.map_err(|error| format!("cannot write {}: {error}", self.path.display()))
     }
 }
 
 impl Drop for PartialFile {
     fn drop(&mut self) {
         // A finished file no longer has this name, so this removes only an unfinished one.
-        let _ = fs::remove_file(&self.part);
+        let _ = fs::remove_file(&self.temp_path);
     }
 }

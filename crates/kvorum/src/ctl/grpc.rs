@@ -1,4 +1,5 @@
-//! Calls to members over gRPC, or by JSON where a host has no gRPC.
+//! A client for the members of a cluster. It uses gRPC, fails over between endpoints, and falls
+//! back to the JSON gateway if a server does not support gRPC.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -18,14 +19,13 @@ use tonic_prost::ProstCodec;
 use super::address::{Address, connect};
 use super::json::Gateway;
 
-/// The pause before the endpoints are tried again.
-const PAUSE: Duration = Duration::from_millis(50);
-/// etcd closes connections on which keepalive pings come more often.
+const RETRY_DELAY: Duration = Duration::from_millis(50);
+/// etcd closes connections that send keepalive pings more often than this.
 const KEEPALIVE_MIN: Duration = Duration::from_secs(10);
-/// The most answers of a stream that are buffered.
-const ANSWERS: usize = 16;
+/// The number of responses that are buffered for a stream.
+const STREAM_BUFFER: usize = 16;
 
-/// Sends a request by the method of the same name.
+/// Dispatches a `session::Request` to the gRPC method of the same name.
 macro_rules! send {
     ($members:ident, $request:ident, $($name:ident)*) => {
         match $request {
@@ -49,15 +49,15 @@ struct Inner {
     state: Mutex<State>,
 }
 
-/// A way to one member.
+/// A connection to one member.
 #[derive(Clone)]
 enum Connection {
     Grpc {
         channel: Channel,
-        /// The place of its endpoint in the list.
+        /// The index in `Inner::endpoints`.
         index: usize,
-        /// Whether the member has answered a call.
-        is_proven: bool,
+        /// Whether a call has succeeded, which confirms that the server supports gRPC.
+        is_confirmed: bool,
     },
     Json(Gateway),
 }
@@ -67,11 +67,11 @@ struct State {
     connection: Option<Connection>,
     /// The endpoint to try next.
     next: usize,
-    trouble: Option<String>,
+    last_error: Option<String>,
 }
 
 impl Members {
-    /// The members at the target's endpoints.
+    /// Creates a client for the target's endpoints. It connects on first use.
     pub(crate) fn at(target: Target) -> Result<Self, String> {
         let endpoint = |text: &String| {
             let address = Address::parse(text, &target)?;
@@ -80,7 +80,7 @@ impl Members {
             let mut endpoint = endpoint
                 .connect_timeout(target.dial_timeout)
                 .keep_alive_timeout(target.keepalive_timeout);
-            // As in etcdctl, no time means no pings.
+            // As in etcdctl, zero disables pings.
             if !target.keepalive_time.is_zero() {
                 let interval = target.keepalive_time.max(KEEPALIVE_MIN);
                 endpoint = endpoint.http2_keep_alive_interval(interval);
@@ -92,30 +92,30 @@ impl Members {
         Self { inner, token: None }.with_token(target.token.as_deref())
     }
 
-    /// Shares the connection with the user who has this token.
+    /// A client that shares this connection, but sends another auth token.
     pub(crate) fn with_token(&self, token: Option<&str>) -> Result<Self, String> {
-        let token = token.map(|token| token.parse().map_err(|_| "the token is none"));
+        let token = token.map(|token| token.parse().map_err(|_| "the token is invalid"));
         Ok(Self { inner: self.inner.clone(), token: token.transpose()? })
     }
 
-    /// Notes what the first answer on a connection tells about its member. Returns whether the call
-    /// has to be repeated, because the member speaks only JSON.
-    async fn learn(&self, index: usize, answer: Result<(), &Status>) -> bool {
+    /// Detects the server's protocol from the first result on a connection. Returns true if the
+    /// server supports only JSON, in which case the call must be repeated.
+    async fn detect_protocol(&self, index: usize, answer: Result<(), &Status>) -> bool {
         let token = self.token.as_ref().and_then(|token| token.to_str().ok());
         let gateway = match answer {
             Ok(()) => None,
             Err(status) => Gateway::find(&self.inner.endpoints[index].2, token, status).await,
         };
-        let is_found = gateway.is_some();
+        let is_json = gateway.is_some();
         match (&mut self.inner.state().connection, gateway) {
             (Some(connection), Some(gateway)) => *connection = Connection::Json(gateway),
-            (Some(Connection::Grpc { is_proven, .. }), None) => *is_proven = answer.is_ok(),
+            (Some(Connection::Grpc { is_confirmed, .. }), None) => *is_confirmed = answer.is_ok(),
             _ => {}
         }
-        is_found
+        is_json
     }
 
-    /// Sends a request of the user who has this token; an empty one stands for nobody.
+    /// Sends a request with this auth token. An empty token means an anonymous request.
     pub(crate) async fn send(
         &self,
         request: session::Request,
@@ -148,7 +148,7 @@ impl Inner {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns a connection to a member. Waits until there is one.
+    /// Returns the current connection, or tries the endpoints in turn until one connects.
     async fn connection(&self) -> Connection {
         loop {
             let index = {
@@ -162,36 +162,36 @@ impl Inner {
             let address = address.clone();
             let connector = tower::service_fn(move |_| connect(address.clone()));
             let connected = endpoint.connect_with_connector(connector).await;
-            let is_last = {
+            let all_failed = {
                 let mut state = self.state();
                 state.next = (index + 1) % self.endpoints.len();
                 match connected {
                     Ok(channel) => {
-                        let connection = Connection::Grpc { channel, index, is_proven: false };
+                        let connection = Connection::Grpc { channel, index, is_confirmed: false };
                         state.connection = Some(connection);
                     }
                     Err(error) => {
-                        let why = format!("{name} cannot be reached: {}", cause(&error));
-                        state.trouble = Some(why);
+                        let why = format!("{name} cannot be reached: {}", root_cause(&error));
+                        state.last_error = Some(why);
                     }
                 }
                 state.next == 0 && state.connection.is_none()
             };
-            if is_last {
-                tokio::time::sleep(PAUSE).await;
+            if all_failed {
+                tokio::time::sleep(RETRY_DELAY).await;
             }
         }
     }
 
-    /// Gives up the connection, because its member did not answer. The next endpoint is tried next.
+    /// Drops the connection after a failed call, so that the next endpoint is tried.
     fn disconnect(&self, status: &Status) {
         let mut state = self.state();
         state.connection = None;
-        state.trouble = Some(format!("no member answers: {}", status.message()));
+        state.last_error = Some(format!("no member answers: {}", status.message()));
     }
 }
 
-fn cause(error: &dyn std::error::Error) -> String {
+fn root_cause(error: &dyn std::error::Error) -> String {
     let mut error = error;
     while let Some(source) = error.source() {
         error = source;
@@ -209,7 +209,7 @@ fn error(status: &Status) -> Error {
 
 /// The status of a request that was never sent, and so may go to another member.
 fn unsent(error: &tonic::transport::Error) -> Status {
-    Status::unavailable(cause(error))
+    Status::unavailable(root_cause(error))
 }
 
 impl Cluster for Members {
@@ -221,14 +221,16 @@ impl Cluster for Members {
         loop {
             let answer = match self.inner.connection().await {
                 Connection::Json(gateway) => gateway.call::<M>(&request).await,
-                Connection::Grpc { channel, index, is_proven } => {
+                Connection::Grpc { channel, index, is_confirmed } => {
                     let mut grpc = client(channel);
                     if let Err(error) = grpc.ready().await {
                         self.inner.disconnect(&unsent(&error));
                         continue;
                     }
                     let answer = self.unary::<M>(&mut grpc, request.clone()).await;
-                    if !is_proven && self.learn(index, answer.as_ref().map(|_| ())).await {
+                    if !is_confirmed
+                        && self.detect_protocol(index, answer.as_ref().map(|_| ())).await
+                    {
                         continue;
                     }
                     answer
@@ -238,7 +240,7 @@ impl Cluster for Members {
                 Ok(answer) => return Ok(answer),
                 Err(status) if is_read && status.code() == tonic::Code::Unavailable => {
                     self.inner.disconnect(&status);
-                    tokio::time::sleep(PAUSE).await;
+                    tokio::time::sleep(RETRY_DELAY).await;
                 }
                 Err(status) => return Err(error(&status)),
             }
@@ -247,18 +249,18 @@ impl Cluster for Members {
 
     fn open<M: Method>(&self, first: M::Request) -> CallStream<M> {
         let (sender, requests) = mpsc::unbounded_channel();
-        let (answered, answers) = mpsc::channel(ANSWERS);
-        sender.send(first).expect("the other end is here");
+        let (answer_sender, answers) = mpsc::channel(STREAM_BUFFER);
+        sender.send(first).expect("the receiver is alive");
         let members = self.clone();
         tokio::spawn(async move {
             tokio::select! {
-                () = answered.closed() => {}
-                ended = members.stream::<M>(requests, &answered) => if let Err(status) = ended {
+                () = answer_sender.closed() => {}
+                result = members.stream::<M>(requests, &answer_sender) => if let Err(status) = result {
                     if status.code() == tonic::Code::Unavailable {
                         members.inner.disconnect(&status);
                     }
-                    // This fails if the caller has gone.
-                    let _ = answered.send(Err(error(&status))).await;
+                    // This fails if the caller has dropped the stream.
+                    let _ = answer_sender.send(Err(error(&status))).await;
                 }
             }
         });
@@ -267,7 +269,7 @@ impl Cluster for Members {
     }
 
     fn connection_error(&self) -> Option<String> {
-        self.inner.state().trouble.clone()
+        self.inner.state().last_error.clone()
     }
 }
 
@@ -276,14 +278,13 @@ fn is_watch<M: Method>() -> bool {
 }
 
 impl Members {
-    /// Makes one call.
     async fn unary<M: Method>(
         &self,
         grpc: &mut Grpc<Channel>,
         request: M::Request,
     ) -> Result<M::Response, Status> {
         if M::PATH == methods::LeaseKeepAlive::PATH {
-            return self.first::<M>(grpc, request).await;
+            return self.first_response::<M>(grpc, request).await;
         }
         let path = PathAndQuery::from_static(M::PATH);
         let answer = grpc.unary(self.request(request), path, ProstCodec::default()).await;
@@ -292,7 +293,7 @@ impl Members {
 
     /// Returns the first answer of a stream. The client's side stays open until then, because
     /// etcd's grpc-proxy drops the requests of a client that has closed its side.
-    async fn first<M: Method>(
+    async fn first_response<M: Method>(
         &self,
         grpc: &mut Grpc<Channel>,
         request: M::Request,
@@ -304,11 +305,11 @@ impl Members {
         answer.ok_or_else(|| Status::unavailable("the stream has ended without an answer"))
     }
 
-    /// Returns a connection of which it is known what its member speaks: the requests of a stream
-    /// cannot be repeated.
-    async fn proven(&self) -> Connection {
+    /// Returns a connection whose protocol has been detected, if necessary by a status call.
+    /// Streams need this, because their requests cannot be repeated.
+    async fn confirmed_connection(&self) -> Connection {
         let connection = self.inner.connection().await;
-        let Connection::Grpc { channel, index, is_proven: false } = &connection else {
+        let Connection::Grpc { channel, index, is_confirmed: false } = &connection else {
             return connection;
         };
         let mut grpc = client(channel.clone());
@@ -316,32 +317,32 @@ impl Members {
             Ok(()) => self.unary::<methods::Status>(&mut grpc, Default::default()).await,
             Err(error) => Err(unsent(&error)),
         };
-        self.learn(*index, answer.as_ref().map(|_| ())).await;
+        self.detect_protocol(*index, answer.as_ref().map(|_| ())).await;
         self.inner.connection().await
     }
 
-    /// Passes on all answers of a stream.
+    /// Opens a stream, and forwards its responses to `answer_sender`.
     async fn stream<M: Method>(
         &self,
         requests: mpsc::UnboundedReceiver<M::Request>,
-        answered: &mpsc::Sender<Result<M::Response, Error>>,
+        answer_sender: &mpsc::Sender<Result<M::Response, Error>>,
     ) -> Result<(), Status> {
-        let mut grpc = match self.proven().await {
-            Connection::Json(gateway) => return gateway.stream::<M>(requests, answered).await,
+        let mut grpc = match self.confirmed_connection().await {
+            Connection::Json(gateway) => return gateway.stream::<M>(requests, answer_sender).await,
             Connection::Grpc { channel, .. } => client(channel),
         };
         grpc.ready().await.map_err(|error| unsent(&error))?;
         let mut request = self.request(UnboundedReceiverStream::new(requests));
         if is_watch::<M>() {
-            // A member without a leader sees no events. This makes it end the watch, and another
-            // member may have a leader.
+            // A member without a leader gets no events. With this header it ends the watch, so that
+            // the caller can retry at another member.
             request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
         }
         let (path, codec) = (PathAndQuery::from_static(M::PATH), ProstCodec::default());
         let mut answers: Streaming<M::Response> =
             grpc.streaming(request, path, codec).await?.into_inner();
         while let Some(answer) = answers.message().await? {
-            if answered.send(Ok(answer)).await.is_err() {
+            if answer_sender.send(Ok(answer)).await.is_err() {
                 break;
             }
         }
@@ -349,7 +350,7 @@ impl Members {
     }
 }
 
-/// Both ends of a stream.
+/// The client's end of a stream.
 pub(crate) struct CallStream<M: Method> {
     sender: Option<mpsc::UnboundedSender<M::Request>>,
     answers: mpsc::Receiver<Result<M::Response, Error>>,

@@ -10,7 +10,7 @@ use hyper::client::conn::http1::handshake;
 
 use super::address::{Address, connect};
 
-/// Sends a request, and returns the answer, whose body may still be arriving.
+/// Sends a request. Returns once the response headers have arrived.
 pub(super) async fn send(
     mut address: Address,
     request: Builder,
@@ -24,9 +24,9 @@ pub(super) async fn send(
     let request =
         request.header(HOST, host).body(body.into()).map_err(|error| error.to_string())?;
     let stream = connect(address).await.map_err(|error| error.to_string())?;
-    let (mut requests, connection) = handshake(stream).await.map_err(|error| error.to_string())?;
+    let (mut sender, connection) = handshake(stream).await.map_err(|error| error.to_string())?;
     // If the connection fails, so does reading the answer.
     tokio::spawn(async { drop(connection.await) });
-    let answer = requests.send_request(request).await.map_err(|error| error.to_string())?;
-    Ok(answer.map(Body::new))
+    let response = sender.send_request(request).await.map_err(|error| error.to_string())?;
+    Ok(response.map(Body::new))
 }

@@ -23,16 +23,16 @@ use tonic::{Code, Status};
 use super::address::{Address, connect};
 use super::http1;
 
-/// The time limit for finding out what a member speaks.
-const PROBE_MAX: Duration = Duration::from_secs(2);
-/// How HTTP/2 begins: the preface of the client, and its settings, which are empty. A server that
-/// speaks it answers with its own settings.
-const HTTP2: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
-const SETTINGS: u8 = 4;
-/// The status of a call that no gRPC server has answered.
+/// The timeout for detecting a server's protocol.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The client's HTTP/2 preface, followed by an empty SETTINGS frame. An HTTP/2 server replies with
+/// its own SETTINGS frame.
+const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+const SETTINGS_FRAME: u8 = 4;
+/// tonic's error message for a response that did not come from a gRPC server.
 const NO_GRPC: &str = "grpc-status header missing";
 
-/// A member that speaks JSON.
+/// A client for the JSON gateway of one member.
 #[derive(Clone)]
 pub(super) struct Gateway {
     address: Address,
@@ -41,7 +41,7 @@ pub(super) struct Gateway {
 
 /// An error of the gateway.
 #[derive(Deserialize)]
-struct Problem {
+struct ErrorBody {
     code: i32,
     message: String,
 }
@@ -51,12 +51,12 @@ struct Problem {
 struct Line<'a> {
     #[serde(borrow)]
     result: Option<&'a RawValue>,
-    error: Option<Problem>,
+    error: Option<ErrorBody>,
 }
 
 impl Gateway {
-    /// The member at this address, if it speaks JSON and no gRPC. `status` is the result of a gRPC
-    /// call. Such a member cannot have carried out the call, so that may be repeated.
+    /// Returns a client if the server supports JSON but not gRPC, given the `status` of a failed
+    /// gRPC call. Such a server cannot have executed that call, so it is safe to repeat.
     pub(super) async fn find(
         address: &Address,
         token: Option<&str>,
@@ -70,7 +70,7 @@ impl Gateway {
             return None;
         }
         let version = http1::send(address.clone(), Request::get("/version"), "");
-        let answer = tokio::time::timeout(PROBE_MAX, version).await.ok()?.ok()?;
+        let answer = tokio::time::timeout(PROBE_TIMEOUT, version).await.ok()?.ok()?;
         let is_etcd = answer.status() == StatusCode::OK && is_json(&answer);
         is_etcd.then(|| Self { address: address.clone(), token: token.map(str::to_owned) })
     }
@@ -84,45 +84,45 @@ impl Gateway {
         let body = to_bytes(answer.into_body(), usize::MAX).await;
         let body = body.map_err(|error| Status::unavailable(error.to_string()))?;
         match call.is_server_streaming {
-            true => line::<M>(call, &body),
-            false => message::<M>(call, &body),
+            true => decode_line::<M>(call, &body),
+            false => decode_message::<M>(call, &body),
         }
     }
 
-    /// Passes on all answers of a stream. The gateway takes only one request at a time, so each has
-    /// a stream of its own. The client chooses the ids of watches, and so they stay apart.
+    /// Emulates a bidirectional stream. The gateway accepts one request at a time, so each request
+    /// gets its own HTTP call. The client chooses the watch ids, so they do not collide.
     pub(super) async fn stream<M: Method>(
         &self,
         mut requests: mpsc::UnboundedReceiver<M::Request>,
-        answered: &mpsc::Sender<Result<M::Response, api::Error>>,
+        answer_sender: &mpsc::Sender<Result<M::Response, api::Error>>,
     ) -> Result<(), Status> {
         let mut streams = JoinSet::new();
         loop {
             tokio::select! {
                 Some(request) = requests.recv() => {
-                    let (gateway, answered) = (self.clone(), answered.clone());
-                    streams.spawn(async move { gateway.answers::<M>(&request, &answered).await });
+                    let (gateway, answer_sender) = (self.clone(), answer_sender.clone());
+                    streams.spawn(async move { gateway.forward_answers::<M>(&request, &answer_sender).await });
                 }
-                Some(ended) = streams.join_next() => {
-                    ended.map_err(|error| Status::internal(error.to_string()))??;
+                Some(result) = streams.join_next() => {
+                    result.map_err(|error| Status::internal(error.to_string()))??;
                 }
                 else => return Ok(()),
             }
         }
     }
 
-    /// Passes on the answers to one request.
-    async fn answers<M: Method>(
+    /// Sends one request of a stream, and forwards its responses.
+    async fn forward_answers<M: Method>(
         &self,
         request: &M::Request,
-        answered: &mpsc::Sender<Result<M::Response, api::Error>>,
+        answer_sender: &mpsc::Sender<Result<M::Response, api::Error>>,
     ) -> Result<(), Status> {
         let (call, answer) = self.send::<M>(request).await?;
-        let (mut pieces, mut values) = (answer.into_body().into_data_stream(), Values::default());
-        while let Some(piece) = pieces.next().await {
-            values.add(&piece.map_err(|error| Status::unavailable(error.to_string()))?);
+        let (mut chunks, mut values) = (answer.into_body().into_data_stream(), Values::default());
+        while let Some(chunk) = chunks.next().await {
+            values.add(&chunk.map_err(|error| Status::unavailable(error.to_string()))?);
             while let Some(value) = values.next_whole() {
-                if answered.send(Ok(line::<M>(call, &value)?)).await.is_err() {
+                if answer_sender.send(Ok(decode_line::<M>(call, &value)?)).await.is_err() {
                     return Ok(());
                 }
             }
@@ -130,15 +130,16 @@ impl Gateway {
         Ok(())
     }
 
-    /// Sends a request, and returns the answer if that is not an error.
+    /// Sends a request. An HTTP error is converted to a gRPC status.
     async fn send<M: Method>(
         &self,
         request: &M::Request,
     ) -> Result<(&'static Call, Response<Body>), Status> {
         let call = gateway::calls().find(|call| call.method == M::PATH);
-        let call = call.ok_or_else(|| Status::unimplemented("this call has no form in JSON"))?;
+        let call =
+            call.ok_or_else(|| Status::unimplemented("this call is not in the JSON gateway"))?;
         let json = call.request.json(&request.encode_to_vec());
-        let json = json.ok_or_else(|| Status::internal("the request has no form in JSON"))?;
+        let json = json.ok_or_else(|| Status::internal("cannot encode the request as JSON"))?;
         let mut head = Request::post(call.path).header(CONTENT_TYPE, "application/json");
         if let Some(token) = &self.token {
             head = head.header(AUTHORIZATION, format!("Bearer {token}"));
@@ -150,16 +151,16 @@ impl Gateway {
         }
         let status = answer.status();
         let body = to_bytes(answer.into_body(), gateway::VALUE_BYTES).await.unwrap_or_default();
-        Err(match serde_json::from_slice::<Problem>(&body) {
-            Ok(problem) => problem.into(),
+        Err(match serde_json::from_slice::<ErrorBody>(&body) {
+            Ok(error) => error.into(),
             Err(_) => Status::unavailable(format!("the server answers with {status}")),
         })
     }
 }
 
-impl From<Problem> for Status {
-    fn from(problem: Problem) -> Self {
-        Self::new(Code::from_i32(problem.code), problem.message)
+impl From<ErrorBody> for Status {
+    fn from(error: ErrorBody) -> Self {
+        Self::new(Code::from_i32(error.code), error.message)
     }
 }
 
@@ -168,34 +169,34 @@ fn is_json(answer: &Response<Body>) -> bool {
     kind.is_some_and(|kind| kind.starts_with("application/json"))
 }
 
-/// Whether a server speaks HTTP/2, on which gRPC rests. One that cannot be reached counts as such.
+/// Whether a server supports HTTP/2, which gRPC needs. Also true if the server is unreachable.
 async fn speaks_http2(address: &Address) -> bool {
     let probe = async {
         let mut stream = connect(address.clone()).await?.into_inner();
-        stream.write_all(HTTP2).await?;
+        stream.write_all(HTTP2_PREFACE).await?;
         let mut head = [0; 4];
         stream.read_exact(&mut head).await?;
         Ok::<_, std::io::Error>(head)
     };
-    match tokio::time::timeout(PROBE_MAX, probe).await {
-        Ok(Ok([.., kind])) => kind == SETTINGS,
+    match tokio::time::timeout(PROBE_TIMEOUT, probe).await {
+        Ok(Ok([.., kind])) => kind == SETTINGS_FRAME,
         Ok(Err(error)) => error.kind() != std::io::ErrorKind::UnexpectedEof,
         Err(_) => true,
     }
 }
 
-/// Reads an answer.
-fn message<M: Method>(call: &Call, json: &[u8]) -> Result<M::Response, Status> {
-    let unreadable = |why: String| Status::internal(format!("cannot read the answer: {why}"));
-    let bytes = call.response.protobuf(json).map_err(|error| unreadable(error.0))?;
-    M::Response::decode(&*bytes).map_err(|error| unreadable(error.to_string()))
+/// Decodes a response from JSON.
+fn decode_message<M: Method>(call: &Call, json: &[u8]) -> Result<M::Response, Status> {
+    let decode_error = |why: String| Status::internal(format!("cannot read the answer: {why}"));
+    let bytes = call.response.protobuf(json).map_err(|error| decode_error(error.0))?;
+    M::Response::decode(&*bytes).map_err(|error| decode_error(error.to_string()))
 }
 
-/// Reads a line of a streaming call's answer.
-fn line<M: Method>(call: &Call, json: &[u8]) -> Result<M::Response, Status> {
+/// Decodes one line of a streaming response.
+fn decode_line<M: Method>(call: &Call, json: &[u8]) -> Result<M::Response, Status> {
     match serde_json::from_slice(json) {
-        Ok(Line { error: Some(problem), .. }) => Err(problem.into()),
-        Ok(Line { result: Some(result), .. }) => message::<M>(call, result.get().as_bytes()),
-        _ => message::<M>(call, json),
+        Ok(Line { error: Some(error), .. }) => Err(error.into()),
+        Ok(Line { result: Some(result), .. }) => decode_message::<M>(call, result.get().as_bytes()),
+        _ => decode_message::<M>(call, json),
     }
 }

@@ -9,10 +9,8 @@ use hyper::Request;
 use super::address::Address;
 use super::http1;
 
-/// The time limit for the whole answer.
-const ANSWER_MAX: Duration = Duration::from_secs(30);
-/// The size limit for the whole answer.
-const ANSWER_BYTES: usize = 16 * 1024 * 1024;
+const TIMEOUT: Duration = Duration::from_secs(30);
+const MAX_BODY_BYTES: usize = 16 * 1024 * 1024;
 
 /// Reads the metrics of the first endpoint. etcd serves them over HTTP/1.
 pub(super) async fn read(target: Target) -> Result<String, String> {
@@ -20,15 +18,15 @@ pub(super) async fn read(target: Target) -> Result<String, String> {
     let address = Address::parse(name, &target)?;
     let failed = |why: &dyn std::fmt::Display| format!("cannot read the metrics of {name}: {why}");
     let read = async {
-        let answer = http1::send(address, Request::get("/metrics"), "").await;
-        let answer = answer.map_err(|error| failed(&error))?;
-        if !answer.status().is_success() {
-            return Err(failed(&answer.status()));
+        let response = http1::send(address, Request::get("/metrics"), "").await;
+        let response = response.map_err(|error| failed(&error))?;
+        if !response.status().is_success() {
+            return Err(failed(&response.status()));
         }
-        let body = to_bytes(answer.into_body(), ANSWER_BYTES).await;
+        let body = to_bytes(response.into_body(), MAX_BODY_BYTES).await;
         let body = body.map_err(|error| failed(&error))?;
         Ok(String::from_utf8_lossy(&body).into_owned())
     };
-    let answer = tokio::time::timeout(ANSWER_MAX, read).await;
-    answer.map_err(|_| failed(&"it does not answer"))?
+    let response = tokio::time::timeout(TIMEOUT, read).await;
+    response.map_err(|_| failed(&"timed out"))?
 }

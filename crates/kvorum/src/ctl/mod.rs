@@ -19,21 +19,21 @@ use crate::archive;
 use crate::ctl::terminal::Terminal;
 
 /// Names of etcd's tools. Under one of them, `kvorum` behaves as that tool does.
-const NAMES: [&str; 2] = ["etcdctl", "etcdutl"];
+const TOOL_NAMES: [&str; 2] = ["etcdctl", "etcdutl"];
 
-/// The command for archives.
+/// The subcommand `kvorum ctl archive`.
 const ARCHIVE: &str = "archive";
 
 /// Runs the command line if the program was started as `etcdctl` or `etcdutl`.
 pub(crate) fn run_if_invoked_as_etcd_tool() -> Option<ExitCode> {
     let mut args = std::env::args_os();
     let program = args.next()?;
-    let called = Path::new(&program).file_name()?;
-    let name = NAMES.into_iter().find(|name| called == OsStr::new(name))?;
+    let file_name = Path::new(&program).file_name()?;
+    let name = TOOL_NAMES.into_iter().find(|name| file_name == OsStr::new(name))?;
     Some(run(name, args.collect()))
 }
 
-/// Runs a command line, whose arguments after `name` are `args`.
+/// Runs a command. `name` is the program's name, and `args` are the arguments after it.
 pub(crate) fn run(name: &str, args: Vec<OsString>) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
@@ -42,11 +42,11 @@ pub(crate) fn run(name: &str, args: Vec<OsString>) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    if name != "etcdutl" && args.first().is_some_and(|word| word == ARCHIVE) {
-        // Pages have these commands, too, except for this one.
+    if name != "etcdutl" && args.first().is_some_and(|arg| arg == ARCHIVE) {
+        // This command is not in the crate `ctl`, which the web page also uses.
         return runtime.block_on(archive::command::run(args.into_iter().skip(1).collect()));
     }
-    let args: Vec<Bytes> = args.into_iter().map(|word| word.into_vec().into()).collect();
+    let args: Vec<Bytes> = args.into_iter().map(|arg| arg.into_vec().into()).collect();
     let code = runtime.block_on(ctl::run(&Terminal::new(), name, &args));
     // Do not wait for a thread that still reads standard input.
     runtime.shutdown_background();

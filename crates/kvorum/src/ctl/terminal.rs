@@ -17,12 +17,12 @@ use crate::server::offline;
 
 /// The terminal in which this process runs.
 pub(crate) struct Terminal {
-    since: Instant,
+    started: Instant,
 }
 
 impl Terminal {
     pub(crate) fn new() -> Self {
-        Self { since: Instant::now() }
+        Self { started: Instant::now() }
     }
 }
 
@@ -44,7 +44,7 @@ impl Host for Terminal {
     fn print(&self, bytes: &[u8]) {
         let mut out = std::io::stdout().lock();
         if out.write_all(bytes).and_then(|()| out.flush()).is_err() {
-            // The reader has gone, as `head` does after its last line.
+            // The reader has closed the pipe, as `head` does.
             std::process::exit(1);
         }
     }
@@ -68,22 +68,22 @@ impl Host for Terminal {
     }
 
     async fn password(&self, question: &str) -> Result<String, String> {
-        let ask = || rpassword::prompt_password(question);
+        let prompt = || rpassword::prompt_password(question);
         if std::io::stdin().is_terminal() {
-            return ask().map_err(|error| error.to_string());
+            return prompt().map_err(|error| error.to_string());
         }
-        // A script pipes the password in. Even then, etcdctl prints the question.
+        // A script pipes the password in. etcdctl prints the prompt even then.
         let line = self.line().await;
         if line.is_empty() {
-            // The pipe is empty, but there may be a terminal to ask at.
-            return Ok(ask().unwrap_or_default());
+            // The pipe is empty, but there may be a terminal to prompt on.
+            return Ok(prompt().unwrap_or_default());
         }
         self.print(format!("{question}\n").as_bytes());
         Ok(String::from_utf8_lossy(&line).trim_end_matches(['\r', '\n']).to_owned())
     }
 
     fn now(&self) -> Duration {
-        self.since.elapsed()
+        self.started.elapsed()
     }
 
     async fn sleep(&self, time: Duration) {
@@ -102,7 +102,7 @@ impl Host for Terminal {
         args: &[Bytes],
         variables: Vec<(&'static str, String)>,
     ) -> Result<u8, String> {
-        let mut args = args.iter().map(|word| OsString::from_vec(word.to_vec()));
+        let mut args = args.iter().map(|arg| OsString::from_vec(arg.to_vec()));
         let program = args.next().ok_or("no command")?;
         let mut command = Command::new(&program);
         let status = command.args(args).envs(variables).kill_on_drop(true).status().await;
@@ -127,14 +127,15 @@ impl Host for Terminal {
     }
 }
 
+/// Reads from standard input on a blocking thread.
 async fn read(
     read: impl FnOnce(&mut Vec<u8>) -> std::io::Result<usize> + Send + 'static,
 ) -> Vec<u8> {
-    let reading = tokio::task::spawn_blocking(|| {
+    let task = tokio::task::spawn_blocking(|| {
         let mut bytes = Vec::new();
         // An error ends the input.
         let _ = read(&mut bytes);
         bytes
     });
-    reading.await.unwrap_or_default()
+    task.await.unwrap_or_default()
 }

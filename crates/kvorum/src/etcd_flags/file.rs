@@ -22,8 +22,8 @@ pub(super) fn read(path: &str) -> Result<Vec<(String, Value)>, String> {
 }
 
 /// Adds a section's settings under the names of their flags.
-fn flatten(section: &str, of: Map<String, Value>, settings: &mut Vec<(String, Value)>) {
-    for (key, value) in of {
+fn flatten(section: &str, entries: Map<String, Value>, settings: &mut Vec<(String, Value)>) {
+    for (key, value) in entries {
         let flag = match (section, key.as_str()) {
             ("client-transport-security", "allowed-hostname") => {
                 "client-cert-allowed-hostname".into()

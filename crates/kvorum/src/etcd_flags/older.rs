@@ -48,10 +48,10 @@ pub(super) const UNUSED_SWITCHES: &[&str] = &[
 /// A flag whose feature Kvorum lacks.
 pub(super) struct Missing {
     pub(super) name: &'static str,
-    /// The value that does not need the feature, and is therefore accepted.
+    /// The only value that does not need the feature.
     pub(super) harmless: &'static str,
-    /// The missing feature, and the alternative.
-    pub(super) why: &'static str,
+    /// The explanation for the user, with the alternative if there is one.
+    pub(super) reason: &'static str,
     /// Whether the member must not start, because running without the feature would do harm.
     pub(super) is_refused: bool,
 }
@@ -61,23 +61,23 @@ pub(super) const MISSING: &[Missing] = &[
     refused("discovery", "", DISCOVERY),
     refused("discovery-srv", "", DISCOVERY),
     refused("discovery-srv-name", "", DISCOVERY),
-    refused("enable-grpc-gateway", "true", "the JSON gateway cannot be closed"),
+    refused("enable-grpc-gateway", "true", "the JSON gateway cannot be disabled"),
     refused("peer-ca-file", "", "since etcd 3.4 it is --peer-trusted-ca-file"),
     refused("proxy", "off", "etcd 3.6 has removed the proxy of the v2 API, and this is a member"),
-    noted("enable-v2", "false", NO_V2),
-    noted("experimental-enable-v2v3", "", NO_V2),
+    ignored("enable-v2", "false", NO_V2),
+    ignored("experimental-enable-v2v3", "", NO_V2),
 ];
 
 const DISCOVERY: &str =
     "peers are discovered by --discovery-endpoints alone; or name them with --initial-cluster";
 const NO_V2: &str = "the v2 API is not served; clients must use v3";
 
-const fn refused(name: &'static str, harmless: &'static str, why: &'static str) -> Missing {
-    Missing { name, harmless, why, is_refused: true }
+const fn refused(name: &'static str, harmless: &'static str, reason: &'static str) -> Missing {
+    Missing { name, harmless, reason, is_refused: true }
 }
 
-const fn noted(name: &'static str, harmless: &'static str, why: &'static str) -> Missing {
-    Missing { name, harmless, why, is_refused: false }
+const fn ignored(name: &'static str, harmless: &'static str, reason: &'static str) -> Missing {
+    Missing { name, harmless, reason, is_refused: false }
 }
 
 impl Missing {

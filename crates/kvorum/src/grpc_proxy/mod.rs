@@ -38,8 +38,8 @@ use crate::server::follow::target;
 use crate::server::security;
 use crate::services::{self, Backend, Services};
 
-/// Answers of members that wait for the proxy's task.
-const ANSWERS: usize = 1024;
+/// The capacity of the channel with the results of forwarded calls.
+const ANSWER_BUFFER: usize = 1024;
 
 /// The subcommands of `grpc-proxy`, as in etcd.
 #[derive(Debug, Subcommand)]
@@ -102,7 +102,7 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
     let members = members.map_err(|why| anyhow!("--endpoints: {why}"))?;
     let (urls, listeners) = listen::bind("--listen-addr", &[url]).await?;
     let addresses = Addresses::of_server(urls, Vec::new());
-    let (task, asks) = TaskHandle::new();
+    let (task, requests) = TaskHandle::new();
     let cluster = "default";
     let services = Services::new(Backend::Node { cluster, task }, &addresses.page());
     let kv = Some(services.kv(addresses.clone()));
@@ -118,7 +118,7 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
     }
     drop((port, stop));
     tracing::info!(target: USER_LOG, "ready to proxy client requests at {}", addresses.page());
-    tokio::spawn(Proxy::new(members).run(asks));
+    tokio::spawn(Proxy::new(members).run(requests));
     stop::wait_for_signal().await?;
     stopper.stop().await;
     Ok(())
@@ -130,37 +130,37 @@ struct Proxy {
     callers: Callers,
     reads: Reads,
     watches: Watches,
-    /// The calls that members have not answered.
+    /// The forwarded calls that are in flight, by id.
     calls: BTreeMap<u64, AbortHandle>,
-    answered: mpsc::Sender<Answered>,
-    answers: mpsc::Receiver<Answered>,
+    result_sender: mpsc::Sender<CallResult>,
+    results: mpsc::Receiver<CallResult>,
 }
 
-/// An answer of a member to a call.
-struct Answered {
+/// The result of a forwarded call.
+struct CallResult {
     id: u64,
-    /// The key under which the answer is cached, if it may be.
-    cached: Option<Vec<u8>>,
-    changes: bool,
+    /// `None` if the response must not be cached.
+    cache_key: Option<Vec<u8>>,
+    is_write: bool,
     result: api::Result<Response>,
 }
 
 impl Proxy {
     fn new(members: Members) -> Self {
         let mut callers = Callers::new(0);
-        // Members answer for themselves whether they have a leader.
+        // Pretend that there is always a leader: the members check that themselves.
         let leader = Some(String::new());
         callers.leaders.reported(0, &MemberReport { leader, ..MemberReport::default() });
-        let (answered, answers) = mpsc::channel(ANSWERS);
+        let (result_sender, results) = mpsc::channel(ANSWER_BUFFER);
         let watches = Watches::new(members.clone());
         let (reads, calls) = <_>::default();
-        Self { members, callers, reads, watches, calls, answered, answers }
+        Self { members, callers, reads, watches, calls, result_sender, results }
     }
 
-    async fn run(mut self, mut asks: mpsc::UnboundedReceiver<TaskRequest>) {
+    async fn run(mut self, mut requests: mpsc::UnboundedReceiver<TaskRequest>) {
         loop {
             tokio::select! {
-                ask = asks.recv() => match ask.map(|ask| self.callers.take(0, ask)) {
+                request = requests.recv() => match request.map(|request| self.callers.take(0, request)) {
                     Some(Some(ToMember::Call(call))) => self.call(call),
                     Some(Some(ToMember::Watch(stream, call))) => {
                         let token = call.credentials.unwrap_or_default().token;
@@ -176,13 +176,13 @@ impl Proxy {
                     Some(None) => {}
                     None => return,
                 },
-                Some(answered) = self.answers.recv() => {
-                    let Answered { id, cached, changes, result } = answered;
+                Some(result_sender) = self.results.recv() => {
+                    let CallResult { id, cache_key, is_write, result } = result_sender;
                     self.calls.remove(&id);
-                    if changes {
+                    if is_write {
                         self.reads.written();
                     }
-                    if let (Some(key), Ok(response)) = (cached, &result) {
+                    if let (Some(key), Ok(response)) = (cache_key, &result) {
                         self.reads.keep(key, response);
                     }
                     self.callers.answer(id, result);
@@ -198,19 +198,19 @@ impl Proxy {
     fn call(&mut self, call: api::session::Call) {
         let api::session::Call { id, request, credentials } = call;
         let token = credentials.unwrap_or_default().token;
-        let cached = self.reads.key(&request, &token);
-        if let Some(response) = cached.as_ref().and_then(|key| self.reads.get(key)) {
+        let cache_key = self.reads.key(&request, &token);
+        if let Some(response) = cache_key.as_ref().and_then(|key| self.reads.get(key)) {
             return self.callers.answer(id, Ok(response));
         }
-        let changes = request.is_change();
-        if changes {
+        let is_write = request.is_change();
+        if is_write {
             self.reads.written();
         }
-        let (members, answered) = (self.members.clone(), self.answered.clone());
+        let (members, result_sender) = (self.members.clone(), self.result_sender.clone());
         let call = tokio::spawn(async move {
             let result = members.send(request, &token).await;
-            // This fails if the proxy ends.
-            let _ = answered.send(Answered { id, cached, changes, result }).await;
+            // This fails if the proxy is stopping.
+            let _ = result_sender.send(CallResult { id, cache_key, is_write, result }).await;
         });
         self.calls.insert(id, call.abort_handle());
     }

@@ -1,4 +1,4 @@
-//! Answers to serializable reads, which may be a little old.
+//! The proxy's cache for serializable reads, which may return slightly stale data.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -6,18 +6,17 @@ use std::time::{Duration, Instant};
 use api::Message as _;
 use api::session::{Request, Response};
 
-/// How long an answer is served again.
-const AGE_MAX: Duration = Duration::from_secs(1);
-/// The most answers, and the most bytes of each of them.
-const ANSWERS: usize = 1000;
-const ANSWER_BYTES: usize = 64 * 1024;
+/// How long a cached response is served.
+const TTL: Duration = Duration::from_secs(1);
+const MAX_ENTRIES: usize = 1000;
+const MAX_ENTRY_BYTES: usize = 64 * 1024;
 
-/// The answers by their requests.
+/// Cached responses, by request.
 #[derive(Default)]
 pub(super) struct Reads {
     answers: BTreeMap<Vec<u8>, (Instant, Response)>,
-    /// How many writes have passed the proxy. It is a part of each key, so that an answer from
-    /// before a write is not used after it, even if it arrives later.
+    /// The number of writes so far. It is part of each cache key, so that a response from before a
+    /// write is never served after it, even if the response arrives late.
     writes: u64,
 }
 
@@ -32,20 +31,20 @@ impl Reads {
     }
 
     pub(super) fn get(&self, key: &[u8]) -> Option<Response> {
-        let (since, response) = self.answers.get(key)?;
-        (since.elapsed() < AGE_MAX).then(|| response.clone())
+        let (cached_at, response) = self.answers.get(key)?;
+        (cached_at.elapsed() < TTL).then(|| response.clone())
     }
 
     pub(super) fn keep(&mut self, key: Vec<u8>, response: &Response) {
-        if self.answers.len() >= ANSWERS {
+        if self.answers.len() >= MAX_ENTRIES {
             self.answers.clear();
         }
-        if response.encoded_len() <= ANSWER_BYTES {
+        if response.encoded_len() <= MAX_ENTRY_BYTES {
             self.answers.insert(key, (Instant::now(), response.clone()));
         }
     }
 
-    /// Forgets all answers, because a write may have changed them.
+    /// Clears the cache, because a write may have made it stale.
     pub(super) fn written(&mut self) {
         self.answers.clear();
         self.writes += 1;

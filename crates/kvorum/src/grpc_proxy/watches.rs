@@ -1,4 +1,4 @@
-//! The watches of clients. Those of the same keys share one watch of a member.
+//! Coalesces watches: clients that watch the same keys share one upstream watch at a member.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,43 +11,44 @@ use tokio::task::AbortHandle;
 use crate::ctl::grpc::Members;
 use crate::net::callers::Callers;
 
-/// Answers of members that wait for the proxy's task. Then the members wait, too.
-const ANSWERS: usize = 256;
-/// The id in the answer to a progress request, which is about all watches of a stream.
-const ALL: i64 = -1;
+/// The capacity of the channel with upstream responses. When it is full, the upstream watches
+/// block.
+const ANSWER_BUFFER: usize = 256;
+/// The watch id in responses that belong to no single watch: progress responses and refusals.
+const NO_WATCH_ID: i64 = -1;
 
 /// A client's watch: its stream, and its id there.
-type Client = (u64, i64);
+type ClientWatch = (u64, i64);
 
-/// All watches.
+/// All watches of the proxy.
 pub(super) struct Watches {
     members: Members,
-    /// The watches of members, by number.
-    watches: BTreeMap<u64, Watch>,
-    /// The watches that can take more clients, by what they watch.
+    /// The upstream watches, by number.
+    watches: BTreeMap<u64, UpstreamWatch>,
+    /// The upstream watches that more clients can join, by encoded create request and auth token.
     shared: BTreeMap<Vec<u8>, u64>,
-    /// The watch of a member that serves each client's watch.
-    clients: BTreeMap<Client, u64>,
-    /// Streams that have asked for progress: the watches that have not answered, and the lowest
-    /// revision of the others.
+    /// The number of the upstream watch that serves each client's watch.
+    clients: BTreeMap<ClientWatch, u64>,
+    /// Pending progress requests, by stream: the upstream watches that have yet to respond, and the
+    /// lowest revision reported so far.
     progress: BTreeMap<u64, (BTreeSet<u64>, i64)>,
-    next: u64,
+    last_number: u64,
     sender: mpsc::Sender<WatchAnswer>,
-    received: mpsc::Receiver<WatchAnswer>,
+    receiver: mpsc::Receiver<WatchAnswer>,
 }
 
-/// A watch of a member.
-struct Watch {
-    clients: Vec<Client>,
+/// A watch that the proxy has opened at a member.
+struct UpstreamWatch {
+    clients: Vec<ClientWatch>,
     /// The key in `shared`.
     shared: Option<Vec<u8>>,
     /// The revision up to which the clients have all events.
     revision: i64,
-    ask: mpsc::UnboundedSender<WatchRequest>,
+    requests: mpsc::UnboundedSender<WatchRequest>,
     task: AbortHandle,
 }
 
-/// An answer to a watch.
+/// A response on the upstream watch with the number `watch`.
 pub(super) struct WatchAnswer {
     pub(super) watch: u64,
     pub(super) answer: Result<WatchResponse>,
@@ -55,14 +56,14 @@ pub(super) struct WatchAnswer {
 
 impl Watches {
     pub(super) fn new(members: Members) -> Self {
-        let (sender, received) = mpsc::channel(ANSWERS);
+        let (sender, receiver) = mpsc::channel(ANSWER_BUFFER);
         let (watches, shared, clients, progress) = <_>::default();
-        Self { members, watches, shared, clients, progress, next: 0, sender, received }
+        Self { members, watches, shared, clients, progress, last_number: 0, sender, receiver }
     }
 
-    /// The next answer of a member.
+    /// Waits for the next upstream response.
     pub(super) async fn received(&mut self) -> WatchAnswer {
-        self.received.recv().await.expect("this holds a sender")
+        self.receiver.recv().await.expect("self holds a sender")
     }
 
     /// Handles a request of a client's stream.
@@ -78,7 +79,7 @@ impl Watches {
             WatchRequest::Cancel(cancel) => {
                 let client = (stream, cancel.watch_id);
                 if let Some(watch) = self.clients.remove(&client) {
-                    self.leave(watch, client);
+                    self.unsubscribe(watch, client);
                     let canceled = WatchResponse {
                         watch_id: cancel.watch_id,
                         canceled: true,
@@ -88,11 +89,11 @@ impl Watches {
                 }
             }
             WatchRequest::Progress(_) => {
-                let of_stream = self.clients.range((stream, i64::MIN)..=(stream, i64::MAX));
-                let watches: BTreeSet<u64> = of_stream.map(|(_, watch)| *watch).collect();
+                let stream_watches = self.clients.range((stream, i64::MIN)..=(stream, i64::MAX));
+                let watches: BTreeSet<u64> = stream_watches.map(|(_, watch)| *watch).collect();
                 for watch in watches.iter().filter_map(|watch| self.watches.get(watch)) {
-                    // This fails if the watch has ended, which its clients will learn.
-                    let _ = watch.ask.send(WatchRequest::Progress(WatchProgressRequest {}));
+                    // This fails if the watch has ended; its clients then get the error.
+                    let _ = watch.requests.send(WatchRequest::Progress(WatchProgressRequest {}));
                 }
                 if !watches.is_empty() {
                     self.progress.insert(stream, (watches, i64::MAX));
@@ -109,11 +110,11 @@ impl Watches {
         token: &str,
         callers: &mut Callers,
     ) {
-        let wanted = create.watch_id;
+        let requested_id = create.watch_id;
         let is_taken = |id| self.clients.contains_key(&(stream, id));
-        if wanted != 0 && is_taken(wanted) {
+        if requested_id != 0 && is_taken(requested_id) {
             let refused = WatchResponse {
-                watch_id: ALL,
+                watch_id: NO_WATCH_ID,
                 created: true,
                 canceled: true,
                 cancel_reason: "mvcc: duplicate watch ID provided on the WatchStream".into(),
@@ -122,16 +123,16 @@ impl Watches {
             callers.send(stream, Ok(refused));
             return;
         }
-        let free = || (0..).find(|id| !is_taken(*id)).unwrap_or_default();
-        let client = (stream, if wanted == 0 { free() } else { wanted });
+        let free_id = || (0..).find(|id| !is_taken(*id)).unwrap_or_default();
+        let client = (stream, if requested_id == 0 { free_id() } else { requested_id });
         let create = WatchCreateRequest { watch_id: 0, ..create };
-        // Only watches of new events can share one: others first read their own history.
+        // Only watches from the current revision are shared. Others must first replay history.
         let shared = (create.start_revision == 0)
             .then(|| [create.encode_to_vec().as_slice(), token.as_bytes()].concat());
-        let known = shared.as_ref().and_then(|shared| self.shared.get(shared)).copied();
-        if let Some(watch) = known.and_then(|number| self.watches.get_mut(&number)) {
+        let existing = shared.as_ref().and_then(|shared| self.shared.get(shared)).copied();
+        if let Some(watch) = existing.and_then(|number| self.watches.get_mut(&number)) {
             watch.clients.push(client);
-            self.clients.insert(client, known.unwrap_or_default());
+            self.clients.insert(client, existing.unwrap_or_default());
             let mut created =
                 WatchResponse { watch_id: client.1, created: true, ..WatchResponse::default() };
             created.header.revision = watch.revision;
@@ -144,22 +145,22 @@ impl Watches {
         }
     }
 
-    /// Opens a watch of a member.
+    /// Opens an upstream watch.
     fn open(
         &mut self,
         members: &Members,
         create: WatchCreateRequest,
         shared: Option<Vec<u8>>,
-        client: Client,
+        client: ClientWatch,
     ) {
-        self.next += 1;
-        let (number, sender) = (self.next, self.sender.clone());
-        let (ask, mut asked) = mpsc::unbounded_channel();
+        self.last_number += 1;
+        let (number, sender) = (self.last_number, self.sender.clone());
+        let (requests, mut request_receiver) = mpsc::unbounded_channel();
         let mut answers = members.open::<methods::Watch>(WatchRequest::Create(create));
         let task = tokio::spawn(async move {
             loop {
                 let answer = tokio::select! {
-                    Some(request) = asked.recv() => {
+                    Some(request) = request_receiver.recv() => {
                         answers.send(request);
                         continue;
                     }
@@ -174,12 +175,12 @@ impl Watches {
             }
         });
         let task = task.abort_handle();
-        let watch = Watch { clients: vec![client], shared, revision: 0, ask, task };
+        let watch = UpstreamWatch { clients: vec![client], shared, revision: 0, requests, task };
         self.watches.insert(number, watch);
         self.clients.insert(client, number);
     }
 
-    /// Passes an answer of a member on to all clients of the watch.
+    /// Forwards an upstream response to all clients of the watch.
     pub(super) fn pass_on(
         &mut self,
         number: u64,
@@ -199,28 +200,28 @@ impl Watches {
             }
         };
         watch.revision = watch.revision.max(response.header.revision);
-        if response.watch_id == ALL && !response.canceled {
-            return self.progressed(number, response, callers);
+        if response.watch_id == NO_WATCH_ID && !response.canceled {
+            return self.handle_progress(number, response, callers);
         }
         if response.created && !response.canceled {
-            // From now on others may join.
+            // From now on other clients may join.
             if let Some(shared) = &watch.shared {
                 self.shared.entry(shared.clone()).or_insert(number);
             }
         }
         for (stream, id) in watch.clients.clone() {
             let is_refused = response.created && response.canceled;
-            let watch_id = if is_refused { ALL } else { id };
+            let watch_id = if is_refused { NO_WATCH_ID } else { id };
             callers.send(stream, Ok(WatchResponse { watch_id, ..response.clone() }));
             if response.canceled {
                 self.clients.remove(&(stream, id));
-                self.leave(number, (stream, id));
+                self.unsubscribe(number, (stream, id));
             }
         }
     }
 
-    /// Answers the streams that have asked for progress, once all of their watches have.
-    fn progressed(&mut self, number: u64, response: WatchResponse, callers: &mut Callers) {
+    /// Answers each pending progress request once all watches of its stream have responded.
+    fn handle_progress(&mut self, number: u64, response: WatchResponse, callers: &mut Callers) {
         self.progress.retain(|stream, (waiting, revision)| {
             if waiting.remove(&number) {
                 *revision = response.header.revision.min(*revision);
@@ -239,12 +240,12 @@ impl Watches {
         self.progress.remove(&stream);
         let ended = self.clients.extract_if((stream, i64::MIN)..=(stream, i64::MAX), |_, _| true);
         for (client, watch) in ended.collect::<Vec<_>>() {
-            self.leave(watch, client);
+            self.unsubscribe(watch, client);
         }
     }
 
-    /// Removes a client from a watch, and the watch with its last client.
-    fn leave(&mut self, number: u64, client: Client) {
+    /// Removes a client from an upstream watch, and ends the watch if it was the last client.
+    fn unsubscribe(&mut self, number: u64, client: ClientWatch) {
         let Some(watch) = self.watches.get_mut(&number) else { return };
         watch.clients.retain(|other| *other != client);
         if watch.clients.is_empty() {

@@ -5,9 +5,9 @@
 //!  DIR/bindings.json   {"version":1,"bindings":{"default":"3f2a…"}}   cluster ids in hex
 //! ```
 //!
-//! The file is replaced as a whole, and synced with its directory, before the relay learns that a
-//! binding is saved. If the file cannot be read, the hub stops and does not change it: with a new
-//! file other clusters could take the names.
+//! The file is replaced atomically and synced before the relay is notified that a binding is saved.
+//! If the file cannot be read, the hub stops and leaves it untouched: with an empty file, other
+//! clusters could claim the names.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 const VERSION: u32 = 1;
 const FILE: &str = "bindings.json";
-const NEW_FILE: &str = "bindings.json.new";
+const TEMP_FILE: &str = "bindings.json.new";
 const LOCK: &str = "lock";
 
 /// The bindings, and the lock on their directory.
@@ -52,7 +52,7 @@ impl Bindings {
         let lock = lock(dir)?;
         let path = dir.join(FILE);
         let names = match fs::read(&path) {
-            Ok(bytes) => read(&bytes).with_context(|| {
+            Ok(bytes) => decode(&bytes).with_context(|| {
                 format!(
                     "cannot use {}; it says which cluster owns which name and is left as it is",
                     path.display()
@@ -66,7 +66,7 @@ impl Bindings {
         Ok(Self { dir: dir.to_owned(), names, _lock: lock })
     }
 
-    /// All names that belong to a cluster.
+    /// The owner of each bound name.
     pub(crate) fn names(&self) -> &BTreeMap<String, ClusterId> {
         &self.names
     }
@@ -79,7 +79,7 @@ impl Bindings {
             Some(cluster) => names.insert(name.to_owned(), cluster),
             None => names.remove(name),
         };
-        replace(&self.dir, &write(&names))
+        replace(&self.dir, &encode(&names))
             .with_context(|| format!("cannot write {}", self.dir.join(FILE).display()))?;
         self.names = names;
         Ok(())
@@ -106,34 +106,34 @@ fn lock(dir: &Path) -> Result<File> {
     }
 }
 
-fn read(bytes: &[u8]) -> Result<BTreeMap<String, ClusterId>> {
+fn decode(bytes: &[u8]) -> Result<BTreeMap<String, ClusterId>> {
     let AnyVersion { version } =
         serde_json::from_slice(bytes).context("it is not a file of bindings")?;
     if version != VERSION {
         bail!("it is of version {version}; this program reads version {VERSION}");
     }
     let OnDisk { version: _, bindings } = serde_json::from_slice(bytes).context("it is damaged")?;
-    bindings.into_iter().map(|(name, id)| Ok((name, read_id(&id)?))).collect()
+    bindings.into_iter().map(|(name, id)| Ok((name, parse_id(&id)?))).collect()
 }
 
-fn read_id(text: &str) -> Result<ClusterId> {
+fn parse_id(text: &str) -> Result<ClusterId> {
     match u64::from_str_radix(text, 16) {
         Ok(id) if id != 0 => Ok(ClusterId(id)),
         _ => bail!("it is damaged: {text:?} is not a cluster id"),
     }
 }
 
-fn write(names: &BTreeMap<String, ClusterId>) -> Vec<u8> {
+fn encode(names: &BTreeMap<String, ClusterId>) -> Vec<u8> {
     let bindings = names.iter().map(|(name, id)| (name.clone(), id.to_string())).collect();
     let mut bytes = serde_json::to_vec(&OnDisk { version: VERSION, bindings })
-        .expect("names and numbers are always JSON");
+        .expect("strings and numbers serialize");
     bytes.push(b'\n');
     bytes
 }
 
 /// Replaces the file atomically, so that a power failure leaves either the old or the new one.
 fn replace(dir: &Path, bytes: &[u8]) -> std::io::Result<()> {
-    let new = dir.join(NEW_FILE);
+    let new = dir.join(TEMP_FILE);
     let mut file = File::create(&new)?;
     file.write_all(bytes)?;
     file.sync_all()?;
@@ -150,13 +150,13 @@ mod tests {
     #[test]
     fn saved_bindings_are_loaded_again() {
         let dir = tempfile::tempdir().expect("a directory");
-        let mut bindings = Bindings::open(dir.path()).expect("opens empty");
-        bindings.save("default", Some(ClusterId(7))).expect("saves");
-        bindings.save("ünïcode \" name", Some(OTHER)).expect("saves");
-        bindings.save("gone", Some(OTHER)).expect("saves");
-        bindings.save("gone", None).expect("frees");
+        let mut bindings = Bindings::open(dir.path()).expect("open");
+        bindings.save("default", Some(ClusterId(7))).expect("save");
+        bindings.save("ünïcode \" name", Some(OTHER)).expect("save");
+        bindings.save("gone", Some(OTHER)).expect("save");
+        bindings.save("gone", None).expect("release");
         drop(bindings);
-        let bindings = Bindings::open(dir.path()).expect("opens again");
+        let bindings = Bindings::open(dir.path()).expect("reopen");
         let expected =
             [("default".to_owned(), ClusterId(7)), ("ünïcode \" name".to_owned(), OTHER)];
         assert_eq!(*bindings.names(), BTreeMap::from(expected));
@@ -165,30 +165,30 @@ mod tests {
     #[test]
     fn an_unreadable_file_is_refused_and_kept() {
         let dir = tempfile::tempdir().expect("a directory");
-        let wrong: [(&str, &str); 5] = [
+        let cases: [(&str, &str); 5] = [
             ("", "not a file of bindings"),
             ("{\"version\":1", "not a file of bindings"),
             ("{\"version\":2,\"more\":1}", "version 2"),
             ("{\"version\":1,\"bindings\":{\"a\":\"0\"}}", "not a cluster id"),
             ("{\"version\":1,\"bindings\":{\"a\":7}}", "damaged"),
         ];
-        for (text, expected) in wrong {
-            fs::write(dir.path().join(FILE), text).expect("writes");
-            let error = Bindings::open(dir.path()).err().expect("refuses");
+        for (text, expected) in cases {
+            fs::write(dir.path().join(FILE), text).expect("write the file");
+            let error = Bindings::open(dir.path()).err().expect("an error");
             let message = format!("{error:#}");
             assert!(message.contains(expected) && message.contains(FILE), "{text}: {message}");
-            assert_eq!(fs::read_to_string(dir.path().join(FILE)).expect("is there"), text);
+            assert_eq!(fs::read_to_string(dir.path().join(FILE)).expect("read the file"), text);
         }
     }
 
     #[test]
     fn a_directory_has_one_hub() {
         let dir = tempfile::tempdir().expect("a directory");
-        let first = Bindings::open(dir.path()).expect("opens");
-        let error = Bindings::open(dir.path()).err().expect("is taken");
+        let first = Bindings::open(dir.path()).expect("open");
+        let error = Bindings::open(dir.path()).err().expect("the directory is locked");
         let message = error.to_string();
         assert!(message.contains("another hub") && message.contains("--data-dir"), "{message}");
         drop(first);
-        Bindings::open(dir.path()).expect("is free again");
+        Bindings::open(dir.path()).expect("the lock is released");
     }
 }

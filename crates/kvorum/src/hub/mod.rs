@@ -43,21 +43,21 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
     let urls = [args.advertise_client_urls, urls].concat();
     let addresses = Addresses::new(urls).with_guests(args.cors);
     let page = addresses.page();
-    let kept = bindings.names().clone();
+    let names = bindings.names().clone();
     let public = args.public;
     let file = site::build_file(&build, &json!({ "public": public }));
-    let config = Config { build, page: page.clone(), bindings: kept, public, ..Config::default() };
+    let config = Config { build, page: page.clone(), bindings: names, public, ..Config::default() };
     let save = Box::new(move |name: &str, cluster| bindings.save(name, cluster));
     let relay = RelayHandle::start(config, Some(save));
 
     let (stopper, stop) = stop::stop("the hub stops");
     let sockets = if public { Sockets::of_public_hub() } else { Sockets::default() };
     let policy = Arc::new(|| AccessPolicy::All);
-    let entrance = RelayRoute { relay: relay.clone(), policy, stop: stop.clone(), sockets };
+    let route = RelayRoute { relay: relay.clone(), policy, stop: stop.clone(), sockets };
     let services = Services::new(Backend::Relay(Consoles::new(relay, stop.clone())), &page);
     let kv = (!public).then(|| services.kv(addresses.clone()));
     let pages = site::router(&site, &args.frame_ancestors);
-    let router = Router::new().route("/relay", any(enter).with_state(entrance));
+    let router = Router::new().route("/relay", any(enter).with_state(route));
     let router = match public {
         false => router
             .merge(services.router(health_reporter().1))
@@ -71,7 +71,7 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
     for listener in listeners {
         tokio::spawn(listen::accept(listener, port.clone(), stop.clone()));
     }
-    // Both have a `Stop`, and `stopper` waits until all of these are dropped.
+    // `stopper` waits until every `Stop` is dropped, including these.
     drop((port, stop));
     ready(&page);
 

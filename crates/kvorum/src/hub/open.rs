@@ -15,7 +15,7 @@ use crate::net::url::ListenUrl;
 pub(crate) async fn open(args: OpenArgs) -> Result<()> {
     if args.site.is_none() && !embedded::has_page() {
         bail!(
-            "this build has no page in it: give one with --site DIR, or take a release \
+            "this build has no page in it: give one with --site DIR, or use a release build \
              (cargo build --release)"
         );
     }
@@ -23,7 +23,7 @@ pub(crate) async fn open(args: OpenArgs) -> Result<()> {
         Some(dir) => dir,
         None => {
             let base = etcetera::choose_base_strategy()
-                .context("there is no home directory; name a place with --data-dir")?;
+                .context("there is no home directory; choose a directory with --data-dir")?;
             // Browsers keep data separately for each port, and so does the hub.
             base.data_dir().join("kvorum").join(format!("hub-{}", args.port))
         }
@@ -48,14 +48,14 @@ pub(crate) async fn open(args: OpenArgs) -> Result<()> {
         // If stdout is closed, nobody reads this line.
         let _ = std::io::stdout().flush();
         if !args.no_open {
-            show(page);
+            open_browser(page);
         }
     })
     .await
 }
 
 /// Opens the page in the user's browser, if there is one.
-fn show(page: &str) {
+fn open_browser(page: &str) {
     let opener = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
     // Without a display, xdg-open would start a browser in the terminal.
     let display =

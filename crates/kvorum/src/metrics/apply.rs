@@ -5,25 +5,25 @@ use std::time::{Duration, Instant};
 use node::Counts;
 
 /// The default of etcd's `--warning-apply-duration`.
-const SLOW: Duration = Duration::from_millis(100);
+const SLOW_APPLY: Duration = Duration::from_millis(100);
 
 /// Measures how long the next committed entry has waited to be applied.
 #[derive(Default)]
 pub(super) struct ApplyTimer {
     applied: u64,
-    since: Option<Instant>,
+    waiting_since: Option<Instant>,
 }
 
 impl ApplyTimer {
     /// Records a turn of the node's task, which ended at `now`. Returns whether the turn, or an
     /// entry that took several turns, was too slow. Many quick entries in a row are not slow.
     pub(super) fn is_slow(&mut self, began: Instant, now: Instant, counts: &Counts) -> bool {
-        let since = self.since.unwrap_or(began);
+        let waiting_since = self.waiting_since.unwrap_or(began);
         let has_applied = counts.applied > self.applied;
         self.applied = counts.applied;
-        let waits = counts.applied < counts.committed;
-        self.since = waits.then_some(if has_applied { now } else { since });
-        now - began > SLOW || (has_applied && now - since > SLOW)
+        let has_backlog = counts.applied < counts.committed;
+        self.waiting_since = has_backlog.then_some(if has_applied { now } else { waiting_since });
+        now - began > SLOW_APPLY || (has_applied && now - waiting_since > SLOW_APPLY)
     }
 }
 
@@ -43,8 +43,11 @@ mod tests {
             !turn(0, 40, 9, 3) && !turn(40, 80, 9, 6) && !turn(80, 120, 9, 9),
             "three quick entries are not slow"
         );
-        assert!(!turn(9000, 9040, 10, 9) && !turn(9040, 9080, 10, 9), "it is not done yet");
-        assert!(turn(9080, 9120, 10, 10), "one in three turns");
+        assert!(
+            !turn(9000, 9040, 10, 9) && !turn(9040, 9080, 10, 9),
+            "entry 10 is not applied yet"
+        );
+        assert!(turn(9080, 9120, 10, 10), "entry 10 took three turns");
         assert!(!turn(9120, 9130, 10, 10) && turn(9200, 9301, 10, 10), "a long turn");
     }
 }

@@ -19,16 +19,16 @@ use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, Registry};
 use tonic::body::Body;
 use tonic::{Code, Status};
 
-use super::{counter, counters, exponential, register};
+use super::{counter, counters, exponential_histogram, register};
 
-/// The beginning of the content type of gRPC calls.
+/// The prefix of the content type of gRPC calls.
 const GRPC: &[u8] = b"application/grpc";
 const LABELS: [&str; 3] = ["grpc_service", "grpc_method", "grpc_type"];
 const UNARY: &str = "unary";
 const SERVER_STREAM: &str = "server_stream";
 const BIDI_STREAM: &str = "bidi_stream";
 /// Methods that the JSON gateway does not have.
-const OTHERS: [(&str, &str); 3] = [
+const GRPC_ONLY_METHODS: [(&str, &str); 3] = [
     ("/etcdserverpb.KV/RangeStream", SERVER_STREAM),
     ("/grpc.health.v1.Health/Check", UNARY),
     ("/grpc.health.v1.Health/Watch", SERVER_STREAM),
@@ -57,14 +57,14 @@ struct Method {
     /// How long calls took; only with extensive metrics.
     handling: Option<Histogram>,
     /// etcd's own counter of these calls, if it has one.
-    asked: Option<IntCounter>,
+    etcd_counter: Option<IntCounter>,
     /// etcd's own histogram of how long these calls take, if it has one.
-    took: Option<Histogram>,
+    etcd_histogram: Option<Histogram>,
 }
 
 impl Calls {
     pub(super) fn new(registry: &Registry, extensive: bool) -> Self {
-        let counters = |name, about, labels: &[&str]| counters(registry, name, about, labels);
+        let counters = |name, help, labels: &[&str]| counters(registry, name, help, labels);
         let started = counters("grpc_server_started_total", "Calls that began", &LABELS);
         let with_code = [&LABELS[..], &["grpc_code"]].concat();
         let handled = counters("grpc_server_handled_total", "Calls that ended", &with_code);
@@ -72,31 +72,29 @@ impl Calls {
             counters("grpc_server_msg_received_total", "Messages of calls from clients", &LABELS);
         let sent = counters("grpc_server_msg_sent_total", "Messages of calls to clients", &LABELS);
         let handling = extensive.then(|| {
-            let about = "How long calls took until their answer began, and streams until their end";
-            let options = HistogramOpts::new("grpc_server_handling_seconds", about);
+            let help = "How long calls took until their answer began, and streams until their end";
+            let options = HistogramOpts::new("grpc_server_handling_seconds", help);
             register(registry, HistogramVec::new(options, &LABELS))
         });
-        let ranges =
-            counter(registry, "etcd_mvcc_range_total", "Ranges that this member was asked for");
-        let txns =
-            counter(registry, "etcd_mvcc_txn_total", "Transactions that this member was asked for");
+        let ranges = counter(registry, "etcd_mvcc_range_total", "Range requests to this member");
+        let txns = counter(registry, "etcd_mvcc_txn_total", "Transaction requests to this member");
         let granted =
             counter(registry, "etcd_debugging_lease_granted_total", "Leases granted here");
         let revoked =
             counter(registry, "etcd_debugging_lease_revoked_total", "Leases revoked here");
-        let snapshots = exponential(
+        let snapshots = exponential_histogram(
             registry,
             "etcd_disk_backend_snapshot_duration_seconds",
             "How long it took to send snapshots to clients",
             SNAPSHOT_BUCKETS,
         );
-        let defrags = exponential(
+        let defrags = exponential_histogram(
             registry,
             "etcd_disk_backend_defrag_duration_seconds",
             "How long defragmentations took",
             DEFRAG_BUCKETS,
         );
-        let of_gateway = gateway::calls().map(|call| {
+        let gateway_methods = gateway::calls().map(|call| {
             let kind = match (call.takes_many, call.is_server_streaming) {
                 (true, _) => BIDI_STREAM,
                 (false, true) => SERVER_STREAM,
@@ -108,7 +106,7 @@ impl Calls {
             let (service, method) = path[1..].split_once('/').expect("SERVICE/METHOD");
             let labels = [service, method, kind];
             let handled = (0..CODES).map(|code| {
-                let code = name(Code::from_i32(code));
+                let code = code_name(Code::from_i32(code));
                 let labels = [&labels[..], &[code.as_str()]].concat();
                 handled.with_label_values(&labels)
             });
@@ -119,14 +117,14 @@ impl Calls {
                 received: received.with_label_values(&labels),
                 sent: sent.with_label_values(&labels),
                 handling: handling.as_ref().map(|all| all.with_label_values(&labels)),
-                asked: match method {
+                etcd_counter: match method {
                     "Range" => Some(ranges.clone()),
                     "Txn" => Some(txns.clone()),
                     "LeaseGrant" => Some(granted.clone()),
                     "LeaseRevoke" => Some(revoked.clone()),
                     _ => None,
                 },
-                took: match method {
+                etcd_histogram: match method {
                     "Snapshot" => Some(snapshots.clone()),
                     "Defragment" => Some(defrags.clone()),
                     _ => None,
@@ -135,16 +133,20 @@ impl Calls {
             (path.to_owned(), Arc::new(method))
         };
         Self {
-            methods: of_gateway.chain(OTHERS).map(method).collect(),
-            healthy: counter(registry, "etcd_server_health_success", "Checks that were good"),
-            unhealthy: counter(registry, "etcd_server_health_failures", "Checks that were not"),
+            methods: gateway_methods.chain(GRPC_ONLY_METHODS).map(method).collect(),
+            healthy: counter(registry, "etcd_server_health_success", "Health checks that passed"),
+            unhealthy: counter(
+                registry,
+                "etcd_server_health_failures",
+                "Health checks that failed",
+            ),
         }
     }
 
-    /// Starts to measure a request; `None` if it is not measured. Calls of unknown methods are not,
-    /// because each name would add a series.
+    /// Starts to measure a request. Returns `None` for unknown methods, because each name would add
+    /// a series.
     pub(super) fn follow<B>(&self, request: &Request<B>) -> Option<Followed> {
-        let (path, since) = (request.uri().path(), Instant::now());
+        let (path, started) = (request.uri().path(), Instant::now());
         if path == "/health" {
             let (healthy, unhealthy) = (self.healthy.clone(), self.unhealthy.clone());
             return Some(Followed::Health { healthy, unhealthy });
@@ -156,12 +158,12 @@ impl Calls {
         if method.kind != BIDI_STREAM {
             method.received.inc();
         }
-        Some(Followed::Call(Call { method, since }))
+        Some(Followed::Call(Call { method, started }))
     }
 }
 
-/// The name of a code in Go.
-fn name(code: Code) -> String {
+/// The name of a status code, as Go's gRPC spells it.
+fn code_name(code: Code) -> String {
     format!("{code:?}").replace("Cancelled", "Canceled").replace("Ok", "OK")
 }
 
@@ -176,7 +178,7 @@ pub(crate) enum Followed {
 /// A gRPC call that has not ended.
 pub(crate) struct Call {
     method: Arc<Method>,
-    since: Instant,
+    started: Instant,
 }
 
 impl Followed {
@@ -206,8 +208,8 @@ impl Followed {
                 return response;
             }
         };
-        if let Some(asked) = &call.method.asked {
-            asked.inc();
+        if let Some(etcd_counter) = &call.method.etcd_counter {
+            etcd_counter.inc();
         }
         match code(response.headers()) {
             Some(code) => call.ended(code),
@@ -219,7 +221,7 @@ impl Followed {
                 let sent = call.method.sent.clone();
                 return response.map(|body| {
                     let body = CountedBody::new(body, sent);
-                    Body::new(FollowedBody { body, call: Some(call) })
+                    Body::new(MeasuredBody { body, call: Some(call) })
                 });
             }
         }
@@ -229,13 +231,13 @@ impl Followed {
 
 impl Call {
     fn ended(&self, code: Code) {
-        let took: Duration = self.since.elapsed();
+        let elapsed: Duration = self.started.elapsed();
         if let Some(handled) = self.method.handled.get(code as usize) {
             handled.inc();
         }
-        let took_well = self.method.took.iter().filter(|_| code == Code::Ok);
-        for times in self.method.handling.iter().chain(took_well) {
-            times.observe(took.as_secs_f64());
+        let on_success = self.method.etcd_histogram.iter().filter(|_| code == Code::Ok);
+        for histogram in self.method.handling.iter().chain(on_success) {
+            histogram.observe(elapsed.as_secs_f64());
         }
     }
 }
@@ -250,32 +252,33 @@ struct CountedBody<B> {
     body: B,
     messages: IntCounter,
     /// The number of header bytes that were read, and the length so far.
-    seen: u8,
+    header_bytes: u8,
     length: u32,
     /// The remaining bytes of the message.
-    left: usize,
+    remaining: usize,
 }
 
 impl<B> CountedBody<B> {
     fn new(body: B, messages: IntCounter) -> Self {
-        Self { body, messages, seen: 0, length: 0, left: 0 }
+        Self { body, messages, header_bytes: 0, length: 0, remaining: 0 }
     }
 
     fn count(&mut self, mut bytes: &[u8]) {
         while let Some((first, rest)) = bytes.split_first() {
-            if self.left > 0 {
-                let part = self.left.min(bytes.len());
-                self.left -= part;
+            if self.remaining > 0 {
+                let part = self.remaining.min(bytes.len());
+                self.remaining -= part;
                 bytes = &bytes[part..];
                 continue;
             }
             // The flag is the first byte, so the next four shift it out.
-            (self.seen, self.length) = (self.seen + 1, self.length << 8 | u32::from(*first));
+            (self.header_bytes, self.length) =
+                (self.header_bytes + 1, self.length << 8 | u32::from(*first));
             bytes = rest;
-            if self.seen == 5 {
+            if self.header_bytes == 5 {
                 self.messages.inc();
-                self.left = usize::try_from(self.length).unwrap_or(usize::MAX);
-                (self.seen, self.length) = (0, 0);
+                self.remaining = usize::try_from(self.length).unwrap_or(usize::MAX);
+                (self.header_bytes, self.length) = (0, 0);
             }
         }
     }
@@ -307,13 +310,13 @@ impl<B: HttpBody<Data = Bytes> + Unpin> HttpBody for CountedBody<B> {
     }
 }
 
-/// The body of a stream, whose end is counted.
-struct FollowedBody {
+/// The response body of a stream. It records the call's status when the stream ends.
+struct MeasuredBody {
     body: CountedBody<Body>,
     call: Option<Call>,
 }
 
-impl FollowedBody {
+impl MeasuredBody {
     fn end(&mut self, code: Code) {
         if let Some(call) = self.call.take() {
             call.ended(code);
@@ -321,7 +324,7 @@ impl FollowedBody {
     }
 }
 
-impl HttpBody for FollowedBody {
+impl HttpBody for MeasuredBody {
     type Data = Bytes;
     type Error = Status;
 
@@ -352,7 +355,7 @@ impl HttpBody for FollowedBody {
     }
 }
 
-impl Drop for FollowedBody {
+impl Drop for MeasuredBody {
     fn drop(&mut self) {
         // The client has stopped reading before the end.
         self.end(Code::Cancelled);
@@ -368,11 +371,15 @@ mod tests {
         // Three messages, of 3, 0 and 260 bytes.
         let bytes =
             [&[0, 0, 0, 0, 3, 9, 9, 9, 1, 0, 0, 0, 0, 0, 0, 0, 1, 4], &[7; 260][..]].concat();
-        for piece in [1, 4, 7, bytes.len()] {
+        for chunk in [1, 4, 7, bytes.len()] {
             let messages = IntCounter::new("messages", "Messages").expect("a name");
             let mut body = CountedBody::new((), messages);
-            bytes.chunks(piece).for_each(|piece| body.count(piece));
-            assert_eq!((body.messages.get(), body.left, body.seen), (3, 0, 0), "by {piece}");
+            bytes.chunks(chunk).for_each(|chunk| body.count(chunk));
+            assert_eq!(
+                (body.messages.get(), body.remaining, body.header_bytes),
+                (3, 0, 0),
+                "by {chunk}"
+            );
         }
     }
 
@@ -381,14 +388,16 @@ mod tests {
         let registry = Registry::new();
         let calls = Calls::new(&registry, false);
         let text = prometheus::TextEncoder::new().encode_to_string(&registry.gather());
-        let text = text.expect("it has a form");
+        let text = text.expect("encode the metrics");
         let refused = "grpc_server_handled_total{grpc_code=\"Unavailable\",grpc_method=\"Put\",\
                        grpc_service=\"etcdserverpb.KV\",grpc_type=\"unary\"} 0";
         assert!(text.contains(refused), "{text}");
-        let ask = |path| {
+        let is_measured = |path| {
             let request = Request::post(path).header(CONTENT_TYPE, "application/grpc").body(());
             calls.follow(&request.expect("a request")).is_some()
         };
-        assert!(ask("/etcdserverpb.Watch/Watch") && !ask("/etcdserverpb.Watch/Listen"));
+        assert!(
+            is_measured("/etcdserverpb.Watch/Watch") && !is_measured("/etcdserverpb.Watch/Listen")
+        );
     }
 }

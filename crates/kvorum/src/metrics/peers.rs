@@ -1,7 +1,7 @@
 //! Metrics of the connections to other members.
 //!
-//! The series are stored with the names of members. They are shown with their ids, as in etcd, so
-//! that queries can join them with `etcd_server_id`.
+//! The series are labelled with member names internally. On output the names are replaced by ids,
+//! as in etcd, so that queries can join them with `etcd_server_id`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
@@ -52,29 +52,29 @@ impl Traffic {
         self.received.inc_by(bytes as u64);
     }
 
-    pub(crate) fn answered(&self, took: Duration) {
-        self.round_trips.observe(took.as_secs_f64());
+    pub(crate) fn answered(&self, round_trip: Duration) {
+        self.round_trips.observe(round_trip.as_secs_f64());
     }
 }
 
 impl Peers {
     pub(super) fn new(registry: &Registry) -> Self {
-        let counters = |name, about, labels: &[&str]| counters(registry, name, about, labels);
-        let gauges = |name, about| {
-            register(registry, IntGaugeVec::new(Opts::new(name, about), &["Local", "Remote"]))
+        let counters = |name, help, labels: &[&str]| counters(registry, name, help, labels);
+        let gauges = |name, help| {
+            register(registry, IntGaugeVec::new(Opts::new(name, help), &["Local", "Remote"]))
         };
         let (first, count) = ROUND_TRIP_BUCKETS;
-        let buckets = exponential_buckets(first, 2.0, count).expect("they grow");
+        let buckets = exponential_buckets(first, 2.0, count).expect("valid buckets");
         let name = "etcd_network_peer_round_trip_time_seconds";
-        let about = "How long a peer takes to answer a ping";
-        let options = HistogramOpts::new(name, about).buckets(buckets);
+        let help = "How long a peer takes to answer a ping";
+        let options = HistogramOpts::new(name, help).buckets(buckets);
         Self {
             names: Mutex::default(),
-            active: gauges("etcd_network_active_peers", "Whether a peer is linked"),
-            known: gauges("etcd_network_known_peers", "Who the members are"),
+            active: gauges("etcd_network_active_peers", "Whether a peer is connected"),
+            known: gauges("etcd_network_known_peers", "The known members"),
             disconnected: counters(
                 "etcd_network_disconnected_peers_total",
-                "How often a peer that was linked was lost",
+                "How often a peer disconnected",
                 &["Local", "Remote"],
             ),
             sent: counters("etcd_network_peer_sent_bytes_total", "Bytes to peers", &["To"]),
@@ -100,7 +100,7 @@ impl Peers {
             let labels = [report.name.as_str(), peer.name.as_str()];
             self.known.with_label_values(&labels).set(1);
             self.active.with_label_values(&labels).set(i64::from(peer.link == LinkState::Up));
-            let before = last.and_then(|last| last.peers.iter().find(|it| it.name == peer.name));
+            let before = last.and_then(|last| last.peers.iter().find(|old| old.name == peer.name));
             let was_up = before.is_some_and(|before| before.link == LinkState::Up);
             let lost = was_up && peer.link != LinkState::Up;
             self.disconnected.with_label_values(&labels).inc_by(u64::from(lost));
@@ -109,15 +109,15 @@ impl Peers {
         }
         *self.names.lock().unwrap_or_else(PoisonError::into_inner) =
             report.peers.iter().map(|peer| peer.name.clone()).collect();
-        for gone in last.iter().flat_map(|last| &last.peers) {
-            if !report.peers.iter().any(|peer| peer.name == gone.name) {
-                self.forget(&report.name, &gone.name);
+        for removed in last.iter().flat_map(|last| &last.peers) {
+            if !report.peers.iter().any(|peer| peer.name == removed.name) {
+                self.remove_series(&report.name, &removed.name);
             }
         }
     }
 
     /// Deletes the series of a removed member, so that they cause no alerts.
-    fn forget(&self, local: &str, peer: &str) {
+    fn remove_series(&self, local: &str, peer: &str) {
         // This fails for a series that does not exist.
         let _ = self.active.remove_label_values(&[local, peer]);
         let _ = self.known.remove_label_values(&[local, peer]);
@@ -128,8 +128,8 @@ impl Peers {
         let _ = self.round_trips.remove_label_values(&[peer]);
     }
 
-    /// The series of a known peer. Other clients of the peer port have none, because they could use
-    /// a new name each time.
+    /// The series of a known peer. Unknown names get none, because a client of the peer port could
+    /// create any number of series with them.
     pub(super) fn traffic(&self, peer: &str) -> Option<Traffic> {
         let names = self.names.lock().unwrap_or_else(PoisonError::into_inner);
         names.contains(peer).then(|| self.series(peer))

@@ -1,5 +1,5 @@
-//! The caller of a lock, an election or a health check. These calls send several requests to a
-//! member.
+//! Adapts a client's request to `recipes::Member`. Locks, elections and health checks use it to
+//! send several requests on the client's behalf.
 
 use api::session::{Request, Response};
 use api::watch::{WatchCreateRequest, WatchRequest, WatchResponse};
@@ -10,7 +10,7 @@ use tonic::{Extensions, Result};
 use super::{Services, options};
 use crate::net::task::{CallOptions, Stream, TaskHandle};
 
-/// A caller, and a handle to the cluster that it names.
+/// A client's credentials and options, and a handle to the cluster that it addresses.
 #[derive(Clone)]
 pub(super) struct Caller {
     task: TaskHandle,
@@ -43,7 +43,7 @@ impl recipes::Events for Stream {
 }
 
 impl Services {
-    /// The caller of a gRPC request that learners refuse.
+    /// The caller of a gRPC request. Fails if this member is a learner.
     pub(super) fn caller<T>(&self, request: &tonic::Request<T>) -> Result<Caller> {
         self.check_learner(None)?;
         self.caller_of(request.metadata(), request.extensions())

@@ -1,5 +1,5 @@
-//! The hub's consoles. The hub has one for each cluster that clients use. All gRPC calls and watch
-//! streams for the cluster share the console's link to the relay.
+//! The hub has no member, so it serves gRPC through consoles: clients at its own relay, one for
+//! each cluster. All calls and watch streams for a cluster share the console's link.
 //!
 //! ```text
 //!  Put ───┐ TaskRequest ┌──────────┐ Frame::Client ┌───────┐
@@ -27,9 +27,9 @@ use crate::net::stop::Stop;
 use crate::net::task::{TaskHandle, TaskRequest};
 
 /// The most clusters that a hub serves.
-const CONSOLES: usize = 64;
+const MAX_CONSOLES: usize = 64;
 /// The pause before a console registers again after the relay has closed its link.
-const ATTACH_PAUSE: Duration = Duration::from_millis(100);
+const REGISTER_DELAY: Duration = Duration::from_millis(100);
 /// The interval at which a console checks whether there has been no leader for too long.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -42,7 +42,6 @@ pub(crate) struct Consoles {
 }
 
 impl Consoles {
-    /// Starts without consoles.
     pub(crate) fn new(relay: RelayHandle, stop: Stop) -> Self {
         Self { relay, stop, tasks: Arc::default() }
     }
@@ -54,12 +53,12 @@ impl Consoles {
             return Ok(task.clone());
         }
         // The default cluster is served even if there are too many consoles.
-        if tasks.len() >= CONSOLES && cluster != DEFAULT_CLUSTER {
-            let text = format!("this hub serves {CONSOLES} clusters already");
+        if tasks.len() >= MAX_CONSOLES && cluster != DEFAULT_CLUSTER {
+            let text = format!("this hub serves {MAX_CONSOLES} clusters already");
             return Err(Status::resource_exhausted(text));
         }
-        let (task, asks) = TaskHandle::new();
-        tokio::spawn(run(cluster.to_owned(), self.relay.clone(), self.stop.clone(), asks));
+        let (task, requests) = TaskHandle::new();
+        tokio::spawn(run(cluster.to_owned(), self.relay.clone(), self.stop.clone(), requests));
         tasks.insert(cluster.to_owned(), task.clone());
         Ok(task)
     }
@@ -69,32 +68,32 @@ async fn run(
     cluster: String,
     relay: RelayHandle,
     mut stop: Stop,
-    mut asks: mpsc::UnboundedReceiver<TaskRequest>,
+    mut requests: mpsc::UnboundedReceiver<TaskRequest>,
 ) {
     let mut console_client = ConsoleClient::new();
-    let mut look = interval(CHECK_INTERVAL);
-    look.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    while let Ok(mut link) = attach(&cluster, &relay).await {
+    let mut leader_check = interval(CHECK_INTERVAL);
+    leader_check.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    while let Ok(mut link) = register(&cluster, &relay).await {
         loop {
             tokio::select! {
                 // Requests wait in the channel until the relay has answered.
-                ask = asks.recv(), if console_client.attached => match ask {
-                    Some(ask) => console_client.take(ask),
+                request = requests.recv(), if console_client.is_registered => match request {
+                    Some(request) => console_client.handle_request(request),
                     None => return,
                 },
                 next = link.next() => match next {
-                    // The process is stopping, so callers get this as the reason, and not that
-                    // there are no members.
+                    // On shutdown, callers should get `Stopped`, not an error about missing
+                    // members.
                     _ if stop.is_ordered() => return,
-                    Some(Outgoing::Frame(frame)) => console_client.handle(&frame),
+                    Some(Outgoing::Frame(frame)) => console_client.handle_frame(&frame),
                     Some(Outgoing::Close { reason, .. }) => {
-                        console_client.down(&reason);
+                        console_client.handle_link_down(&reason);
                         break;
                     }
                     None => return,
                 },
-                () = console_client.wake() => console_client.wake_up(),
-                _ = look.tick() => console_client.look_for_leader(),
+                () = console_client.wait_for_timer() => console_client.handle_timer(),
+                _ = leader_check.tick() => console_client.end_leaderless_streams(),
                 () = stop.ordered() => return,
             }
             if console_client.handle_output(&link).await.is_err() {
@@ -102,11 +101,11 @@ async fn run(
             }
         }
         // Without a link, requests fail at once with the relay's reason.
-        let mut pause = std::pin::pin!(sleep(ATTACH_PAUSE));
+        let mut pause = std::pin::pin!(sleep(REGISTER_DELAY));
         loop {
             tokio::select! {
-                ask = asks.recv() => match ask {
-                    Some(ask) => console_client.take(ask),
+                request = requests.recv() => match request {
+                    Some(request) => console_client.handle_request(request),
                     None => return,
                 },
                 () = pause.as_mut() => break,
@@ -117,7 +116,7 @@ async fn run(
 }
 
 /// Opens a link to the relay, and registers there as a console.
-async fn attach(cluster: &str, relay: &RelayHandle) -> Result<RelayLink, Ended> {
+async fn register(cluster: &str, relay: &RelayHandle) -> Result<RelayLink, Ended> {
     let link = relay.open(AccessPolicy::All).await?;
     let register =
         Register { cluster: cluster.to_owned(), build: String::new(), who: ClientKind::Console };

@@ -15,40 +15,38 @@ use crate::net::link::Ended;
 use crate::net::relay::RelayLink;
 use crate::net::task::TaskRequest;
 
-/// The time limit for a call. A member answers within etcd's 7 s, with an error if it is late. So
-/// this limit is for a member that does not answer at all. If there is no member, a call fails at
-/// once.
-const PATIENCE: Timeouts = Timeouts { within: 8_000, wait: 0 };
+/// The timeout of a call. A live member answers within etcd's 7 s, if only with an error, so this
+/// covers a member that does not answer at all. Without any member, a call fails at once.
+const CALL_TIMEOUT: Timeouts = Timeouts { within: 8_000, wait: 0 };
 /// For calls whose duration depends on the size of the store. They last until the caller cancels
 /// them or the member disconnects.
-const ENDLESS: Timeouts = Timeouts { within: u64::MAX, wait: 0 };
+const NO_TIMEOUT: Timeouts = Timeouts { within: u64::MAX, wait: 0 };
 
 /// The client of a console, and its callers.
 pub(super) struct ConsoleClient {
     client: Client,
     started: Instant,
     callers: Callers,
-    /// The id that the callers know for each call of the client.
+    /// Maps each call of the client to its id in `callers`.
     calls: BTreeMap<CallId, u64>,
-    /// The id that the callers know for each stream of the client.
+    /// Maps each stream of the client to its id in `callers`.
     streams: BTreeMap<StreamId, u64>,
     /// Whether the relay has accepted the console.
-    pub(super) attached: bool,
+    pub(super) is_registered: bool,
     /// The reason that the relay has sent before it closes the link.
     refusal: Option<String>,
 }
 
 impl ConsoleClient {
-    /// Starts without a link.
     pub(super) fn new() -> Self {
         Self {
             client: Client::new(),
             started: Instant::now(),
-            // Members in tabs have etcd's default.
+            // Members in browser tabs use etcd's default election timeout.
             callers: Callers::new(Timing::default().election_ms),
             calls: BTreeMap::new(),
             streams: BTreeMap::new(),
-            attached: false,
+            is_registered: false,
             refusal: None,
         }
     }
@@ -57,22 +55,21 @@ impl ConsoleClient {
         u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Waits until the client wants to be woken, which may be never.
-    pub(super) async fn wake(&self) {
+    /// Waits until the client's next timer is due; forever if it has none.
+    pub(super) async fn wait_for_timer(&self) {
         match self.client.wake_at() {
             Some(at) => sleep(Duration::from_millis(at.saturating_sub(self.now()))).await,
             None => std::future::pending().await,
         }
     }
 
-    /// Wakes the client.
-    pub(super) fn wake_up(&mut self) {
+    pub(super) fn handle_timer(&mut self) {
         self.client.handle(self.now(), Input::Wake);
     }
 
-    /// Handles that the relay has closed the link.
-    pub(super) fn down(&mut self, reason: &str) {
-        self.attached = false;
+    /// Fails all calls and streams, because the relay has closed the link.
+    pub(super) fn handle_link_down(&mut self, reason: &str) {
+        self.is_registered = false;
         self.callers.leaders.forget();
         let reason = self.refusal.take().unwrap_or_else(|| reason.to_owned());
         self.client.handle(self.now(), Input::Down { reason: &reason });
@@ -80,18 +77,18 @@ impl ConsoleClient {
     }
 
     /// Handles a request of a caller.
-    pub(super) fn take(&mut self, ask: TaskRequest) {
+    pub(super) fn handle_request(&mut self, task_request: TaskRequest) {
         let now = self.now();
-        match self.callers.take(now, ask) {
+        match self.callers.take(now, task_request) {
             Some(ToMember::Call(Call { id, request, credentials })) => {
                 let is_long = matches!(request, Request::Defragment(_));
-                let timeouts = if is_long { ENDLESS } else { PATIENCE };
+                let timeouts = if is_long { NO_TIMEOUT } else { CALL_TIMEOUT };
                 let call = self.client.call_as(now, credentials, &request, timeouts);
                 self.calls.insert(call, id);
             }
             Some(ToMember::Watch(id, call)) => {
-                let known = self.streams.iter().find(|(_, of)| **of == id);
-                let stream = known.map_or_else(|| self.client.open(), |(stream, _)| *stream);
+                let existing = self.streams.iter().find(|(_, caller_id)| **caller_id == id);
+                let stream = existing.map_or_else(|| self.client.open(), |(stream, _)| *stream);
                 self.streams.insert(stream, id);
                 self.client.send_on(stream, call);
             }
@@ -102,27 +99,29 @@ impl ConsoleClient {
 
     /// Ends the call or stream of a disconnected caller.
     fn end(&mut self, id: u64) {
-        if let Some((call, _)) = self.calls.extract_if(.., |_, of| *of == id).next() {
+        if let Some((call, _)) = self.calls.extract_if(.., |_, caller_id| *caller_id == id).next() {
             self.client.abandon(call);
         }
-        if let Some((stream, _)) = self.streams.extract_if(.., |_, of| *of == id).next() {
+        if let Some((stream, _)) =
+            self.streams.extract_if(.., |_, caller_id| *caller_id == id).next()
+        {
             self.client.close(stream);
         }
     }
 
     /// Ends the streams that require a leader, if there has been none for too long.
-    pub(super) fn look_for_leader(&mut self) {
+    pub(super) fn end_leaderless_streams(&mut self) {
         for id in self.callers.end_leaderless(self.now()) {
             self.end(id);
         }
     }
 
     /// Handles a frame of the relay.
-    pub(super) fn handle(&mut self, frame: &[u8]) {
+    pub(super) fn handle_frame(&mut self, frame: &[u8]) {
         let (now, leaders) = (self.now(), &mut self.callers.leaders);
         match Frame::decode(frame) {
             Ok(Frame::Attached(_)) => {
-                self.attached = true;
+                self.is_registered = true;
                 self.client.handle(now, Input::Up);
             }
             Ok(Frame::Server { session, body }) => {
@@ -175,7 +174,7 @@ impl ConsoleClient {
                     self.end(id);
                 }
             }
-            // This console has no watches that the client resumes; `handle_output` sends messages.
+            // This console uses no resumable watches, and `handle_output` handles `Send`.
             Output::Watch { .. } | Output::Send { .. } => {}
         }
     }

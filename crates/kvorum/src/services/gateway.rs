@@ -2,7 +2,7 @@
 //! therefore supports all of their methods.
 //!
 //! ```text
-//!  body, or messages ─► Values ─► Json ─► gRPC service ─► Json ─► lines ─► body, or messages
+//!  body, or messages ─► Values ─► JsonCodec ─► gRPC service ─► JsonCodec ─► lines ─► body, or messages
 //! ```
 
 use std::convert::Infallible;
@@ -34,9 +34,9 @@ use crate::net::upgrade::{Accepted, upgrade};
 
 /// The interval between pings on a WebSocket. If the client has disconnected, sending them
 /// eventually fails.
-const PING_EVERY: Duration = Duration::from_secs(10);
+const PING_INTERVAL: Duration = Duration::from_secs(10);
 /// The prefix of HTTP headers that become metadata of the call, without the prefix.
-const METADATA: &str = "grpc-metadata-";
+const METADATA_PREFIX: &str = "grpc-metadata-";
 
 /// The routes of the gateway. `grpc` has the services that it calls.
 pub(super) fn router(grpc: Router) -> Router {
@@ -56,8 +56,7 @@ async fn answer(State(grpc): State<Router>, request: Request) -> Response {
     let mut metadata = metadata(request.headers());
     let upgrades = request.headers().get(UPGRADE);
     if upgrades.is_some_and(|to| to.as_bytes().eq_ignore_ascii_case(b"websocket")) {
-        // For a WebSocket a page can set only this header. It contains the token as `Bearer,
-        // TOKEN`.
+        // Browsers can set only this header on a WebSocket, so it carries `Bearer, TOKEN`.
         let protocol = request.headers().get(SEC_WEBSOCKET_PROTOCOL).and_then(|p| p.to_str().ok());
         let token = protocol.and_then(|protocol| protocol.strip_prefix("Bearer, "));
         let token = token.and_then(|token| token.parse().ok());
@@ -75,8 +74,8 @@ async fn answer(State(grpc): State<Router>, request: Request) -> Response {
         return refuse(&Status::unimplemented("Method Not Allowed").into());
     }
     let body = request.into_body().into_data_stream();
-    let pieces = body.map(|piece| piece.map_err(|error| Status::cancelled(error.to_string())));
-    match ask(grpc, call, metadata, pieces).await {
+    let chunks = body.map(|chunk| chunk.map_err(|error| Status::cancelled(error.to_string())));
+    match invoke(grpc, call, metadata, chunks).await {
         Ok(lines) => {
             let lines = lines.map(Ok::<_, Infallible>);
             ([(CONTENT_TYPE, "application/json")], Body::from_stream(lines)).into_response()
@@ -118,19 +117,19 @@ async fn serve_websocket_call(
     socket: Accepted,
 ) {
     let (mut sink, stream) = socket.split();
-    let pieces = stream.filter_map(async |message| match message {
-        // The line needs an end, because invalid JSON is skipped up to the end of its line.
+    let chunks = stream.filter_map(async |message| match message {
+        // Append a newline, because the parser skips invalid JSON up to the end of its line.
         Ok(Message::Text(text)) => Some(Ok(Bytes::from(format!("{text}\n")))),
         Ok(_) => None,
         Err(error) => Some(Err(Status::aborted(error.to_string()))),
     });
     // The body of an HTTP request may end before the answers, but a closed socket ends the call.
     let closed = once(async { Err(Status::aborted("the socket is closed")) });
-    let lines = match ask(grpc, call, metadata, pieces.chain(closed)).await {
+    let lines = match invoke(grpc, call, metadata, chunks.chain(closed)).await {
         Ok(lines) => lines.left_stream(),
         Err(refusal) => once(async move { refusal.json() }).right_stream(),
     };
-    let (mut lines, mut ping) = (pin!(lines), interval(PING_EVERY));
+    let (mut lines, mut ping) = (pin!(lines), interval(PING_INTERVAL));
     loop {
         let message = tokio::select! {
             line = lines.next() => match line {
@@ -147,28 +146,28 @@ async fn serve_websocket_call(
     let _ = sink.close().await;
 }
 
-/// Makes a call with the JSON in these pieces. Returns the lines of the answer, or the error that
-/// replaces the first one.
-async fn ask(
+/// Calls a gRPC method with the JSON requests in `chunks`. Returns the lines of the response, or an
+/// error if the call fails before the first one.
+async fn invoke(
     grpc: Router,
     call: &'static Call,
     metadata: HeaderMap,
-    pieces: impl Stream<Item = Result<Bytes, Status>> + Send + 'static,
+    chunks: impl Stream<Item = Result<Bytes, Status>> + Send + 'static,
 ) -> Result<impl Stream<Item = String> + Send, Refusal> {
-    let mut request = tonic::Request::new(requests(call, pieces));
+    let mut request = tonic::Request::new(requests(call, chunks));
     *request.metadata_mut() = MetadataMap::from_headers(metadata);
     let path = PathAndQuery::from_static(call.method);
     let mut services = Grpc::new(grpc).max_decoding_message_size(usize::MAX);
-    let refused = Arc::<OnceLock<Status>>::default();
-    let codec = Json { call, refused: refused.clone() };
-    // All calls refuse an invalid request in the same form.
-    let reason = move |status| match refused.get() {
-        Some(refused) => Refusal::from(refused.clone()),
+    let encode_error = Arc::<OnceLock<Status>>::default();
+    let codec = JsonCodec { call, encode_error: encode_error.clone() };
+    // An invalid request gets the same error format in unary and in streaming calls.
+    let to_refusal = move |status| match encode_error.get() {
+        Some(encode_error) => Refusal::from(encode_error.clone()),
         None => Refusal { status, in_stream: call.is_server_streaming },
     };
-    let answers = services.streaming(request, path, codec).await.map_err(&reason)?;
+    let answers = services.streaming(request, path, codec).await.map_err(&to_refusal)?;
     let mut answers = answers.into_inner();
-    let first = answers.message().await.map_err(&reason)?;
+    let first = answers.message().await.map_err(&to_refusal)?;
     if !call.is_server_streaming {
         let answer = first.ok_or_else(|| Status::internal("there is no answer"))?;
         return Ok(once(async { answer }).left_stream());
@@ -176,7 +175,7 @@ async fn ask(
     let first = iter(first.map(Ok));
     let lines = first.chain(answers).map(move |answer| match answer {
         Ok(answer) => format!("{{\"result\":{answer}}}\n"),
-        Err(status) => Refusal { in_stream: true, ..reason(status) }.json(),
+        Err(status) => Refusal { in_stream: true, ..to_refusal(status) }.json(),
     });
     Ok(lines.right_stream())
 }
@@ -184,20 +183,20 @@ async fn ask(
 /// The requests of a call, in JSON.
 fn requests(
     call: &'static Call,
-    pieces: impl Stream<Item = Result<Bytes, Status>> + Send + 'static,
+    chunks: impl Stream<Item = Result<Bytes, Status>> + Send + 'static,
 ) -> impl Stream<Item = Result<Vec<u8>, Status>> + Send + 'static {
-    let state = Some((Box::pin(pieces), Values::default()));
+    let state = Some((Box::pin(chunks), Values::default()));
     let requests = unfold(state, async |state| {
-        let (mut pieces, mut values) = state?;
+        let (mut chunks, mut values) = state?;
         loop {
             if let Some(value) = values.next_whole() {
-                return Some((Ok(value), Some((pieces, values))));
+                return Some((Ok(value), Some((chunks, values))));
             }
             if values.is_too_large() {
                 return Some((Err(too_large()), None));
             }
-            match pieces.next().await {
-                Some(Ok(piece)) => values.add(&piece),
+            match chunks.next().await {
+                Some(Ok(chunk)) => values.add(&chunk),
                 Some(Err(status)) => return Some((Err(status), None)),
                 None => return values.rest().map(|rest| (Ok(rest), None)),
             }
@@ -220,7 +219,7 @@ fn too_large() -> Status {
 fn metadata(headers: &HeaderMap) -> HeaderMap {
     let mut metadata = HeaderMap::new();
     for (name, value) in headers {
-        let name = match name.as_str().strip_prefix(METADATA) {
+        let name = match name.as_str().strip_prefix(METADATA_PREFIX) {
             Some(name) => HeaderName::from_bytes(name.as_bytes()).ok(),
             None => (name == AUTHORIZATION || name == CLUSTER_KEY).then(|| name.clone()),
         };
@@ -239,13 +238,13 @@ fn refuse(refusal: &Refusal) -> Response {
 
 /// Translates between the caller's JSON and the service's protobuf.
 #[derive(Clone)]
-struct Json {
+struct JsonCodec {
     call: &'static Call,
-    /// The reason why a request could not be translated. The service does not get this reason.
-    refused: Arc<OnceLock<Status>>,
+    /// The error of a request that could not be translated. The service does not see this error.
+    encode_error: Arc<OnceLock<Status>>,
 }
 
-impl Codec for Json {
+impl Codec for JsonCodec {
     type Encode = Result<Vec<u8>, Status>;
     type Decode = String;
     type Encoder = Self;
@@ -260,7 +259,7 @@ impl Codec for Json {
     }
 }
 
-impl Encoder for Json {
+impl Encoder for JsonCodec {
     type Item = Result<Vec<u8>, Status>;
     type Error = Status;
 
@@ -271,19 +270,19 @@ impl Encoder for Json {
         });
         match message {
             Ok(message) => out.put_slice(&message),
-            Err(status) => return Err(self.refused.get_or_init(|| status).clone()),
+            Err(status) => return Err(self.encode_error.get_or_init(|| status).clone()),
         }
         Ok(())
     }
 }
 
-impl Decoder for Json {
+impl Decoder for JsonCodec {
     type Item = String;
     type Error = Status;
 
     fn decode(&mut self, bytes: &mut DecodeBuf<'_>) -> Result<Option<String>, Status> {
         let message = bytes.copy_to_bytes(bytes.remaining());
         let json = self.call.response.json(&message);
-        json.map(Some).ok_or_else(|| Status::internal("the answer is not of etcd's form"))
+        json.map(Some).ok_or_else(|| Status::internal("cannot encode the response as JSON"))
     }
 }

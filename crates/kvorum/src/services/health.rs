@@ -40,7 +40,9 @@ pub(super) fn router(services: Services) -> Router {
         .route("/livez", get(move |services, query, headers| probe(live, services, query, headers)))
         .route(
             "/livez/{check}",
-            get(move |name, services, query, headers| one(live, name, services, query, headers)),
+            get(move |name, services, query, headers| {
+                probe_one(live, name, services, query, headers)
+            }),
         )
         .route(
             "/readyz",
@@ -48,13 +50,15 @@ pub(super) fn router(services: Services) -> Router {
         )
         .route(
             "/readyz/{check}",
-            get(move |name, services, query, headers| one(ready, name, services, query, headers)),
+            get(move |name, services, query, headers| {
+                probe_one(ready, name, services, query, headers)
+            }),
         )
         .with_state(services)
 }
 
 /// Answers a request for one check, by its name.
-async fn one(
+async fn probe_one(
     checks: &'static [Check],
     Path(name): Path<String>,
     services: State<Services>,
@@ -76,7 +80,7 @@ async fn probe(
     headers: HeaderMap,
 ) -> HttpResponse {
     let (member, query) = (services.prober(headers), query.unwrap_or_default());
-    let (mut fails, mut report) = (false, String::new());
+    let (mut has_failed, mut report) = (false, String::new());
     for check in checks {
         let name = check.name();
         if has_pair(&query, "exclude", name) {
@@ -89,13 +93,13 @@ async fn probe(
         match checked {
             Ok(()) => report += &format!("[+]{name} ok\n"),
             Err(why) => {
-                fails = true;
+                has_failed = true;
                 report += &format!("[-]{name} failed: {why}\n");
             }
         }
     }
     let verbose = query.split('&').any(|pair| pair.split('=').next() == Some("verbose"));
-    let (status, text) = match fails {
+    let (status, text) = match has_failed {
         true => (StatusCode::SERVICE_UNAVAILABLE, report + "\n"),
         false if verbose => (StatusCode::OK, report + "ok\n"),
         false => (StatusCode::OK, "ok\n".into()),

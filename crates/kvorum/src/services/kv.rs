@@ -22,7 +22,7 @@ use super::{Services, compression, normalized, with_limits};
 use crate::net::calls;
 use crate::net::origin::Addresses;
 
-/// The beginning of the content type of browsers' requests, which the router translates.
+/// The content type prefix of gRPC-Web. The router handles such requests.
 const GRPC_WEB: &[u8] = b"application/grpc-web";
 
 /// Answers the requests of a port that are for the KV service.
@@ -58,7 +58,6 @@ impl Kv {
     }
 }
 
-/// The service itself.
 pub(super) fn service(services: Services) -> KvServer<Services> {
     let max = services.receive_bytes;
     with_limits!(KvServer::new(services), max)
@@ -73,23 +72,23 @@ impl pb::kv_server::Kv for Services {
         self.answer(request).await
     }
 
-    /// Reads each part once the previous one is being sent to the client.
+    /// Streams a range in parts. A part is read only when the previous one is being sent.
     async fn range_stream(
         &self,
         request: Request<pb::RangeRequest>,
     ) -> Result<Response<BoxStream<pb::RangeStreamResponse>>> {
         calls::move_to_own_task().await;
         let (metadata, extensions, range) = request.into_parts();
-        let (services, sent) = (self.clone(), pb::RangeResponse::default());
-        let parts = try_unfold(Some((range, sent)), move |state| {
+        let (services, summary) = (self.clone(), pb::RangeResponse::default());
+        let parts = try_unfold(Some((range, summary)), move |state| {
             let services = services.clone();
             let (metadata, extensions) = (metadata.clone(), extensions.clone());
             async move {
-                let Some((range, sent)) = state else { return Ok(None) };
-                let ask = RangePartRequest { range: range.clone() };
-                let ask = Request::from_parts(metadata, extensions, ask);
-                let part = services.answer(ask).await?.into_inner();
-                let (response, rest) = next_part(range, sent, part);
+                let Some((range, summary)) = state else { return Ok(None) };
+                let request = RangePartRequest { range: range.clone() };
+                let request = Request::from_parts(metadata, extensions, request);
+                let part = services.answer(request).await?.into_inner();
+                let (response, rest) = next_part(range, summary, part);
                 Ok(Some((pb::RangeStreamResponse { range_response: Some(response) }, rest)))
             }
         });
@@ -122,21 +121,21 @@ impl pb::kv_server::Kv for Services {
 /// The rest of a range, with the header and the count of the parts so far.
 type RemainingRange = (pb::RangeRequest, pb::RangeResponse);
 
-/// A part in the form for the client, and the rest after it.
+/// Converts a part to the response for the client. Also returns the remaining range, if any.
 fn next_part(
     mut range: pb::RangeRequest,
-    mut sent: pb::RangeResponse,
+    mut summary: pb::RangeResponse,
     part: RangePartResponse,
 ) -> (pb::RangeResponse, Option<RemainingRange>) {
     let RangePartResponse { header, kvs, more, count, next } = part;
     // All parts show the state at one revision. The header comes with the last part, but has the
     // store's revision at the time of the first.
-    if sent.count == 0 {
-        sent.header = header;
+    if summary.count == 0 {
+        summary.header = header;
     }
-    sent.count += count;
+    summary.count += count;
     if next.is_empty() {
-        return (pb::RangeResponse { kvs, more, ..sent }, None);
+        return (pb::RangeResponse { kvs, more, ..summary }, None);
     }
     if range.revision <= 0 {
         range.revision = header.revision;
@@ -145,5 +144,5 @@ fn next_part(
         range.limit -= count;
     }
     range.key = next;
-    (pb::RangeResponse { kvs, ..<_>::default() }, Some((range, sent)))
+    (pb::RangeResponse { kvs, ..<_>::default() }, Some((range, summary)))
 }

@@ -8,9 +8,9 @@ use tonic::codegen::BoxStream;
 
 use super::Services;
 
-type Answered<T> = Result<tonic::Response<T>>;
+type GrpcResult<T> = Result<tonic::Response<T>>;
 
-fn answered<T>(result: api::Result<T>) -> Answered<T> {
+fn to_grpc<T>(result: api::Result<T>) -> GrpcResult<T> {
     result.map(tonic::Response::new).map_err(|error| to_status(&error))
 }
 
@@ -19,17 +19,17 @@ impl lock::lock_server::Lock for Services {
     async fn lock(
         &self,
         request: tonic::Request<lock::LockRequest>,
-    ) -> Answered<lock::LockResponse> {
+    ) -> GrpcResult<lock::LockResponse> {
         let caller = self.caller(&request)?;
-        answered(recipes::lock::lock(&caller, request.into_inner()).await)
+        to_grpc(recipes::lock::lock(&caller, request.into_inner()).await)
     }
 
     async fn unlock(
         &self,
         request: tonic::Request<lock::UnlockRequest>,
-    ) -> Answered<lock::UnlockResponse> {
+    ) -> GrpcResult<lock::UnlockResponse> {
         let caller = self.caller(&request)?;
-        answered(recipes::lock::unlock(&caller, request.into_inner()).await)
+        to_grpc(recipes::lock::unlock(&caller, request.into_inner()).await)
     }
 }
 
@@ -38,31 +38,31 @@ impl election::election_server::Election for Services {
     async fn campaign(
         &self,
         request: tonic::Request<election::CampaignRequest>,
-    ) -> Answered<election::CampaignResponse> {
+    ) -> GrpcResult<election::CampaignResponse> {
         let caller = self.caller(&request)?;
-        answered(recipes::election::campaign(&caller, request.into_inner()).await)
+        to_grpc(recipes::election::campaign(&caller, request.into_inner()).await)
     }
 
     async fn proclaim(
         &self,
         request: tonic::Request<election::ProclaimRequest>,
-    ) -> Answered<election::ProclaimResponse> {
+    ) -> GrpcResult<election::ProclaimResponse> {
         let caller = self.caller(&request)?;
-        answered(recipes::election::proclaim(&caller, request.into_inner()).await)
+        to_grpc(recipes::election::proclaim(&caller, request.into_inner()).await)
     }
 
     async fn leader(
         &self,
         request: tonic::Request<election::LeaderRequest>,
-    ) -> Answered<election::LeaderResponse> {
+    ) -> GrpcResult<election::LeaderResponse> {
         let caller = self.caller(&request)?;
-        answered(recipes::election::leader(&caller, request.into_inner()).await)
+        to_grpc(recipes::election::leader(&caller, request.into_inner()).await)
     }
 
     async fn observe(
         &self,
         request: tonic::Request<election::LeaderRequest>,
-    ) -> Answered<BoxStream<election::LeaderResponse>> {
+    ) -> GrpcResult<BoxStream<election::LeaderResponse>> {
         let caller = self.caller(&request)?;
         let observer = recipes::election::Observer::new(caller, request.into_inner()).await;
         let observer = observer.map_err(|error| to_status(&error))?;
@@ -78,8 +78,8 @@ impl election::election_server::Election for Services {
     async fn resign(
         &self,
         request: tonic::Request<election::ResignRequest>,
-    ) -> Answered<election::ResignResponse> {
+    ) -> GrpcResult<election::ResignResponse> {
         let caller = self.caller(&request)?;
-        answered(recipes::election::resign(&caller, request.into_inner()).await)
+        to_grpc(recipes::election::resign(&caller, request.into_inner()).await)
     }
 }

@@ -14,8 +14,8 @@ use super::{Backend, Services};
 /// The size of the parts in which a backup is sent, as in etcd.
 const BLOB_BYTES: usize = 32 * 1024;
 
-/// How often a backup begins anew because history was compacted while it was read.
-const SNAPSHOT_TRIES: u32 = 5;
+/// How often a snapshot is restarted if history is compacted while it is being read.
+const SNAPSHOT_RETRIES: u32 = 5;
 
 /// The version of the cluster, without its patch number.
 fn cluster_version() -> String {
@@ -30,10 +30,10 @@ fn check_downgrade(request: &pb::DowngradeRequest) -> Result<(), Error> {
     let numbers = |version: &str| -> Option<Vec<u64>> {
         version.split('.').map(|number| number.parse().ok()).collect()
     };
-    let wanted = numbers(&request.version).filter(|numbers| (2..=3).contains(&numbers.len()));
-    let wanted = wanted.ok_or(Error::WrongDowngradeVersionFormat)?;
-    let ours = numbers(&cluster_version()).unwrap_or_default();
-    if wanted[0] != ours[0] || wanted[1] + 1 != ours[1] {
+    let target = numbers(&request.version).filter(|numbers| (2..=3).contains(&numbers.len()));
+    let target = target.ok_or(Error::WrongDowngradeVersionFormat)?;
+    let current = numbers(&cluster_version()).unwrap_or_default();
+    if target[0] != current[0] || target[1] + 1 != current[1] {
         return Err(Error::InvalidDowngradeTargetVersion);
     }
     match request.action() {
@@ -135,29 +135,31 @@ impl pb::maintenance_server::Maintenance for Services {
         Ok(answer.map(|kv| pb::HashResponse { header: kv.header, hash: kv.hash }))
     }
 
-    /// Reads each part of the history once the previous one is being sent to the client.
+    /// Streams a backup. A part of the history is read only when the previous one is being sent.
     async fn snapshot(
         &self,
         request: Request<pb::SnapshotRequest>,
     ) -> Result<Response<BoxStream<pb::SnapshotResponse>>> {
         let (metadata, extensions, _) = request.into_parts();
         let services = self.clone();
-        let state = (Export::new(), Bytes::new(), 0, SNAPSHOT_TRIES);
-        let blobs = try_unfold(state, move |(mut export, mut bytes, mut sent, mut tries)| {
+        let state = (Export::new(), Bytes::new(), 0, SNAPSHOT_RETRIES);
+        let blobs = try_unfold(state, move |(mut export, mut bytes, mut sent, mut retries)| {
             let services = services.clone();
             let (metadata, extensions) = (metadata.clone(), extensions.clone());
             async move {
                 while bytes.is_empty() {
-                    let Some(ask) = export.next() else { return Ok(None) };
-                    let ask = Request::from_parts(metadata.clone(), extensions.clone(), ask);
-                    let part = match services.answer(ask).await {
-                        // The reading has met the end of a purge. The next ones wait for it.
+                    let Some(request) = export.next() else { return Ok(None) };
+                    let request =
+                        Request::from_parts(metadata.clone(), extensions.clone(), request);
+                    let part = match services.answer(request).await {
+                        // A purge of compacted rows has finished during the read. No bytes have
+                        // been sent yet, so restart; later purges wait for this read.
                         Err(status)
                             if status.code() == Code::Unavailable
-                                && tries > 0
+                                && retries > 0
                                 && export.length().is_none() =>
                         {
-                            (export, tries) = (Export::new(), tries - 1);
+                            (export, retries) = (Export::new(), retries - 1);
                             continue;
                         }
                         part => part?.into_inner(),
@@ -170,7 +172,7 @@ impl pb::maintenance_server::Maintenance for Services {
                 let version = api::ETCD_CLUSTER_VERSION.to_owned();
                 let response =
                     pb::SnapshotResponse { remaining_bytes, blob, version, ..<_>::default() };
-                Ok(Some((response, (export, bytes, sent, tries))))
+                Ok(Some((response, (export, bytes, sent, retries))))
             }
         });
         Ok(Response::new(Box::pin(blobs)))
@@ -189,8 +191,8 @@ impl pb::maintenance_server::Maintenance for Services {
     ) -> Result<Response<pb::DowngradeResponse>> {
         let (metadata, extensions, downgrade) = request.into_parts();
         // Only root may do this. Listing the roles needs the same permission, and so checks it.
-        let ask = Request::from_parts(metadata, extensions, pb::AuthRoleListRequest {});
-        let roles: Response<pb::AuthRoleListResponse> = self.answer(ask).await?;
+        let role_list = Request::from_parts(metadata, extensions, pb::AuthRoleListRequest {});
+        let roles: Response<pb::AuthRoleListResponse> = self.answer(role_list).await?;
         check_downgrade(&downgrade).map_err(|error| etcdpb::to_status(&error))?;
         let version = cluster_version();
         Ok(roles.map(|roles| pb::DowngradeResponse { header: roles.header, version }))

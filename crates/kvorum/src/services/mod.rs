@@ -71,9 +71,9 @@ const TOKEN_KEYS: [&str; 2] = ["token", "authorization"];
 /// The metadata key and value with which a call fails if there is no leader. etcd's clients set
 /// them with `WithRequireLeader`.
 const LEADER_KEY: &str = "hasleader";
-const LEADER_WANTED: &str = "true";
-/// tonic's messages for calls that it does not know or that no service implements.
-const UNNAMED: [&str; 2] = ["", "Not yet implemented"];
+const LEADER_REQUIRED: &str = "true";
+/// tonic's messages for unknown or unimplemented methods, which do not name the method.
+const GENERIC_UNIMPLEMENTED: [&str; 2] = ["", "Not yet implemented"];
 /// The most keys and bytes of a small answer, whose encoding does not delay other calls of the same
 /// connection.
 const SMALL_KEYS: usize = 100;
@@ -118,7 +118,7 @@ pub(crate) struct Services {
     metrics: Option<Metrics>,
 }
 
-/// Refuses all requests except gRPC calls, because other requests have another port.
+/// Rejects all requests except gRPC calls, for use when HTTP has its own port.
 pub(crate) async fn grpc_alone(
     request: axum::extract::Request,
     next: Next,
@@ -146,13 +146,13 @@ pub(crate) async fn unknown(
     next.run(request).await
 }
 
-/// Like [`unknown`], for a public hub, which supports no calls.
+/// Like [`unknown`], for a public hub, which serves no calls.
 pub(crate) async fn unsupported_by_hub(
     request: axum::extract::Request,
     next: Next,
 ) -> http::Response<axum::body::Body> {
-    const TEXT: &str = "kvorum: this hub is public: it reaches no cluster for you. Ask a member: a \
-                        page that runs one, or a server of yours (kvorum server --join LINK)";
+    const TEXT: &str = "kvorum: this hub is public, so it does not forward calls. Use a member: a \
+                        page that runs one, or your own server (kvorum server --join LINK)";
     if is_grpc(&request) {
         return Status::unimplemented(TEXT).into_http();
     }
@@ -167,7 +167,7 @@ fn unimplemented(rpc: &str) -> Status {
     Status::unimplemented(format!("{rpc} is not in this version of Kvorum"))
 }
 
-async fn explain(
+async fn normalize_call(
     mut request: axum::extract::Request,
     next: Next,
 ) -> http::Response<axum::body::Body> {
@@ -177,14 +177,14 @@ async fn explain(
 }
 
 /// Measures a call of the JSON gateway like a gRPC call.
-async fn count(
+async fn measure_call(
     State(metrics): State<Metrics>,
     request: axum::extract::Request,
     next: Next,
 ) -> http::Response<axum::body::Body> {
-    let Some(followed) = metrics.follow(&request) else { return next.run(request).await };
-    let response = next.run(followed.counted(request)).await;
-    followed.answered(response.map(tonic::body::Body::new)).map(axum::body::Body::new)
+    let Some(measured) = metrics.follow(&request) else { return next.run(request).await };
+    let response = next.run(measured.counted(request)).await;
+    measured.answered(response.map(tonic::body::Body::new)).map(axum::body::Body::new)
 }
 
 /// Replaces tonic's errors for invalid messages by those that etcd's clients know. Names the RPC if
@@ -195,7 +195,8 @@ fn normalized<B: Default>(
 ) -> http::Response<B> {
     match Status::from_header_map(response.headers()) {
         Some(status)
-            if status.code() == Code::Unimplemented && UNNAMED.contains(&status.message()) =>
+            if status.code() == Code::Unimplemented
+                && GENERIC_UNIMPLEMENTED.contains(&status.message()) =>
         {
             let path = path.map_or("", PathAndQuery::path);
             unimplemented(path.trim_start_matches('/')).into_http()
@@ -265,10 +266,10 @@ impl Services {
             .route_service("/etcdserverpb.Maintenance/{rpc}", maintenance)
             .route_service("/kvorumpb.Follow/{rpc}", follow)
             .route_service("/grpc.health.v1.Health/{rpc}", health)
-            .layer(middleware::from_fn(explain));
+            .layer(middleware::from_fn(normalize_call));
         let web = grpc.clone().layer(GrpcWebLayer::new());
         let for_gateway = match metrics {
-            Some(metrics) => grpc.layer(middleware::from_fn_with_state(metrics, count)),
+            Some(metrics) => grpc.layer(middleware::from_fn_with_state(metrics, measure_call)),
             None => grpc,
         };
         web.merge(gateway::router(for_gateway)).merge(probes)
@@ -336,27 +337,28 @@ impl Services {
     }
 }
 
-/// Whether an answer can be encoded quickly. This check itself is fast for any size.
+/// Whether an answer is small enough to encode on the connection's task. Counts the keys first,
+/// because `encoded_len` is slow for a large answer.
 fn is_small(answer: &Response) -> bool {
-    let few = |keys: &Vec<KeyValue>| keys.len() <= SMALL_KEYS;
-    let few = match answer {
-        Response::Range(range) => few(&range.kvs),
-        Response::DeleteRange(delete) => few(&delete.prev_kvs),
+    let has_few_keys = |keys: &Vec<KeyValue>| keys.len() <= SMALL_KEYS;
+    let has_few_keys = match answer {
+        Response::Range(range) => has_few_keys(&range.kvs),
+        Response::DeleteRange(delete) => has_few_keys(&delete.prev_kvs),
         Response::Txn(txn) => txn.responses.iter().all(|response| match response {
-            ResponseOp::Range(range) => few(&range.kvs),
-            ResponseOp::DeleteRange(delete) => few(&delete.prev_kvs),
+            ResponseOp::Range(range) => has_few_keys(&range.kvs),
+            ResponseOp::DeleteRange(delete) => has_few_keys(&delete.prev_kvs),
             ResponseOp::Put(_) | ResponseOp::Nothing => true,
             ResponseOp::Txn(_) => false,
         }),
         _ => true,
     };
-    few && answer.encoded_len() <= SMALL_BYTES
+    has_few_keys && answer.encoded_len() <= SMALL_BYTES
 }
 
 /// The options of a request, from its metadata and its connection. As in etcd, a certificate does
 /// not identify the user of the JSON gateway.
 fn options(metadata: &MetadataMap, extensions: &Extensions) -> Result<CallOptions, Status> {
-    let leader = metadata.get(LEADER_KEY).is_some_and(|value| value == LEADER_WANTED);
+    let leader = metadata.get(LEADER_KEY).is_some_and(|value| value == LEADER_REQUIRED);
     let token = TOKEN_KEYS.iter().find_map(|key| metadata.get(*key));
     let credentials = match token.map(|token| token.to_str()) {
         None => extensions.get().map(|ClientName(name)| Credentials::user(name.to_string())),

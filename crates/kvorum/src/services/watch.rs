@@ -14,7 +14,7 @@ use crate::net::task::Stream;
 struct WatchDuplex {
     requests: Streaming<pb::WatchRequest>,
     /// Whether the client has sent its last request. It still receives events.
-    silent: bool,
+    is_half_closed: bool,
     stream: Stream,
 }
 
@@ -29,12 +29,12 @@ impl pb::watch_server::Watch for Services {
         let (task, options) = (self.task(metadata)?, options(metadata, request.extensions())?);
         let stream = task.watch(options);
         let requests = request.into_inner();
-        let both = WatchDuplex { requests, silent: false, stream };
-        let answers = unfold(Some(both), async |both| {
-            let mut both = both?;
-            let answer = both.next().await;
+        let duplex = WatchDuplex { requests, is_half_closed: false, stream };
+        let answers = unfold(Some(duplex), async |duplex| {
+            let mut duplex = duplex?;
+            let answer = duplex.next().await;
             let last = answer.is_err();
-            Some((answer, (!last).then_some(both)))
+            Some((answer, (!last).then_some(duplex)))
         });
         Ok(tonic::Response::new(Box::pin(answers)))
     }
@@ -45,9 +45,9 @@ impl WatchDuplex {
     async fn next(&mut self) -> Result<pb::WatchResponse> {
         loop {
             tokio::select! {
-                request = self.requests.message(), if !self.silent => match request {
+                request = self.requests.message(), if !self.is_half_closed => match request {
                     Ok(Some(request)) => self.stream.send(request),
-                    Ok(None) => self.silent = true,
+                    Ok(None) => self.is_half_closed = true,
                     Err(status) => return Err(normalize_status(status)),
                 },
                 answer = self.stream.next() => {
