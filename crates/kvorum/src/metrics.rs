@@ -21,7 +21,7 @@ use prometheus::{
     TextEncoder, exponential_buckets,
 };
 
-pub(crate) use self::calls::Followed;
+pub(crate) use self::calls::Measurement;
 pub(crate) use self::peers::Traffic;
 
 const TEXT_FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -307,8 +307,8 @@ impl Metrics {
     }
 
     /// Starts to measure a request; `None` if such requests are not measured.
-    pub(crate) fn follow<B>(&self, request: &Request<B>) -> Option<Followed> {
-        self.0.calls.follow(request)
+    pub(crate) fn measure<B>(&self, request: &Request<B>) -> Option<Measurement> {
+        self.0.calls.measure(request)
     }
 }
 

@@ -145,11 +145,11 @@ impl Calls {
 
     /// Starts to measure a request. Returns `None` for unknown methods, because each name would add
     /// a series.
-    pub(super) fn follow<B>(&self, request: &Request<B>) -> Option<Followed> {
+    pub(super) fn measure<B>(&self, request: &Request<B>) -> Option<Measurement> {
         let (path, started) = (request.uri().path(), Instant::now());
         if path == "/health" {
             let (healthy, unhealthy) = (self.healthy.clone(), self.unhealthy.clone());
-            return Some(Followed::Health { healthy, unhealthy });
+            return Some(Measurement::Health { healthy, unhealthy });
         }
         let kind = request.headers().get(CONTENT_TYPE);
         let is_grpc = kind.is_some_and(|kind| kind.as_bytes().starts_with(GRPC));
@@ -158,7 +158,7 @@ impl Calls {
         if method.kind != BIDI_STREAM {
             method.received.inc();
         }
-        Some(Followed::Call(Call { method, started }))
+        Some(Measurement::Call(Call { method, started }))
     }
 }
 
@@ -168,7 +168,7 @@ fn code_name(code: Code) -> String {
 }
 
 /// A request that is being measured.
-pub(crate) enum Followed {
+pub(crate) enum Measurement {
     /// `/health`.
     Health { healthy: IntCounter, unhealthy: IntCounter },
     /// A gRPC call.
@@ -181,9 +181,9 @@ pub(crate) struct Call {
     started: Instant,
 }
 
-impl Followed {
+impl Measurement {
     /// Counts the messages of the request, if its method can have several.
-    pub(crate) fn counted<B>(&self, request: Request<B>) -> Request<AxumBody>
+    pub(crate) fn count_request<B>(&self, request: Request<B>) -> Request<AxumBody>
     where
         B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
     {
@@ -197,7 +197,7 @@ impl Followed {
     }
 
     /// Measures the answer. For a stream this continues to its end.
-    pub(crate) fn answered(self, response: Response<Body>) -> Response<Body> {
+    pub(crate) fn record_response(self, response: Response<Body>) -> Response<Body> {
         let call = match self {
             Self::Call(call) => call,
             Self::Health { healthy, unhealthy } => {
@@ -394,7 +394,7 @@ mod tests {
         assert!(text.contains(refused), "{text}");
         let is_measured = |path| {
             let request = Request::post(path).header(CONTENT_TYPE, "application/grpc").body(());
-            calls.follow(&request.expect("a request")).is_some()
+            calls.measure(&request.expect("a request")).is_some()
         };
         assert!(
             is_measured("/etcdserverpb.Watch/Watch") && !is_measured("/etcdserverpb.Watch/Listen")

@@ -87,13 +87,13 @@ impl Port {
         caller: Caller,
         request: Request<Incoming>,
     ) -> impl Future<Output = Result<Response<Body>, Infallible>> + Send + use<> {
-        let measured = self.metrics.as_ref().and_then(|metrics| metrics.follow(&request));
+        let measurement = self.metrics.as_ref().and_then(|metrics| metrics.measure(&request));
         let answer = match &self.kv {
             Some(kv) if Kv::serves(&request) => Either::Left(kv.answer(request)),
             _ => {
                 let router = Extension(caller).layer(self.router.clone());
-                let request = match &measured {
-                    Some(measured) => measured.counted(request),
+                let request = match &measurement {
+                    Some(measurement) => measurement.count_request(request),
                     None => request.map(axum::body::Body::new),
                 };
                 Either::Right(Box::pin(async {
@@ -104,8 +104,8 @@ impl Port {
         };
         async move {
             let response = answer.await?;
-            Ok(match measured {
-                Some(measured) => measured.answered(response),
+            Ok(match measurement {
+                Some(measurement) => measurement.record_response(response),
                 None => response,
             })
         }

@@ -182,9 +182,9 @@ async fn measure_call(
     request: axum::extract::Request,
     next: Next,
 ) -> http::Response<axum::body::Body> {
-    let Some(measured) = metrics.follow(&request) else { return next.run(request).await };
-    let response = next.run(measured.counted(request)).await;
-    measured.answered(response.map(tonic::body::Body::new)).map(axum::body::Body::new)
+    let Some(measurement) = metrics.measure(&request) else { return next.run(request).await };
+    let response = next.run(measurement.count_request(request)).await;
+    measurement.record_response(response.map(tonic::body::Body::new)).map(axum::body::Body::new)
 }
 
 /// Replaces tonic's errors for invalid messages by those that etcd's clients know. Names the RPC if
