@@ -185,17 +185,17 @@ impl Metrics {
     }
 
     /// Records a sync of the log.
-    pub(crate) fn synced(&self, elapsed: Duration) {
+    pub(crate) fn observe_sync(&self, elapsed: Duration) {
         self.0.syncs.observe(elapsed.as_secs_f64());
     }
 
     /// Records the duration of one step of a store job.
-    pub(crate) fn stepped(&self, elapsed: Duration) {
+    pub(crate) fn observe_store_step(&self, elapsed: Duration) {
         self.0.commits.observe(elapsed.as_secs_f64());
     }
 
     /// Sets the Unix time before which every change is in the archive.
-    pub(crate) fn archived_until(&self, seconds: u64) {
+    pub(crate) fn set_archived_until(&self, seconds: u64) {
         self.0.archived_until.set(saturating_i64(seconds));
     }
 
@@ -210,7 +210,7 @@ impl Metrics {
     }
 
     /// The traffic counters of a peer; `None` if no member has this name.
-    pub(crate) fn of_peer(&self, name: &str) -> Option<Traffic> {
+    pub(crate) fn peer_traffic(&self, name: &str) -> Option<Traffic> {
         self.0.peers.traffic(name)
     }
 
@@ -220,13 +220,13 @@ impl Metrics {
     }
 
     /// The counters of the bytes received from clients and sent to them.
-    pub(crate) fn of_clients(&self) -> (IntCounter, IntCounter) {
+    pub(crate) fn client_counters(&self) -> (IntCounter, IntCounter) {
         (self.0.client_received.clone(), self.0.client_sent.clone())
     }
 
     /// Records a turn of the node's task. It was due at `due`, began at `began`, and has just
     /// ended.
-    pub(crate) fn turned(
+    pub(crate) fn observe_turn(
         &self,
         (due, began): (Instant, Instant),
         counts: Counts,
@@ -255,7 +255,7 @@ impl Metrics {
     }
 
     /// Sets the number of keys from the last count.
-    pub(crate) fn has_keys(&self, keys: i64) {
+    pub(crate) fn set_keys(&self, keys: i64) {
         self.0.keys.set(keys);
     }
 
@@ -269,7 +269,7 @@ impl Metrics {
     }
 
     /// Updates the metrics from a report of the member. `last` is the previous report.
-    pub(crate) fn reported(&self, report: &MemberReport, last: Option<&MemberReport>) {
+    pub(crate) fn handle_report(&self, report: &MemberReport, last: Option<&MemberReport>) {
         let inner = &self.0;
         inner.has_leader.set(i64::from(report.leader.is_some()));
         inner.is_leader.set(i64::from(report.role == Role::Leader));
@@ -281,12 +281,16 @@ impl Metrics {
         if report.leader.is_some() && report.leader.as_ref() != last_leader {
             inner.leader_changes.inc();
         }
-        inner.peers.reported(report, last);
+        inner.peers.handle_report(report, last);
     }
 
     /// All metrics, in the text format of Prometheus. `status` is the member's answer to a status
     /// request, if there is one; `members` are the members of the cluster.
-    pub(crate) fn page(&self, status: Option<StatusResponse>, members: &[Member]) -> HttpResponse {
+    pub(crate) fn render(
+        &self,
+        status: Option<StatusResponse>,
+        members: &[Member],
+    ) -> HttpResponse {
         let inner = &self.0;
         if let Some(status) = status {
             // Alerts divide by the quota, so report an unlimited quota as the largest number.

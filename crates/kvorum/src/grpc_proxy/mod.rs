@@ -150,7 +150,7 @@ impl Proxy {
         let mut callers = Callers::new(0);
         // Pretend that there is always a leader: the members check that themselves.
         let leader = Some(String::new());
-        callers.leaders.reported(0, &MemberReport { leader, ..MemberReport::default() });
+        callers.leaders.handle_report(0, &MemberReport { leader, ..MemberReport::default() });
         let (result_sender, results) = mpsc::channel(ANSWER_BUFFER);
         let watches = Watches::new(members.clone());
         let (reads, calls) = <_>::default();

@@ -94,7 +94,7 @@ impl Peers {
 
     /// Updates the series from a report of the member. `last` is the previous report. The series of
     /// new peers begin at zero.
-    pub(super) fn reported(&self, report: &MemberReport, last: Option<&MemberReport>) {
+    pub(super) fn handle_report(&self, report: &MemberReport, last: Option<&MemberReport>) {
         self.known.with_label_values(&[&report.name, &report.name]).set(1);
         for peer in &report.peers {
             let labels = [report.name.as_str(), peer.name.as_str()];

@@ -41,7 +41,7 @@ impl Leaders {
     }
 
     /// Handles a report of a member.
-    pub(crate) fn reported(&mut self, now: u64, report: &MemberReport) {
+    pub(crate) fn handle_report(&mut self, now: u64, report: &MemberReport) {
         let serves = !matches!(report.role, Role::Refused(_) | Role::Halted(_));
         self.members.insert(report.name.clone(), Some(serves && report.leader.is_some()));
         self.update(now);
@@ -87,13 +87,13 @@ mod tests {
         assert!(!leaders.is_none(), "no member is connected");
         leaders.present(0, "a".into());
         leaders.present(0, "b".into());
-        leaders.reported(0, &report("a", Role::Candidate, None));
+        leaders.handle_report(0, &report("a", Role::Candidate, None));
         assert!(!leaders.is_none(), "b has not reported yet");
-        leaders.reported(0, &report("b", Role::Follower, Some("c")));
+        leaders.handle_report(0, &report("b", Role::Follower, Some("c")));
         assert!(!leaders.is_none());
-        leaders.reported(0, &report("b", Role::Refused("wiped".into()), Some("c")));
+        leaders.handle_report(0, &report("b", Role::Refused("wiped".into()), Some("c")));
         assert!(leaders.is_none(), "the leader of a refused member is ignored");
-        leaders.reported(0, &report("a", Role::Leader, Some("a")));
+        leaders.handle_report(0, &report("a", Role::Leader, Some("a")));
         leaders.present(0, "a".into());
         assert!(!leaders.is_none());
         leaders.gone(0, "a");
@@ -103,12 +103,12 @@ mod tests {
     #[test]
     fn streams_end_after_three_election_timeouts_in_a_row() {
         let mut leaders = Leaders::new(1000);
-        leaders.reported(0, &report("a", Role::Candidate, None));
-        leaders.reported(2000, &report("a", Role::Candidate, None));
+        leaders.handle_report(0, &report("a", Role::Candidate, None));
+        leaders.handle_report(2000, &report("a", Role::Candidate, None));
         assert!(!leaders.is_leaderless_too_long(2999) && leaders.is_leaderless_too_long(3000));
-        leaders.reported(3000, &report("a", Role::Follower, Some("b")));
+        leaders.handle_report(3000, &report("a", Role::Follower, Some("b")));
         assert!(!leaders.is_leaderless_too_long(9000));
-        leaders.reported(9000, &report("a", Role::Follower, None));
+        leaders.handle_report(9000, &report("a", Role::Follower, None));
         assert!(!leaders.is_leaderless_too_long(11_999) && leaders.is_leaderless_too_long(12_000));
     }
 }

@@ -18,7 +18,7 @@ pub(crate) struct Metered<S> {
 impl<S> Metered<S> {
     /// Counts the bytes of `stream` in these metrics, if there are any.
     pub(crate) fn new(stream: S, metrics: Option<&Metrics>) -> Self {
-        Self { stream, counters: metrics.map(Metrics::of_clients) }
+        Self { stream, counters: metrics.map(Metrics::client_counters) }
     }
 
     fn sent(&self, polled: &Poll<Result<usize>>) {

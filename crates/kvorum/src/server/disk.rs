@@ -241,7 +241,7 @@ fn run_log<D: Directory>(
         let before = journal.log().durable();
         let number = journal.sync()?;
         if number > before {
-            metrics.synced(started.elapsed());
+            metrics.observe_sync(started.elapsed());
         }
         let free_space = journal.free_space().map(DiskEvent::FreeSpace);
         for event in free_space.into_iter().chain([DiskEvent::Durable(number)]) {
@@ -279,7 +279,7 @@ where
         let done = loop {
             let started = Instant::now();
             let progress = store_worker.step()?;
-            metrics.stepped(started.elapsed());
+            metrics.observe_store_step(started.elapsed());
             if let Progress::Done(done) = progress {
                 break done;
             }

@@ -228,7 +228,7 @@ impl Host {
         loop {
             let began = Instant::now();
             let has_left = self.drain()?;
-            self.metrics.turned((due, began), self.node.counts(), self.callers.streams());
+            self.metrics.observe_turn((due, began), self.node.counts(), self.callers.streams());
             if has_left {
                 // These may hold readers of the store's file, which keep it open.
                 drop((self.node, self.callers, requests));
@@ -455,9 +455,9 @@ impl Host {
 
     /// Publishes the member's report, and logs its role when that has changed.
     fn report(&mut self, report: MemberReport) {
-        self.callers.leaders.reported(self.now(), &report);
+        self.callers.leaders.handle_report(self.now(), &report);
         let last = self.report_sender.send_replace(Some(report.clone()));
-        self.metrics.reported(&report, last.as_ref());
+        self.metrics.handle_report(&report, last.as_ref());
         if last.is_some_and(|last| last.role == report.role) {
             return;
         }

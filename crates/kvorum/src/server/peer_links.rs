@@ -53,7 +53,7 @@ impl PeerLinks {
             *peer = Peer::Named(identity.name);
         }
         if let Peer::Named(name) = peer
-            && let Some(traffic) = self.metrics.of_peer(name)
+            && let Some(traffic) = self.metrics.peer_traffic(name)
         {
             *peer = Peer::Known(traffic);
         }

@@ -56,7 +56,7 @@ async fn serve_metrics(State(scrape): State<Scrape>) -> HttpResponse {
         _ => Vec::new(),
     };
     scrape.count_keys().await;
-    scrape.metrics.page(status, &members)
+    scrape.metrics.render(status, &members)
 }
 
 impl Scrape {
@@ -83,7 +83,7 @@ impl Scrape {
                 ..RangeRequest::default()
             };
             if let Some(Response::Range(range)) = scrape.call(Request::Range(range)).await {
-                scrape.metrics.has_keys(range.count);
+                scrape.metrics.set_keys(range.count);
             }
             *next_count = Instant::now() + COUNT_BACKOFF_FACTOR * started.elapsed();
         });

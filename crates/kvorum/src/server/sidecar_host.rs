@@ -48,6 +48,6 @@ impl Host for SidecarHost {
     }
 
     fn set_archived_until(&self, seconds: u64) {
-        self.node.metrics.archived_until(seconds);
+        self.node.metrics.set_archived_until(seconds);
     }
 }

@@ -133,7 +133,7 @@ impl ConsoleClient {
             Ok(Frame::Refused { reason, .. }) => self.refusal = Some(reason),
             Ok(Frame::Present(identity)) => leaders.present(now, identity.name),
             Ok(Frame::Gone(identity)) => leaders.gone(now, &identity.name),
-            Ok(Frame::Report(report)) => leaders.reported(now, &report),
+            Ok(Frame::Report(report)) => leaders.handle_report(now, &report),
             // Other frames are not for consoles.
             Ok(_) => {}
             Err(error) => tracing::error!("the relay sent an invalid frame: {error}"),
