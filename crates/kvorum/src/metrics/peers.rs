@@ -52,7 +52,7 @@ impl Traffic {
         self.received.inc_by(bytes as u64);
     }
 
-    pub(crate) fn answered(&self, round_trip: Duration) {
+    pub(crate) fn record_round_trip(&self, round_trip: Duration) {
         self.round_trips.observe(round_trip.as_secs_f64());
     }
 }

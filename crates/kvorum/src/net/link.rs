@@ -27,7 +27,7 @@ pub(crate) enum LinkEvent {
     /// The carrier has dropped the link.
     Down { link: u64 },
     /// The other end has answered a ping.
-    Answered { link: u64, round_trip: Duration },
+    Pong { link: u64, round_trip: Duration },
 }
 
 /// An event in the task's inbox.
@@ -110,8 +110,8 @@ impl<E: Event> LinkSender<E> {
     }
 
     /// Reports that a ping was answered. If the task is busy, the event is dropped.
-    pub(super) fn answered(&self, round_trip: Duration) {
-        let _ = self.inbox.try_send(LinkEvent::Answered { link: self.link, round_trip }.into());
+    pub(super) fn record_round_trip(&self, round_trip: Duration) {
+        let _ = self.inbox.try_send(LinkEvent::Pong { link: self.link, round_trip }.into());
     }
 
     /// Sends an event to the task without waiting.

@@ -24,7 +24,7 @@ impl Pings {
     }
 
     /// The round-trip time of a ping, if this message is the answer to one.
-    pub(super) fn took(self, message: Option<&Result<Message, Error>>) -> Option<Duration> {
+    pub(super) fn round_trip(self, message: Option<&Result<Message, Error>>) -> Option<Duration> {
         let Some(Ok(Message::Pong(sent))) = message else { return None };
         let sent = u64::from_be_bytes(sent[..].try_into().ok()?);
         self.opened.elapsed().checked_sub(Duration::from_nanos(sent))
@@ -38,13 +38,13 @@ mod tests {
     #[test]
     fn a_pong_gives_the_round_trip_time() {
         let pings = Pings { opened: Instant::now() - Duration::from_secs(1) };
-        let round_trip = |bytes| pings.took(Some(&Ok(Message::Pong(bytes))));
+        let round_trip = |bytes| pings.round_trip(Some(&Ok(Message::Pong(bytes))));
         let first = round_trip(vec![0; 8].into()).expect("a valid timestamp");
         assert!(first >= Duration::from_secs(1));
         let Message::Ping(sent) = pings.next() else { panic!("a ping") };
         assert!(round_trip(sent).expect("a valid timestamp") < Duration::from_secs(1));
         assert_eq!(round_trip(Bytes::new()), None, "a browser may send an unsolicited pong");
         assert_eq!(round_trip(vec![255; 8].into()), None, "no ping was sent in the future");
-        assert_eq!(pings.took(None), None);
+        assert_eq!(pings.round_trip(None), None);
     }
 }

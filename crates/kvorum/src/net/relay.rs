@@ -264,7 +264,7 @@ impl RelayTask {
                     self.queues.remove(&link);
                     self.handle(Input::Closed { conn: link });
                 }
-                Event::Link(LinkEvent::Answered { .. }) => {}
+                Event::Link(LinkEvent::Pong { .. }) => {}
                 Event::Saver(result) => self.handle(result),
             }
         }

@@ -148,8 +148,8 @@ async fn read<E: Event>(
         let Ok(message) = timeout(IDLE_TIMEOUT, stream.next()).await else {
             return EndCause::Disconnected("idle timeout".into());
         };
-        if let Some(round_trip) = pings.took(message.as_ref()) {
-            sender.answered(round_trip);
+        if let Some(round_trip) = pings.round_trip(message.as_ref()) {
+            sender.record_round_trip(round_trip);
         }
         match parse_frame(message) {
             Ok(Some(frame)) => {

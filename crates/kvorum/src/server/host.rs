@@ -364,8 +364,8 @@ impl Host {
                 }
             }
             Event::Link(LinkEvent::Down { link }) => self.handle_link_down(link_id(link)),
-            Event::Link(LinkEvent::Answered { link, round_trip }) => {
-                self.peers.answered(link_id(link), round_trip)
+            Event::Link(LinkEvent::Pong { link, round_trip }) => {
+                self.peers.record_round_trip(link_id(link), round_trip)
             }
             Event::Link(LinkEvent::Frame { link, bytes }) => {
                 self.peers.received(link_id(link), &bytes);

@@ -63,9 +63,9 @@ impl PeerLinks {
     }
 
     /// Records how long the answer to a ping took.
-    pub(super) fn answered(&self, link: LinkId, round_trip: Duration) {
+    pub(super) fn record_round_trip(&self, link: LinkId, round_trip: Duration) {
         if let Some(Peer::Known(traffic)) = self.links.get(&link) {
-            traffic.answered(round_trip);
+            traffic.record_round_trip(round_trip);
         }
     }
 }
