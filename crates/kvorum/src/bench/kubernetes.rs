@@ -94,7 +94,7 @@ impl Client {
     }
 
     /// Sends request `number`, and waits for its answer.
-    pub(super) async fn ask(&mut self, number: u64) -> Result<(), Status> {
+    pub(super) async fn send(&mut self, number: u64) -> Result<(), Status> {
         match self.kind(number) {
             "list" => self.list().await,
             _ => self.update(number).await,

@@ -7,8 +7,8 @@ mod ceiling;
 mod kubernetes;
 mod process;
 mod report;
+mod resources;
 mod server;
-mod upkeep;
 mod work;
 
 use std::io::IsTerminal;
@@ -60,9 +60,9 @@ pub(crate) struct BenchArgs {
 pub(crate) async fn run(args: BenchArgs) -> Result<()> {
     match &args.work {
         Work::Ceiling(args) => return ceiling::serve(args).await,
-        Work::Recovery(args) => return upkeep::recovery(args).await,
-        Work::Memory(args) => return upkeep::memory(args).await,
-        Work::Growth(args) => return upkeep::growth(args).await,
+        Work::Recovery(args) => return resources::recovery(args).await,
+        Work::Memory(args) => return resources::memory(args).await,
+        Work::Growth(args) => return resources::growth(args).await,
         _ => {}
     }
     ensure!(args.conns > 0 && args.clients > 0, "--conns and --clients must be at least 1");
@@ -102,13 +102,13 @@ impl Cluster {
             let caller = Caller::new(&args.work, connection, caller).await;
             callers.push(caller.context("cannot prepare the callers")?);
         }
-        Ok(Self { callers, outcome: Outcome::of(&endpoints.join(",")) })
+        Ok(Self { callers, outcome: Outcome::new(&endpoints.join(",")) })
     }
 
     /// Sends the requests with these numbers.
     async fn run_turn(&mut self, args: &BenchArgs, numbers: std::ops::Range<u64>) -> Result<()> {
         let next = Arc::new(AtomicU64::new(numbers.start));
-        let before = Usage::of(&self.outcome.name).await;
+        let before = Usage::read(&self.outcome.name).await;
         let started = Instant::now();
         let mut tasks = Vec::new();
         for mut caller in self.callers.drain(..) {
@@ -126,7 +126,7 @@ impl Cluster {
                         tokio::time::sleep_until((started + due).into()).await;
                     }
                     let sent_at = Instant::now();
-                    let answer = caller.ask(number).await;
+                    let answer = caller.send(number).await;
                     results.push((caller.kind(number), answer.map(|()| sent_at.elapsed())));
                 }
             }));
@@ -135,14 +135,16 @@ impl Cluster {
         for caller in tasks {
             let (caller, results) = caller.await?;
             self.callers.push(caller);
-            results.into_iter().for_each(|(kind, answer)| self.outcome.saw(kind, answer));
+            results
+                .into_iter()
+                .for_each(|(kind, answer)| self.outcome.record_request(kind, answer));
         }
         progress.abort();
         if std::io::stderr().is_terminal() {
             // Remove the progress bar.
             eprint!("\r\x1b[K");
         }
-        self.outcome.took(started.elapsed(), before, Usage::of(&self.outcome.name).await);
+        self.outcome.record_turn(started.elapsed(), before, Usage::read(&self.outcome.name).await);
         Ok(())
     }
 }

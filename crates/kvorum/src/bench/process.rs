@@ -19,14 +19,14 @@ pub(crate) struct Usage {
 
 impl Usage {
     /// Resource usage of the server at the first of these endpoints.
-    pub(crate) async fn of(endpoints: &str) -> Self {
+    pub(crate) async fn read(endpoints: &str) -> Self {
         let first = endpoints.split(',').next().unwrap_or_default();
         let address = first.split_once("://").map_or(first, |(_, address)| address);
         let port = address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
         let process = port.and_then(find_listener);
         Self {
             cpu: process.as_deref().and_then(cpu),
-            memory: process.as_deref().and_then(memory).map(|memory| memory.now),
+            memory: process.as_deref().and_then(memory).map(|memory| memory.current),
             syncs: syncs(address).await,
         }
     }
@@ -66,8 +66,8 @@ fn cpu(process: &str) -> Option<Duration> {
 /// Resident memory of a process in bytes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Memory {
-    pub(super) now: u64,
-    pub(super) most: u64,
+    pub(super) current: u64,
+    pub(super) peak: u64,
 }
 
 /// Reads the memory usage from a process's directory in `/proc`.
@@ -77,7 +77,7 @@ pub(super) fn memory(process: &str) -> Option<Memory> {
         let line = status.lines().find_map(|line| line.strip_prefix(name))?;
         Some(line.split_whitespace().next()?.parse::<u64>().ok()? * 1024)
     };
-    Some(Memory { now: field("VmRSS:")?, most: field("VmHWM:")? })
+    Some(Memory { current: field("VmRSS:")?, peak: field("VmHWM:")? })
 }
 
 /// The number of syncs of the log, from a metric that both etcd and Kvorum have.

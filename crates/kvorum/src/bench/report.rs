@@ -28,7 +28,7 @@ pub(crate) struct Outcome {
 }
 
 impl Outcome {
-    pub(crate) fn of(name: &str) -> Self {
+    pub(crate) fn new(name: &str) -> Self {
         Self {
             name: name.to_owned(),
             latencies: Vec::new(),
@@ -42,7 +42,11 @@ impl Outcome {
     }
 
     /// Records the latency or the error of a request.
-    pub(crate) fn saw(&mut self, kind: Option<&'static str>, answer: Result<Duration, Status>) {
+    pub(crate) fn record_request(
+        &mut self,
+        kind: Option<&'static str>,
+        answer: Result<Duration, Status>,
+    ) {
         match answer {
             Ok(latency) => {
                 self.latencies.push(latency);
@@ -55,7 +59,7 @@ impl Outcome {
     }
 
     /// Records the duration and the resource usage of a turn.
-    pub(crate) fn took(&mut self, time: Duration, before: Usage, after: Usage) {
+    pub(crate) fn record_turn(&mut self, time: Duration, before: Usage, after: Usage) {
         self.seconds += time.as_secs_f64();
         if let (Some(before), Some(after)) = (before.cpu, after.cpu) {
             self.cpu = Some(self.cpu.unwrap_or_default() + after.saturating_sub(before));
@@ -107,7 +111,9 @@ impl Outcome {
             let to = if bar == BARS { last } else { first * step.powi(bar as i32) };
             let up_to = match bar == BARS {
                 true => self.latencies.len(),
-                false => self.took.partition_point(|latency| latency.as_secs_f64() * 1000.0 <= to),
+                false => {
+                    self.record_turn.partition_point(|latency| latency.as_secs_f64() * 1000.0 <= to)
+                }
             };
             (to, up_to - std::mem::replace(&mut from, up_to))
         });
@@ -118,7 +124,7 @@ impl Outcome {
 /// A quantile of sorted latencies, in milliseconds.
 fn quantile_ms(latencies: &[Duration], quantile: f64) -> f64 {
     let index = (latencies.len() as f64 * quantile) as usize;
-    let latency = latencies.get(index.min(took.len().saturating_sub(1)));
+    let latency = latencies.get(index.min(record_turn.len().saturating_sub(1)));
     latency.copied().unwrap_or_default().as_secs_f64() * 1000.0
 }
 
@@ -177,13 +183,13 @@ mod tests {
     use super::*;
 
     fn outcome(name: &str, factor: u64) -> Outcome {
-        let mut outcome = Outcome::of(name);
+        let mut outcome = Outcome::new(name);
         for n in 1..=1000 {
             let kind = if n <= 500 { "get" } else { "list" };
-            outcome.saw(Some(kind), Ok(Duration::from_micros(n * factor)));
+            outcome.record_request(Some(kind), Ok(Duration::from_micros(n * factor)));
         }
-        outcome.saw(None, Err(Status::unavailable("no")));
-        outcome.took(Duration::from_secs(2), Usage::default(), Usage::default());
+        outcome.record_request(None, Err(Status::unavailable("no")));
+        outcome.record_turn(Duration::from_secs(2), Usage::default(), Usage::default());
         outcome
     }
 

@@ -43,12 +43,12 @@ impl Server {
         command.args(["--initial-cluster", &format!("bench={peer_url}")]);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let mut server = Self { command, child: None, url, dir };
-        server.start_again().await?;
+        server.restart().await?;
         Ok(server)
     }
 
     /// Starts the server again. Returns the time until it answered a linearizable read.
-    pub(super) async fn start_again(&mut self) -> Result<Duration> {
+    pub(super) async fn restart(&mut self) -> Result<Duration> {
         let started = Instant::now();
         let program = self.command.get_program().to_owned();
         let child = self.command.spawn();

@@ -12,7 +12,7 @@ use tonic::{Status, Streaming};
 
 use crate::bench::ceiling::CeilingArgs;
 use crate::bench::kubernetes::{self, KubernetesArgs};
-use crate::bench::upkeep::{GrowthArgs, MemoryArgs, RecoveryArgs};
+use crate::bench::resources::{GrowthArgs, MemoryArgs, RecoveryArgs};
 use crate::net::connection::Connection;
 
 /// The benchmark to run.
@@ -205,7 +205,7 @@ impl Caller {
     }
 
     /// Sends request `number`, and waits for its answer.
-    pub(crate) async fn ask(&mut self, number: u64) -> Result<(), Status> {
+    pub(crate) async fn send(&mut self, number: u64) -> Result<(), Status> {
         match &mut self.workload {
             Workload::Put(keys) => drop(self.kv.put(keys.put(number)).await?),
             Workload::Range(request) => drop(self.kv.range(request.clone()).await?),
@@ -240,7 +240,7 @@ impl Caller {
                     }
                 }
             }
-            Workload::Kubernetes(client) => client.ask(number).await?,
+            Workload::Kubernetes(client) => client.send(number).await?,
             Workload::KeepAlive { id, requests, answers } => {
                 // If this fails, the stream has ended, and the next line returns the error.
                 let _ = requests.send(pb::LeaseKeepAliveRequest { id: *id });

@@ -58,7 +58,7 @@ pub(super) async fn recovery(args: &RecoveryArgs) -> Result<()> {
             let mut times = Vec::new();
             for _ in 0..RESTARTS {
                 server.kill();
-                times.push(server.start_again().await?);
+                times.push(server.restart().await?);
             }
             times.sort_unstable();
             let ms = [0, RESTARTS / 2, RESTARTS - 1].map(|at| times[at].as_millis());
@@ -80,11 +80,11 @@ pub(super) async fn memory(args: &MemoryArgs) -> Result<()> {
     println!("{keys} keys, {} MiB of keys and values, put in {elapsed:.1?}", args.mib);
     println!("| | memory MiB | at most |\n| --- | ---: | ---: |");
     let show = |when: &str, memory: Memory| {
-        println!("| {when} | {} | {} |", mib(memory.now), mib(memory.most));
+        println!("| {when} | {} | {} |", mib(memory.current), mib(memory.peak));
     };
     show("after the puts", server.memory()?);
     server.kill();
-    let elapsed = server.start_again().await?;
+    let elapsed = server.restart().await?;
     show("after a start", server.memory()?);
     let (started, mut kv) = (Instant::now(), server.kv()?);
     for n in 0..READS {
