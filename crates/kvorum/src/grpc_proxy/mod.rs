@@ -7,7 +7,7 @@
 //!                                               └─ watches of the same keys ─► one watch there
 //! ```
 
-mod reads;
+mod cache;
 mod watches;
 
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 use tonic_health::server::health_reporter;
 
-use self::reads::Reads;
+use self::cache::ReadCache;
 use self::watches::{WatchAnswer, Watches};
 use crate::ctl::grpc::Members;
 use crate::log::USER_LOG;
@@ -128,7 +128,7 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
 struct Proxy {
     members: Members,
     callers: Callers,
-    reads: Reads,
+    cache: ReadCache,
     watches: Watches,
     /// The forwarded calls that are in flight, by id.
     calls: BTreeMap<u64, AbortHandle>,
@@ -153,8 +153,8 @@ impl Proxy {
         callers.leaders.handle_report(0, &MemberReport { leader, ..MemberReport::default() });
         let (result_sender, results) = mpsc::channel(ANSWER_BUFFER);
         let watches = Watches::new(members.clone());
-        let (reads, calls) = <_>::default();
-        Self { members, callers, reads, watches, calls, result_sender, results }
+        let (cache, calls) = <_>::default();
+        Self { members, callers, cache, watches, calls, result_sender, results }
     }
 
     async fn run(mut self, mut requests: mpsc::UnboundedReceiver<TaskRequest>) {
@@ -180,15 +180,15 @@ impl Proxy {
                     let CallResult { id, cache_key, is_write, result } = result_sender;
                     self.calls.remove(&id);
                     if is_write {
-                        self.reads.written();
+                        self.cache.invalidate();
                     }
                     if let (Some(key), Ok(response)) = (cache_key, &result) {
-                        self.reads.keep(key, response);
+                        self.cache.insert(key, response);
                     }
                     self.callers.answer(id, result);
                 }
-                WatchAnswer { watch, answer } = self.watches.received() => {
-                    self.watches.pass_on(watch, answer, &mut self.callers);
+                WatchAnswer { watch, answer } = self.watches.next_answer() => {
+                    self.watches.forward(watch, answer, &mut self.callers);
                 }
             }
         }
@@ -198,13 +198,13 @@ impl Proxy {
     fn call(&mut self, call: api::session::Call) {
         let api::session::Call { id, request, credentials } = call;
         let token = credentials.unwrap_or_default().token;
-        let cache_key = self.reads.key(&request, &token);
-        if let Some(response) = cache_key.as_ref().and_then(|key| self.reads.get(key)) {
+        let cache_key = self.cache.key(&request, &token);
+        if let Some(response) = cache_key.as_ref().and_then(|key| self.cache.get(key)) {
             return self.callers.answer(id, Ok(response));
         }
         let is_write = request.is_change();
         if is_write {
-            self.reads.written();
+            self.cache.invalidate();
         }
         let (members, result_sender) = (self.members.clone(), self.result_sender.clone());
         let call = tokio::spawn(async move {

@@ -62,7 +62,7 @@ impl Watches {
     }
 
     /// Waits for the next upstream response.
-    pub(super) async fn received(&mut self) -> WatchAnswer {
+    pub(super) async fn next_answer(&mut self) -> WatchAnswer {
         self.receiver.recv().await.expect("self holds a sender")
     }
 
@@ -181,7 +181,7 @@ impl Watches {
     }
 
     /// Forwards an upstream response to all clients of the watch.
-    pub(super) fn pass_on(
+    pub(super) fn forward(
         &mut self,
         number: u64,
         answer: Result<WatchResponse>,

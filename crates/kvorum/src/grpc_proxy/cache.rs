@@ -13,14 +13,14 @@ const MAX_ENTRY_BYTES: usize = 64 * 1024;
 
 /// Cached responses, by request.
 #[derive(Default)]
-pub(super) struct Reads {
+pub(super) struct ReadCache {
     answers: BTreeMap<Vec<u8>, (Instant, Response)>,
     /// The number of writes so far. It is part of each cache key, so that a response from before a
     /// write is never served after it, even if the response arrives late.
     writes: u64,
 }
 
-impl Reads {
+impl ReadCache {
     /// The key of a request, if its answer may be cached. Users do not share answers.
     pub(super) fn key(&self, request: &Request, token: &str) -> Option<Vec<u8>> {
         let Request::Range(range) = request else { return None };
@@ -35,7 +35,7 @@ impl Reads {
         (cached_at.elapsed() < TTL).then(|| response.clone())
     }
 
-    pub(super) fn keep(&mut self, key: Vec<u8>, response: &Response) {
+    pub(super) fn insert(&mut self, key: Vec<u8>, response: &Response) {
         if self.answers.len() >= MAX_ENTRIES {
             self.answers.clear();
         }
@@ -45,7 +45,7 @@ impl Reads {
     }
 
     /// Clears the cache, because a write may have made it stale.
-    pub(super) fn written(&mut self) {
+    pub(super) fn invalidate(&mut self) {
         self.answers.clear();
         self.writes += 1;
     }
