@@ -160,7 +160,7 @@ impl Proxy {
     async fn run(mut self, mut requests: mpsc::UnboundedReceiver<TaskRequest>) {
         loop {
             tokio::select! {
-                request = requests.recv() => match request.map(|request| self.callers.take(0, request)) {
+                request = requests.recv() => match request.map(|request| self.callers.handle_request(0, request)) {
                     Some(Some(ToMember::Call(call))) => self.call(call),
                     Some(Some(ToMember::Watch(stream, call))) => {
                         let token = call.credentials.unwrap_or_default().token;

@@ -8,13 +8,13 @@ use api::watch::WatchResponse;
 use api::{Error, Result};
 use tokio::sync::oneshot;
 
-use super::leader::Leaders;
-use super::task::{Answers, TaskRequest};
+use super::requires_leader::Leaders;
+use super::task::{TaskRequest, WatchSender};
 
 /// All calls that wait for an answer, and all open watch streams.
 pub(crate) struct Callers {
     calls: BTreeMap<u64, PendingCall>,
-    streams: BTreeMap<u64, Answers>,
+    streams: BTreeMap<u64, WatchSender>,
     pub(crate) leaders: Leaders,
 }
 
@@ -39,9 +39,13 @@ impl Callers {
     }
 
     /// Handles a request of a caller. Returns what to send to the member, if anything.
-    pub(crate) fn take(&mut self, now: u64, task_request: TaskRequest) -> Option<ToMember> {
+    pub(crate) fn handle_request(
+        &mut self,
+        now: u64,
+        task_request: TaskRequest,
+    ) -> Option<ToMember> {
         match task_request {
-            TaskRequest::Call { leader: true, reply, .. } if self.leaders.is_none() => {
+            TaskRequest::Call { requires_leader: true, reply, .. } if self.leaders.is_none() => {
                 // Sending a reply fails only if the caller has disconnected.
                 let _ = reply.send(Err(Error::NoLeader));
             }
@@ -51,7 +55,7 @@ impl Callers {
                 return Some(ToMember::Call(call));
             }
             TaskRequest::Open { answers, .. }
-                if answers.leader && self.leaders.is_leaderless_too_long(now) =>
+                if answers.requires_leader && self.leaders.is_leaderless_too_long(now) =>
             {
                 answers.send(Err(Error::NoLeader));
             }
@@ -72,7 +76,7 @@ impl Callers {
     }
 
     /// Whether the pending call with this id is a write.
-    pub(crate) fn changes(&self, id: u64) -> bool {
+    pub(crate) fn is_write(&self, id: u64) -> bool {
         self.calls.get(&id).is_some_and(|pending| pending.is_write)
     }
 
@@ -110,8 +114,8 @@ impl Callers {
         if !self.leaders.is_leaderless_too_long(now) {
             return Vec::new();
         }
-        let ended = self.streams.extract_if(.., |_, answers| answers.leader);
-        let send = |(id, answers): (u64, Answers)| {
+        let ended = self.streams.extract_if(.., |_, answers| answers.requires_leader);
+        let send = |(id, answers): (u64, WatchSender)| {
             answers.send(Err(Error::NoLeader));
             id
         };
@@ -135,7 +139,7 @@ mod tests {
         callers: &mut Callers,
         requests: &mut UnboundedReceiver<TaskRequest>,
     ) -> Option<ToMember> {
-        callers.take(0, requests.try_recv().expect("a request"))
+        callers.handle_request(0, requests.try_recv().expect("a request"))
     }
 
     #[tokio::test]

@@ -4,7 +4,7 @@
 //! ```text
 //!  call   ──► TaskHandle ── TaskRequest ──► one task: Callers ──► Node, or Client
 //!         ◄──────── answer ───────────────┤
-//!  stream ◄─ Stream ◄───────── Answers ───┘   never blocks the task
+//!  stream ◄─ Stream ◄───── WatchSender ───┘   never blocks the task
 //! ```
 
 use std::sync::Arc;
@@ -20,10 +20,10 @@ const MAX_BUFFERED_BYTES: usize = 32 * 1024 * 1024;
 
 /// A request to the task. Each call and each stream has an id of its own, from 1.
 pub(crate) enum TaskRequest {
-    /// A call. With `leader`, it fails if there is no leader.
-    Call { call: Call, leader: bool, reply: oneshot::Sender<Result<Response>> },
+    /// A call. With `requires_leader`, it fails if there is no leader.
+    Call { call: Call, requires_leader: bool, reply: oneshot::Sender<Result<Response>> },
     /// Opens a watch stream.
-    Open { id: u64, answers: Answers },
+    Open { id: u64, answers: WatchSender },
     /// Sends a request on a watch stream.
     Send { id: u64, call: WatchCall },
     /// The caller of a call or a stream has disconnected.
@@ -34,15 +34,15 @@ pub(crate) enum TaskRequest {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CallOptions {
     /// Whether to fail if there is no leader.
-    pub(crate) leader: bool,
+    pub(crate) requires_leader: bool,
     /// The user, if one has logged in.
     pub(crate) credentials: Option<Credentials>,
 }
 
 impl CallOptions {
     /// The options for internal calls of this process.
-    pub(crate) fn own() -> Self {
-        Self { leader: false, credentials: Some(Credentials::own()) }
+    pub(crate) fn internal() -> Self {
+        Self { requires_leader: false, credentials: Some(Credentials::own()) }
     }
 }
 
@@ -70,11 +70,11 @@ pub(crate) struct Stream {
 }
 
 /// The task's end of a watch stream.
-pub(crate) struct Answers {
+pub(crate) struct WatchSender {
     queue: mpsc::UnboundedSender<Result<WatchResponse>>,
     buffered_bytes: Arc<AtomicUsize>,
     /// Whether the stream ends when there is no leader.
-    pub(super) leader: bool,
+    pub(super) requires_leader: bool,
 }
 
 impl TaskHandle {
@@ -102,9 +102,11 @@ impl TaskHandle {
     /// future abandons the call.
     pub(crate) async fn call(&self, request: Request, options: CallOptions) -> Result<Response> {
         let (id, (reply, answer)) = (self.next_id(), oneshot::channel());
-        let CallOptions { leader, credentials } = options;
+        let CallOptions { requires_leader, credentials } = options;
         let call = Call { id, request, credentials };
-        self.sender.send(TaskRequest::Call { call, leader, reply }).map_err(|_| Error::Stopped)?;
+        self.sender
+            .send(TaskRequest::Call { call, requires_leader, reply })
+            .map_err(|_| Error::Stopped)?;
         let cancel = CancelOnDrop { id, sender: &self.sender };
         let answer = answer.await;
         std::mem::forget(cancel);
@@ -113,10 +115,11 @@ impl TaskHandle {
 
     /// Opens a watch stream. If it requires a leader, it ends when there is none for too long.
     pub(crate) fn watch(&self, options: CallOptions) -> Stream {
-        let CallOptions { leader, credentials } = options;
+        let CallOptions { requires_leader, credentials } = options;
         let (id, buffered_bytes) = (self.next_id(), Arc::<AtomicUsize>::default());
         let (answers, queue) = mpsc::unbounded_channel();
-        let answers = Answers { queue: answers, buffered_bytes: buffered_bytes.clone(), leader };
+        let answers =
+            WatchSender { queue: answers, buffered_bytes: buffered_bytes.clone(), requires_leader };
         let stream = Stream { id, sender: self.sender.clone(), queue, buffered_bytes, credentials };
         stream.send_to_task(TaskRequest::Open { id, answers });
         stream
@@ -157,7 +160,7 @@ impl Drop for Stream {
     }
 }
 
-impl Answers {
+impl WatchSender {
     /// Sends a response to the caller. Returns false if this ends the stream, because the response
     /// is an error or the caller reads too slowly.
     pub(super) fn send(&self, result: Result<WatchResponse>) -> bool {

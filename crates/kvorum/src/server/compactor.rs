@@ -140,7 +140,7 @@ pub(crate) async fn run(
             continue;
         };
         let compaction = CompactionRequest { revision: target, physical: false };
-        match task.call(Request::Compact(compaction), CallOptions::own()).await {
+        match task.call(Request::Compact(compaction), CallOptions::internal()).await {
             Ok(_) | Err(Error::Compacted) => {
                 tracing::info!(revision = target, "completed auto compaction");
                 compactor.compacted(started.elapsed(), target);

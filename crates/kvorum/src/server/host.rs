@@ -305,7 +305,7 @@ impl Host {
 
     /// Passes a request of a gRPC call or a watch stream to the node.
     fn handle_request(&mut self, request: TaskRequest) {
-        let (session, message) = match self.callers.take(self.now(), request) {
+        let (session, message) = match self.callers.handle_request(self.now(), request) {
             Some(ToMember::Call(call)) => (CALLS_SESSION, ClientMessage::Request(call)),
             Some(ToMember::Watch(id, call)) => (id, ClientMessage::Watch(call)),
             Some(ToMember::End(id)) => return self.end_session(id),
@@ -328,7 +328,7 @@ impl Host {
                     result,
                     Err(Error::Timeout | Error::TimeoutLeaderFail | Error::TimeoutConnectionLost)
                 ) {
-                    match self.callers.changes(id) {
+                    match self.callers.is_write(id) {
                         true => self.metrics.write_failed(),
                         false => self.metrics.read_failed(),
                     }

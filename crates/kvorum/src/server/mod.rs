@@ -231,7 +231,7 @@ async fn report_ready(node: NodeHandle, health: HealthReporter) {
         if node.report().wait_for(has_leader).await.is_err() {
             return;
         }
-        match node.task.call(Request::Range(read.clone()), CallOptions::own()).await {
+        match node.task.call(Request::Range(read.clone()), CallOptions::internal()).await {
             Ok(_) => break,
             Err(Error::Stopped) => return,
             Err(_) => sleep(READY_POLL_INTERVAL).await,

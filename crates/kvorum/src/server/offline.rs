@@ -57,7 +57,7 @@ pub(crate) async fn open<'a>(dir: &Path) -> Result<ReadRange<'a>> {
     Ok(Box::new(move |range| {
         let (node, _temp_dir) = (node.clone(), &copy);
         Box::pin(async move {
-            let answer = node.task.call(range.into(), CallOptions::own()).await?;
+            let answer = node.task.call(range.into(), CallOptions::internal()).await?;
             answer.try_into().map_err(|_| Error::Stopped)
         })
     }))

@@ -53,7 +53,7 @@ impl From<Member> for MemberJson {
 /// Lists the members from the local state, without consulting the leader.
 async fn members(State(task): State<TaskHandle>) -> HttpResponse {
     let request = Request::MemberList(MemberListRequest { linearizable: false });
-    let list = match task.call(request, CallOptions::own()).await {
+    let list = match task.call(request, CallOptions::internal()).await {
         Ok(Response::MemberList(list)) => list,
         Ok(_) => return StatusCode::INTERNAL_SERVER_ERROR.into_response(),
         Err(error) => return unavailable(&error),

@@ -61,7 +61,7 @@ async fn serve_metrics(State(scrape): State<Scrape>) -> HttpResponse {
 
 impl Scrape {
     async fn call(&self, request: Request) -> Option<Response> {
-        self.task.call(request, CallOptions::own()).await.ok()
+        self.task.call(request, CallOptions::internal()).await.ok()
     }
 
     /// Counts the keys if a count is due. After [`COUNT_TIMEOUT`] it continues in the background.

@@ -79,7 +79,7 @@ impl ConsoleClient {
     /// Handles a request of a caller.
     pub(super) fn handle_request(&mut self, task_request: TaskRequest) {
         let now = self.now();
-        match self.callers.take(now, task_request) {
+        match self.callers.handle_request(now, task_request) {
             Some(ToMember::Call(Call { id, request, credentials })) => {
                 let is_long = matches!(request, Request::Defragment(_));
                 let timeouts = if is_long { NO_TIMEOUT } else { CALL_TIMEOUT };

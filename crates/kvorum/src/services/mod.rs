@@ -358,7 +358,7 @@ fn is_small(answer: &Response) -> bool {
 /// The options of a request, from its metadata and its connection. As in etcd, a certificate does
 /// not identify the user of the JSON gateway.
 fn options(metadata: &MetadataMap, extensions: &Extensions) -> Result<CallOptions, Status> {
-    let leader = metadata.get(LEADER_KEY).is_some_and(|value| value == LEADER_REQUIRED);
+    let requires_leader = metadata.get(LEADER_KEY).is_some_and(|value| value == LEADER_REQUIRED);
     let token = TOKEN_KEYS.iter().find_map(|key| metadata.get(*key));
     let credentials = match token.map(|token| token.to_str()) {
         None => extensions.get().map(|ClientName(name)| Credentials::user(name.to_string())),
@@ -368,7 +368,7 @@ fn options(metadata: &MetadataMap, extensions: &Extensions) -> Result<CallOption
         }
         Some(Err(_)) => return Err(to_status(&Error::InvalidAuthToken)),
     };
-    Ok(CallOptions { leader, credentials })
+    Ok(CallOptions { requires_leader, credentials })
 }
 
 fn bad_name() -> Status {
