@@ -8,14 +8,14 @@ use api::watch::WatchResponse;
 use api::{Error, Result};
 use tokio::sync::oneshot;
 
-use super::requires_leader::Leaders;
+use super::requires_leader::LeaderTracker;
 use super::task::{TaskRequest, WatchSender};
 
 /// All calls that wait for an answer, and all open watch streams.
 pub(crate) struct Callers {
     calls: BTreeMap<u64, PendingCall>,
     streams: BTreeMap<u64, WatchSender>,
-    pub(crate) leaders: Leaders,
+    pub(crate) leaders: LeaderTracker,
 }
 
 struct PendingCall {
@@ -35,7 +35,7 @@ impl Callers {
     /// `election_ms` is the election timeout of the members.
     pub(crate) fn new(election_ms: u64) -> Self {
         let (calls, streams) = (BTreeMap::new(), BTreeMap::new());
-        Self { calls, streams, leaders: Leaders::new(election_ms) }
+        Self { calls, streams, leaders: LeaderTracker::new(election_ms) }
     }
 
     /// Handles a request of a caller. Returns what to send to the member, if anything.
@@ -45,7 +45,9 @@ impl Callers {
         task_request: TaskRequest,
     ) -> Option<ToMember> {
         match task_request {
-            TaskRequest::Call { requires_leader: true, reply, .. } if self.leaders.is_none() => {
+            TaskRequest::Call { requires_leader: true, reply, .. }
+                if self.leaders.is_leaderless() =>
+            {
                 // Sending a reply fails only if the caller has disconnected.
                 let _ = reply.send(Err(Error::NoLeader));
             }

@@ -14,7 +14,7 @@ use api::report::{MemberReport, Role};
 const MAX_LEADERLESS_TIMEOUTS: u64 = 3;
 
 /// Tracks whether any connected member has a leader. Times are in milliseconds.
-pub(crate) struct Leaders {
+pub(crate) struct LeaderTracker {
     /// By member name: whether it is serving and has a leader; `None` before its first report.
     members: BTreeMap<String, Option<bool>>,
     /// The time since which no member has known a leader.
@@ -22,20 +22,20 @@ pub(crate) struct Leaders {
     election_ms: u64,
 }
 
-impl Leaders {
+impl LeaderTracker {
     /// `election_ms` is the election timeout of the members.
     pub(crate) fn new(election_ms: u64) -> Self {
         Self { members: BTreeMap::new(), leaderless_since: None, election_ms }
     }
 
     /// Adds a connected member.
-    pub(crate) fn present(&mut self, now: u64, name: String) {
+    pub(crate) fn add_member(&mut self, now: u64, name: String) {
         self.members.entry(name).or_default();
         self.update(now);
     }
 
     /// Removes a disconnected member.
-    pub(crate) fn gone(&mut self, now: u64, name: &str) {
+    pub(crate) fn remove_member(&mut self, now: u64, name: &str) {
         self.members.remove(name);
         self.update(now);
     }
@@ -48,14 +48,14 @@ impl Leaders {
     }
 
     /// Forgets all members.
-    pub(crate) fn forget(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.members.clear();
         self.leaderless_since = None;
     }
 
     /// Whether all connected members report that they have no leader. False if no member is
     /// connected, because that case has a more specific error.
-    pub(crate) fn is_none(&self) -> bool {
+    pub(crate) fn is_leaderless(&self) -> bool {
         self.leaderless_since.is_some()
     }
 
@@ -83,26 +83,26 @@ mod tests {
 
     #[test]
     fn there_is_no_leader_once_all_members_report_none() {
-        let mut leaders = Leaders::new(1000);
-        assert!(!leaders.is_none(), "no member is connected");
-        leaders.present(0, "a".into());
-        leaders.present(0, "b".into());
+        let mut leaders = LeaderTracker::new(1000);
+        assert!(!leaders.is_leaderless(), "no member is connected");
+        leaders.add_member(0, "a".into());
+        leaders.add_member(0, "b".into());
         leaders.handle_report(0, &report("a", Role::Candidate, None));
-        assert!(!leaders.is_none(), "b has not reported yet");
+        assert!(!leaders.is_leaderless(), "b has not reported yet");
         leaders.handle_report(0, &report("b", Role::Follower, Some("c")));
-        assert!(!leaders.is_none());
+        assert!(!leaders.is_leaderless());
         leaders.handle_report(0, &report("b", Role::Refused("wiped".into()), Some("c")));
-        assert!(leaders.is_none(), "the leader of a refused member is ignored");
+        assert!(leaders.is_leaderless(), "the leader of a refused member is ignored");
         leaders.handle_report(0, &report("a", Role::Leader, Some("a")));
-        leaders.present(0, "a".into());
-        assert!(!leaders.is_none());
-        leaders.gone(0, "a");
-        assert!(leaders.is_none());
+        leaders.add_member(0, "a".into());
+        assert!(!leaders.is_leaderless());
+        leaders.remove_member(0, "a");
+        assert!(leaders.is_leaderless());
     }
 
     #[test]
     fn streams_end_after_three_election_timeouts_in_a_row() {
-        let mut leaders = Leaders::new(1000);
+        let mut leaders = LeaderTracker::new(1000);
         leaders.handle_report(0, &report("a", Role::Candidate, None));
         leaders.handle_report(2000, &report("a", Role::Candidate, None));
         assert!(!leaders.is_leaderless_too_long(2999) && leaders.is_leaderless_too_long(3000));

@@ -70,7 +70,7 @@ impl ConsoleClient {
     /// Fails all calls and streams, because the relay has closed the link.
     pub(super) fn handle_link_down(&mut self, reason: &str) {
         self.is_registered = false;
-        self.callers.leaders.forget();
+        self.callers.leaders.clear();
         let reason = self.refusal.take().unwrap_or_else(|| reason.to_owned());
         self.client.handle(self.now(), Input::Down { reason: &reason });
         self.answer_all();
@@ -131,8 +131,8 @@ impl ConsoleClient {
                 self.client.handle(now, Input::Piece { session, last, body });
             }
             Ok(Frame::Refused { reason, .. }) => self.refusal = Some(reason),
-            Ok(Frame::Present(identity)) => leaders.present(now, identity.name),
-            Ok(Frame::Gone(identity)) => leaders.gone(now, &identity.name),
+            Ok(Frame::Present(identity)) => leaders.add_member(now, identity.name),
+            Ok(Frame::Gone(identity)) => leaders.remove_member(now, &identity.name),
             Ok(Frame::Report(report)) => leaders.handle_report(now, &report),
             // Other frames are not for consoles.
             Ok(_) => {}
