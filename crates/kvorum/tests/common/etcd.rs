@@ -19,8 +19,8 @@ pub(crate) struct Etcd {
     pub(crate) address: String,
 }
 
-/// The peer URL of the only member, to which nobody connects.
-const PEER: &str = "http://127.0.0.1:1";
+/// The advertised peer URL. The cluster has one member, so nothing connects to it.
+const PEER_URL: &str = "http://127.0.0.1:1";
 
 /// The output of a command.
 #[derive(Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub(crate) struct Printed {
     pub(crate) err: String,
 }
 
-/// The program that an environment variable names, or that `cargo xtask test` has built.
+/// The path in the environment `variable`, or else the binary that `cargo xtask test` has built.
 pub(crate) fn program(variable: &str, name: &str) -> PathBuf {
     let built = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/etcd").join(name);
     let path = std::env::var_os(variable).map_or(built, PathBuf::from);
@@ -44,24 +44,24 @@ pub(crate) fn program(variable: &str, name: &str) -> PathBuf {
 }
 
 impl Etcd {
-    /// Starts an etcd on free ports with an empty directory. All have the same peer URL, and
-    /// therefore the same cluster id.
+    /// Starts an etcd on free ports with an empty directory. All instances have the same peer URL,
+    /// and therefore the same cluster id.
     pub(crate) fn start(program: &Path, etcdctl: &Path) -> Self {
-        Self::start_in(tempfile::tempdir().expect("a directory"), program, etcdctl)
+        Self::start_in(tempfile::tempdir().expect("create a temp dir"), program, etcdctl)
     }
 
     /// Starts an etcd with the data in `dir`.
     pub(crate) fn start_in(dir: TempDir, program: &Path, etcdctl: &Path) -> Self {
         let [client, peer] = free_ports().map(|p| format!("http://127.0.0.1:{p}"));
-        let log = File::create(dir.path().join("log")).expect("a file");
+        let log = File::create(dir.path().join("log")).expect("create a file");
         let child = Command::new(program)
-            // The lowest cost makes passwords fast.
+            // The lowest cost makes password hashing fast.
             .args(["--bcrypt-cost", "4"])
             .arg("--data-dir")
             .arg(dir.path().join("data"))
             .args(["--listen-client-urls", &client, "--advertise-client-urls", &client])
-            .args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", PEER])
-            .args(["--initial-cluster", &format!("default={PEER}")])
+            .args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", PEER_URL])
+            .args(["--initial-cluster", &format!("default={PEER_URL}")])
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(log)
@@ -69,9 +69,9 @@ impl Etcd {
             .expect("etcd starts");
         let address = client.trim_start_matches("http://").to_owned();
         let etcd = Self { child, dir, address };
-        let since = Instant::now();
+        let started = Instant::now();
         while run(etcdctl, &etcd.address, &["get", "x"], b"").code != Some(0) {
-            assert!(since.elapsed() < WAIT, "etcd does not answer");
+            assert!(started.elapsed() < WAIT, "etcd does not answer");
             std::thread::sleep(Duration::from_millis(50));
         }
         etcd
@@ -79,27 +79,25 @@ impl Etcd {
 
     /// Kills the process, and returns its directory.
     pub(crate) fn kill(mut self) -> TempDir {
-        self.child.kill().expect("it runs");
-        self.child.wait().expect("it is ours");
-        std::mem::replace(&mut self.dir, tempfile::tempdir().expect("a directory"))
+        self.child.kill().expect("kill the process");
+        self.child.wait().expect("wait for the process");
+        std::mem::replace(&mut self.dir, tempfile::tempdir().expect("create a temp dir"))
     }
 
     /// Stops the process by SIGTERM, and returns its directory.
     pub(crate) fn stop(mut self) -> TempDir {
         let sent = Command::new("kill").arg(self.child.id().to_string()).status();
-        assert!(sent.expect("there is a kill").success());
-        self.child.wait().expect("it is ours");
+        assert!(sent.expect("run kill").success());
+        self.child.wait().expect("wait for the process");
         self.kill()
     }
 
-    /// The server's data directory.
     pub(crate) fn data(&self) -> PathBuf {
         self.dir.path().join("data")
     }
 
-    /// Whether the process has ended.
     pub(crate) fn has_ended(&mut self) -> bool {
-        self.child.try_wait().expect("it is ours").is_some()
+        self.child.try_wait().expect("poll the process").is_some()
     }
 }
 
@@ -118,18 +116,18 @@ fn free_ports() -> [u16; 2] {
 
 fn command(etcdctl: &Path, address: &str, args: &[&str]) -> Command {
     let mut command = Command::new(etcdctl);
-    // By this name, `kvorum` behaves as etcdctl.
+    // `kvorum` behaves as etcdctl when it is invoked under this name.
     command.arg0("etcdctl").env_clear().arg("--endpoints").arg(address).args(args);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }
 
-/// Runs a command to its end.
+/// Runs etcdctl to completion. The address is replaced by `ENDPOINT` in its output.
 pub(crate) fn run(etcdctl: &Path, address: &str, args: &[&str], input: &[u8]) -> Printed {
     let mut child = command(etcdctl, address, args).spawn().expect("etcdctl starts");
     // The write fails if the command has ended without reading; its output says why.
-    let _ = child.stdin.take().expect("it is piped").write_all(input);
-    let output = child.wait_with_output().expect("it ends");
+    let _ = child.stdin.take().expect("the stream is piped").write_all(input);
+    let output = child.wait_with_output().expect("wait for the process");
     Printed {
         code: output.status.code(),
         out: String::from_utf8_lossy(&output.stdout).replace(address, "ENDPOINT"),
@@ -145,8 +143,8 @@ pub(crate) fn lines(etcdctl: &Path, address: &str, args: &[&str], count: usize) 
 /// The first lines of a program's output. The program is then killed.
 pub(crate) fn lines_of(mut child: Child, count: usize) -> Vec<String> {
     use std::io::{BufRead, BufReader};
-    let out = BufReader::new(child.stdout.take().expect("it is piped"));
-    let (sender, printed) = std::sync::mpsc::channel();
+    let out = BufReader::new(child.stdout.take().expect("the stream is piped"));
+    let (sender, receiver) = std::sync::mpsc::channel();
     let reader = std::thread::spawn(move || {
         for line in out.lines().map_while(Result::ok) {
             if sender.send(line).is_err() {
@@ -154,23 +152,22 @@ pub(crate) fn lines_of(mut child: Child, count: usize) -> Vec<String> {
             }
         }
     });
-    let lines = (0..count).map_while(|_| printed.recv_timeout(WAIT / 2).ok()).collect();
-    child.kill().expect("it is ours");
-    child.wait().expect("it is ours");
-    drop(printed);
+    let lines = (0..count).map_while(|_| receiver.recv_timeout(WAIT / 2).ok()).collect();
+    child.kill().expect("kill the process");
+    child.wait().expect("wait for the process");
+    drop(receiver);
     reader.join().expect("no panic");
     lines
 }
 
-/// The errors in stderr that concern the request. Log lines are in JSON, of which the error is
-/// taken.
+/// Normalizes stderr for comparison: of a JSON log line, only the field `error` is kept.
 fn errors(text: &str, address: &str) -> String {
-    let mut kept = Vec::new();
+    let mut lines = Vec::new();
     for line in text.lines() {
         match serde_json::from_str::<serde_json::Value>(line) {
-            Ok(log) => kept.push(format!("log: {}", log["error"])),
-            Err(_) => kept.push(line.replace(address, "ENDPOINT")),
+            Ok(log) => lines.push(format!("log: {}", log["error"])),
+            Err(_) => lines.push(line.replace(address, "ENDPOINT")),
         }
     }
-    kept.join("\n")
+    lines.join("\n")
 }

@@ -1,5 +1,5 @@
-//! Members such as a page runs: real nodes that are connected to the hub by WebSockets, with their
-//! logs in memory.
+//! In-process members like those in a browser: real nodes that connect to a hub by WebSocket, and
+//! store their data in memory.
 
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -17,7 +17,7 @@ use tokio_tungstenite::tungstenite::Message;
 use super::{Hub, Socket, WAIT};
 
 /// The link number of the hub's socket.
-const RELAY: u32 = 0;
+const RELAY_LINK: u32 = 0;
 
 const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
     cache_bytes: 1024 * 1024,
@@ -33,7 +33,7 @@ pub(crate) struct Member {
     port: u16,
     directory: MemDirectory,
     thread: Option<JoinHandle<()>>,
-    end: Option<mpsc::Sender<()>>,
+    stop: Option<mpsc::Sender<()>>,
     report: watch::Receiver<Option<MemberReport>>,
 }
 
@@ -47,7 +47,7 @@ impl Member {
             port: hub.port,
             directory: MemDirectory::default(),
             thread: None,
-            end: None,
+            stop: None,
             report: watch::channel(None).1,
         };
         member.restart();
@@ -56,26 +56,27 @@ impl Member {
 
     /// Restarts the member with its disk.
     pub(crate) fn restart(&mut self) {
-        assert!(self.thread.is_none(), "it runs");
-        let (end, ended) = mpsc::channel(1);
-        let (sender, report) = watch::channel(None);
+        assert!(self.thread.is_none(), "already running");
+        let (stop, stopped) = mpsc::channel(1);
+        let (reports, report) = watch::channel(None);
         let (directory, log) = (self.directory.clone(), LogOptions::new(random(), 0));
         let opened = Opened::open(directory, log, STORE_WORKER, node::generation);
         let Opened { journal, store_worker, recovered, base } =
             opened.expect("a member's directory");
-        let node = Node::new(self.config(), 0, &recovered, base).expect("of this cluster");
+        let node =
+            Node::new(self.config(), 0, &recovered, base).expect("the data is from this cluster");
         let port = self.port;
-        (self.end, self.report) = (Some(end), report);
-        let run = Run { node, journal, store_worker, sender, started: Instant::now() };
+        (self.stop, self.report) = (Some(stop), report);
+        let host = MemberHost { node, journal, store_worker, reports, started: Instant::now() };
         self.thread = Some(std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            runtime.expect("a runtime").block_on(run.until(port, ended));
+            runtime.expect("a runtime").block_on(host.run(port, stopped));
         }));
     }
 
-    /// Stops the member at once.
+    /// Stops the member abruptly, without a graceful shutdown.
     pub(crate) fn kill(&mut self) {
-        self.end = None;
+        self.stop = None;
         if let Some(thread) = self.thread.take() {
             thread.join().expect("the member does not panic");
         }
@@ -111,11 +112,11 @@ impl Member {
 
 impl Drop for Member {
     fn drop(&mut self) {
-        self.end = None;
+        self.stop = None;
     }
 }
 
-/// Three members of `default` that have a leader.
+/// Starts three members of the cluster `default`, and waits for a leader.
 pub(crate) async fn cluster(hub: &Hub) -> [Member; 3] {
     let names = ["1", "2", "3"];
     let members = names.map(|name| Member::start(hub, name, &names));
@@ -125,21 +126,23 @@ pub(crate) async fn cluster(hub: &Hub) -> [Member; 3] {
 
 /// Waits until one member leads and the others follow it. Returns its index.
 pub(crate) async fn leader(members: &[Member]) -> usize {
-    let since = Instant::now();
+    let started = Instant::now();
     loop {
         let reports: Vec<_> =
             members.iter().filter(|member| member.thread.is_some()).map(Member::report).collect();
-        let leads = members.iter().position(|member| {
+        let leader_index = members.iter().position(|member| {
             member.thread.is_some() && member.report().is_some_and(|r| r.role == Role::Leader)
         });
-        if let Some(leads) = leads
+        if let Some(leader_index) = leader_index
             && reports.iter().all(|report| {
-                report.as_ref().is_some_and(|r| r.leader.as_ref() == Some(&members[leads].name))
+                report
+                    .as_ref()
+                    .is_some_and(|r| r.leader.as_ref() == Some(&members[leader_index].name))
             })
         {
-            return leads;
+            return leader_index;
         }
-        assert!(since.elapsed() < WAIT, "no leader: {reports:#?}");
+        assert!(started.elapsed() < WAIT, "no leader: {reports:#?}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
@@ -150,41 +153,42 @@ fn random() -> u64 {
     RandomState::new().hash_one(Instant::now())
 }
 
-struct Run {
+struct MemberHost {
     node: Node,
     journal: Journal<MemDirectory>,
     store_worker: StoreWorker<MemDirectory>,
-    sender: watch::Sender<Option<MemberReport>>,
+    reports: watch::Sender<Option<MemberReport>>,
     started: Instant,
 }
 
-impl Run {
+impl MemberHost {
     fn now(&self) -> u64 {
-        u64::try_from(self.started.elapsed().as_millis()).expect("a short test")
+        u64::try_from(self.started.elapsed().as_millis()).expect("milliseconds fit in u64")
     }
 
     /// Runs the member, and reconnects its socket if necessary.
-    async fn until(mut self, port: u16, mut ended: mpsc::Receiver<()>) {
+    async fn run(mut self, port: u16, mut stopped: mpsc::Receiver<()>) {
         let url = format!("ws://127.0.0.1:{port}/relay");
         loop {
             if let Ok((mut socket, _)) = tokio_tungstenite::connect_async(&url).await {
-                self.node.handle(self.now(), Input::LinkUp { link: RELAY, kind: LinkKind::Relay });
-                if self.exchange(&mut socket, &mut ended).await {
+                self.node
+                    .handle(self.now(), Input::LinkUp { link: RELAY_LINK, kind: LinkKind::Relay });
+                if self.exchange(&mut socket, &mut stopped).await {
                     return;
                 }
-                self.node.handle(self.now(), Input::LinkDown { link: RELAY });
+                self.node.handle(self.now(), Input::LinkDown { link: RELAY_LINK });
             }
             self.drain();
             tokio::select! {
-                _ = ended.recv() => return,
+                _ = stopped.recv() => return,
                 () = tokio::time::sleep(Duration::from_millis(50)) => {}
             }
             self.node.handle(self.now(), Input::Tick);
         }
     }
 
-    /// Exchanges frames until the socket or the member ends. Returns true if the member has ended.
-    async fn exchange(&mut self, socket: &mut Socket, ended: &mut mpsc::Receiver<()>) -> bool {
+    /// Exchanges frames until the socket closes (false) or the member is stopped (true).
+    async fn exchange(&mut self, socket: &mut Socket, stopped: &mut mpsc::Receiver<()>) -> bool {
         loop {
             for frame in self.drain() {
                 if socket.feed(Message::binary(frame)).await.is_err() {
@@ -196,11 +200,11 @@ impl Run {
             }
             let wait = Duration::from_millis(self.node.wake_at().saturating_sub(self.now()));
             tokio::select! {
-                _ = ended.recv() => return true,
+                _ = stopped.recv() => return true,
                 () = tokio::time::sleep(wait) => self.node.handle(self.now(), Input::Tick),
                 message = socket.next() => match message {
                     Some(Ok(Message::Binary(bytes))) => {
-                        let frame = Input::Frame { link: RELAY, bytes: &bytes };
+                        let frame = Input::Frame { link: RELAY_LINK, bytes: &bytes };
                         self.node.handle(self.now(), frame);
                     }
                     Some(Ok(Message::Ping(_) | Message::Pong(_))) => {}
@@ -219,7 +223,7 @@ impl Run {
                 match output {
                     Output::Send { frame, .. } => frames.push(frame),
                     Output::Persist(batch) => {
-                        self.journal.append(batch).expect("memory takes it");
+                        self.journal.append(batch).expect("append to the log");
                         written = true;
                     }
                     Output::Job(job) => {
@@ -231,7 +235,7 @@ impl Run {
                         self.node.handle(self.now(), Input::Hashed(hashing));
                     }
                     Output::Report(report) => {
-                        self.sender.send_replace(Some(report));
+                        self.reports.send_replace(Some(report));
                     }
                     Output::Halt(reason) => panic!("the member halted: {reason}"),
                     Output::Reply { .. }
@@ -246,11 +250,11 @@ impl Run {
                 return frames;
             }
             if written {
-                let number = self.journal.sync().expect("memory takes it");
+                let number = self.journal.sync().expect("sync");
                 self.node.handle(self.now(), Input::Persisted { number });
             }
             while busy {
-                if let Progress::Done(done) = self.store_worker.step().expect("memory takes it") {
+                if let Progress::Done(done) = self.store_worker.step().expect("step the job") {
                     self.node.handle(self.now(), Input::Done(done));
                     busy = false;
                 }

@@ -1,6 +1,6 @@
-//! Runs the program on a free port with an empty directory.
+//! Shared test helpers. This file runs `kvorum hub` on a free port, and opens WebSockets to it.
 
-#![allow(dead_code, reason = "each test file uses its own part of it")]
+#![allow(dead_code, reason = "each test binary uses only some of the helpers")]
 
 pub(crate) mod etcd;
 pub(crate) mod members;
@@ -19,8 +19,9 @@ use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream};
+use tonic::transport::Channel;
 
-/// A time limit that no correct test reaches.
+/// A generous timeout that only a failing test reaches.
 pub(crate) const WAIT: Duration = Duration::from_secs(20);
 
 /// A running hub. Dropping it kills it.
@@ -34,15 +35,15 @@ pub(crate) struct Hub {
 pub(crate) type Socket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
 impl Hub {
-    /// Starts a hub on a free port, with a page.
+    /// Starts a hub on a free port, with a stub of the web page.
     pub(crate) async fn start() -> Self {
-        let dir = tempfile::tempdir().expect("a directory");
+        let dir = tempfile::tempdir().expect("create a temp dir");
         let site = dir.path().join("site");
-        std::fs::create_dir(&site).expect("a directory");
+        std::fs::create_dir(&site).expect("create a directory");
         let page = "<!doctype html><title>the page</title>".repeat(99);
-        std::fs::write(site.join("index.html"), page).expect("writes");
-        std::fs::write(site.join("build.json"), "{\"build\":\"b1\"}").expect("writes");
-        std::fs::write(site.join("node.wasm"), b"\0asm".repeat(999)).expect("writes");
+        std::fs::write(site.join("index.html"), page).expect("write the file");
+        std::fs::write(site.join("build.json"), "{\"build\":\"b1\"}").expect("write the file");
+        std::fs::write(site.join("node.wasm"), b"\0asm".repeat(999)).expect("write the file");
         let (child, port) = spawn_ready(dir.path(), 0).await;
         Self { child, dir, port }
     }
@@ -56,31 +57,35 @@ impl Hub {
 
     /// Kills the process with SIGKILL, so that it cannot clean up.
     pub(crate) fn kill(&mut self) {
-        self.child.kill().expect("it runs");
-        self.child.wait().expect("it is ours");
+        self.child.kill().expect("kill the process");
+        self.child.wait().expect("wait for the process");
     }
 
-    /// Stops the process with SIGTERM, and waits for its end.
+    /// Sends SIGTERM, and waits for the process to exit.
     pub(crate) fn terminate(&mut self) -> ExitStatus {
         let pid = self.child.id().to_string();
         let kill = Command::new("kill").args(["-TERM", &pid]).status();
-        assert!(kill.expect("there is a kill").success());
+        assert!(kill.expect("run kill").success());
         wait_for_end(&mut self.child)
     }
 
-    /// The server's data directory.
     pub(crate) fn data(&self) -> PathBuf {
         self.dir.path().join("data")
     }
 
-    /// The hub's address.
     pub(crate) fn address(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }
 
+    /// Opens a gRPC connection.
+    pub(crate) async fn channel(&self) -> Channel {
+        let url = format!("http://{}", self.address());
+        Channel::from_shared(url).expect("a URL").connect().await.expect("connect")
+    }
+
     /// The complete response to a GET request for this path.
     pub(crate) async fn get(&self, path: &str, headers: &[(&str, &str)]) -> String {
-        let mut stream = TcpStream::connect(self.address()).await.expect("it listens");
+        let mut stream = TcpStream::connect(self.address()).await.expect("connect");
         let mut request = format!("GET {path} HTTP/1.1\r\nConnection: close\r\n");
         if !headers.iter().any(|(name, _)| *name == "Host") {
             request += &format!("Host: {}\r\n", self.address());
@@ -89,9 +94,9 @@ impl Hub {
             request += &format!("{name}: {value}\r\n");
         }
         request += "\r\n";
-        stream.write_all(request.as_bytes()).await.expect("it reads");
+        stream.write_all(request.as_bytes()).await.expect("write");
         let mut answer = Vec::new();
-        stream.read_to_end(&mut answer).await.expect("it answers");
+        stream.read_to_end(&mut answer).await.expect("read the response");
         String::from_utf8_lossy(&answer).into_owned()
     }
 
@@ -110,13 +115,13 @@ impl Hub {
     /// Opens a WebSocket with this query.
     pub(crate) async fn socket_at(&self, query: &str) -> Socket {
         let url = format!("ws://{}/relay{query}", self.address());
-        tokio_tungstenite::connect_async(url).await.expect("the hub lets tools in").0
+        tokio_tungstenite::connect_async(url).await.expect("open the WebSocket").0
     }
 
     /// Opens a WebSocket as the page does.
     pub(crate) async fn socket(&self) -> Socket {
         let origin = format!("http://{}", self.address());
-        self.socket_with(&[("origin", origin)]).await.expect("the hub lets its page in")
+        self.socket_with(&[("origin", origin)]).await.expect("open the WebSocket")
     }
 }
 
@@ -130,7 +135,7 @@ impl Drop for Hub {
 
 /// Starts a hub in a directory.
 pub(crate) fn spawn(dir: &Path, url: &str, data: &Path) -> Child {
-    let log = File::create(dir.join("stderr")).expect("a file");
+    let log = File::create(dir.join("stderr")).expect("create a file");
     Command::new(env!("CARGO_BIN_EXE_kvorum"))
         .args(["hub", "--listen-client-urls", url, "--data-dir"])
         .arg(data)
@@ -140,22 +145,22 @@ pub(crate) fn spawn(dir: &Path, url: &str, data: &Path) -> Child {
         .stdout(Stdio::null())
         .stderr(log)
         .spawn()
-        .expect("the program is built")
+        .expect("spawn the process")
 }
 
-/// The output of a hub that has ended.
+/// The stderr of the hub that was started in `dir`.
 pub(crate) fn printed(dir: &Path) -> String {
-    std::fs::read_to_string(dir.join("stderr")).expect("a file")
+    std::fs::read_to_string(dir.join("stderr")).expect("read the file")
 }
 
-/// Waits until a process ends.
+/// Waits for a process to exit, for at most [`WAIT`].
 pub(crate) fn wait_for_end(child: &mut Child) -> ExitStatus {
-    let since = Instant::now();
+    let started = Instant::now();
     loop {
-        if let Some(status) = child.try_wait().expect("it is ours") {
+        if let Some(status) = child.try_wait().expect("poll the process") {
             return status;
         }
-        assert!(since.elapsed() < WAIT, "it does not end");
+        assert!(started.elapsed() < WAIT, "the process does not exit");
         std::thread::sleep(Duration::from_millis(10));
     }
 }
@@ -163,7 +168,7 @@ pub(crate) fn wait_for_end(child: &mut Child) -> ExitStatus {
 async fn spawn_ready(dir: &Path, port: u16) -> (Child, u16) {
     let url = format!("http://127.0.0.1:{port}");
     let mut child = spawn(dir, &url, &dir.join("data"));
-    let since = Instant::now();
+    let started = Instant::now();
     loop {
         let printed = printed(dir);
         if let Some((_, rest)) = printed.split_once("kvorum hub: http://127.0.0.1:")
@@ -171,8 +176,8 @@ async fn spawn_ready(dir: &Path, port: u16) -> (Child, u16) {
         {
             return (child, port.parse().expect("a port"));
         }
-        let ended = child.try_wait().expect("it is ours");
-        assert!(ended.is_none() && since.elapsed() < WAIT, "it does not start: {printed}");
+        let ended = child.try_wait().expect("poll the process");
+        assert!(ended.is_none() && started.elapsed() < WAIT, "the hub does not start: {printed}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
@@ -185,7 +190,7 @@ pub(crate) async fn send(socket: &mut Socket, bytes: Vec<u8>) {
 /// Receives the next binary message.
 pub(crate) async fn receive(socket: &mut Socket) -> Vec<u8> {
     loop {
-        let next = tokio::time::timeout(WAIT, socket.next()).await.expect("in time");
+        let next = tokio::time::timeout(WAIT, socket.next()).await.expect("no timeout");
         match next.expect("the socket is open").expect("a message") {
             Message::Binary(bytes) => return bytes.to_vec(),
             Message::Ping(_) | Message::Pong(_) => {}
@@ -197,8 +202,8 @@ pub(crate) async fn receive(socket: &mut Socket) -> Vec<u8> {
 /// Waits for the close of a socket. Returns its code and reason, and ignores earlier frames.
 pub(crate) async fn closed(socket: &mut Socket) -> (u16, String) {
     loop {
-        let next = tokio::time::timeout(WAIT, socket.next()).await.expect("in time");
-        match next.expect("a close comes first").expect("a message") {
+        let next = tokio::time::timeout(WAIT, socket.next()).await.expect("no timeout");
+        match next.expect("a close frame before the end").expect("a message") {
             Message::Close(Some(close)) => return (close.code.into(), close.reason.to_string()),
             Message::Close(None) => panic!("a close without a reason"),
             _ => {}

@@ -10,16 +10,16 @@ use tempfile::TempDir;
 
 use super::server::Server;
 
-/// A mount in a namespace of its own. It is removed on drop.
+/// A tmpfs in its own mount namespace, which the process `holder` keeps alive until drop.
 pub(crate) struct Mount {
     holder: Child,
     dir: TempDir,
 }
 
 impl Mount {
-    /// Creates a file system of this size. `None` if the system does not allow this for users.
-    fn of(mib: u32) -> Option<Self> {
-        let dir = tempfile::tempdir().expect("a directory");
+    /// Mounts a tmpfs of this size. `None` if unprivileged users may not create mounts here.
+    fn new(mib: u32) -> Option<Self> {
+        let dir = tempfile::tempdir().expect("create a temp dir");
         let mount = format!(
             "mount -t tmpfs -o size={mib}m kvorum-test \"$0\" && echo mounted && exec cat >&2"
         );
@@ -32,18 +32,18 @@ impl Mount {
             .spawn();
         let mut printed = String::new();
         let mut mount = Self { holder: holder.ok()?, dir };
-        let out = mount.holder.stdout.take().expect("it is piped");
-        BufReader::new(out).read_line(&mut printed).expect("it can be read");
+        let out = mount.holder.stdout.take().expect("the stream is piped");
+        BufReader::new(out).read_line(&mut printed).expect("read a line");
         if printed != "mounted\n" {
             return None;
         }
         Some(mount)
     }
 
-    /// Like [`of`](Self::of), but reports if the test is skipped. It writes past the test runner,
-    /// which hides the output of successful tests.
+    /// Like [`new`](Self::new), but reports a skipped test. The message is written directly to
+    /// stderr, because the test runner captures `eprintln!` of passing tests.
     pub(crate) fn or_skip(mib: u32) -> Option<Self> {
-        let mount = Self::of(mib);
+        let mount = Self::new(mib);
         if mount.is_none() {
             let message =
                 "SKIPPED: full disks; users may mount nothing here (unshare --user --mount)";
@@ -60,37 +60,37 @@ impl Mount {
     /// Puts the data of one of several members on this file system, in a directory of its own.
     pub(crate) fn place_data_in(&self, name: &str, server: Server) -> Server {
         let data = self.dir.path().join(name);
-        let mut first = self.enter();
-        first.push(env!("CARGO_BIN_EXE_kvorum").into());
-        server.at(data).run_by("nsenter", first)
+        let mut args = self.nsenter_args();
+        args.push(env!("CARGO_BIN_EXE_kvorum").into());
+        server.at(data).run_by("nsenter", args)
     }
 
-    fn enter(&self) -> Vec<OsString> {
+    fn nsenter_args(&self) -> Vec<OsString> {
         let target = format!("--target={}", self.holder.id());
         ["--user", "--mount", "--preserve-credentials", &target, "--"].map(Into::into).into()
     }
 
     /// The path of the data from outside of the namespace.
     pub(crate) fn data(&self) -> PathBuf {
-        self.outside("data")
+        self.outside_path("data")
     }
 
-    fn outside(&self, name: &str) -> PathBuf {
+    fn outside_path(&self, name: &str) -> PathBuf {
         let root = PathBuf::from(format!("/proc/{}/root", self.holder.id()));
-        root.join(self.dir.path().strip_prefix("/").expect("it is absolute")).join(name)
+        root.join(self.dir.path().strip_prefix("/").expect("an absolute path")).join(name)
     }
 
     /// Makes the file system read-only, or writable again.
     pub(crate) fn set_read_only(&self, read_only: bool) {
         let option = if read_only { "remount,ro" } else { "remount,rw" };
         let mut mount = Command::new("nsenter");
-        mount.args(self.enter()).args(["mount", "-o", option]).arg(self.dir.path());
-        assert!(mount.status().expect("there is nsenter").success(), "{option}");
+        mount.args(self.nsenter_args()).args(["mount", "-o", option]).arg(self.dir.path());
+        assert!(mount.status().expect("run nsenter").success(), "{option}");
     }
 
     /// Fills the rest of the space with a file that does not belong to the member.
     pub(crate) fn fill(&self) {
-        let mut file = File::create(self.outside("filler")).expect("a file");
+        let mut file = File::create(self.outside_path("filler")).expect("create a file");
         let full = loop {
             if let Err(error) = file.write_all(&[1; 4096]) {
                 break error;
@@ -99,9 +99,9 @@ impl Mount {
         assert_eq!(full.kind(), ErrorKind::StorageFull, "{full}");
     }
 
-    /// Removes that file.
+    /// Frees the space that [`fill`](Self::fill) has taken.
     pub(crate) fn clear(&self) {
-        std::fs::remove_file(self.outside("filler")).expect("it is there");
+        std::fs::remove_file(self.outside_path("filler")).expect("remove the file");
     }
 }
 

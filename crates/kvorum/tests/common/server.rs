@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
 use std::net::TcpListener;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -30,10 +30,10 @@ pub(crate) struct Server {
     cluster: String,
     flags: Vec<String>,
     program: PathBuf,
-    /// Arguments that come before all others.
-    first: Vec<OsString>,
+    /// Arguments for a wrapper program, passed before the server's own.
+    leading_args: Vec<OsString>,
     env: Vec<(&'static str, String)>,
-    /// The largest file that the system allows, in blocks of 512 or 1024 bytes.
+    /// The file size limit (`ulimit -f`), in blocks of 512 or 1024 bytes depending on the shell.
     pub(crate) file_blocks: Option<u32>,
     child: Option<Child>,
     data: PathBuf,
@@ -41,12 +41,12 @@ pub(crate) struct Server {
 }
 
 /// A port that remains free for the whole test, even while its server is down. It is below the
-/// range from which the system chooses ports.
+/// ephemeral port range.
 pub(crate) fn free_port() -> u16 {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     const FIRST: u32 = 11_000;
     const COUNT: u32 = 20_000;
-    // Test files run in different processes.
+    // Test binaries run in parallel, so each process starts at a different port.
     let offset = std::process::id().wrapping_mul(101);
     loop {
         let next = NEXT.fetch_add(1, Ordering::Relaxed);
@@ -59,14 +59,14 @@ pub(crate) fn free_port() -> u16 {
     }
 }
 
-/// Members with these names that know each other. They are not started.
+/// Configures the members of a new cluster, without starting them.
 pub(crate) fn members(names: &[&str]) -> Vec<Server> {
     let ports: Vec<(u16, u16)> = names.iter().map(|_| (free_port(), free_port())).collect();
     let urls = names.iter().zip(&ports);
     let urls: Vec<_> =
         urls.map(|(name, (_, peer))| format!("{name}=http://127.0.0.1:{peer}")).collect();
     let servers = names.iter().zip(ports).map(|(name, (client, peer))| {
-        let dir = tempfile::tempdir().expect("a directory");
+        let dir = tempfile::tempdir().expect("create a temp dir");
         Server {
             name: (*name).into(),
             client,
@@ -74,7 +74,7 @@ pub(crate) fn members(names: &[&str]) -> Vec<Server> {
             cluster: urls.join(","),
             flags: Vec::new(),
             program: env!("CARGO_BIN_EXE_kvorum").into(),
-            first: Vec::new(),
+            leading_args: Vec::new(),
             env: Vec::new(),
             file_blocks: None,
             child: None,
@@ -112,16 +112,21 @@ pub(crate) async fn one() -> Server {
 /// Starts three members and waits for a leader.
 pub(crate) async fn three() -> Vec<Server> {
     let mut servers = members(&["a", "b", "c"]);
-    servers.iter_mut().for_each(Server::start);
-    for server in &servers {
-        server.ready().await;
-    }
+    start_all(&mut servers).await;
     servers
 }
 
-/// The index of the leader.
+/// Starts all servers, and waits until each is ready.
+pub(crate) async fn start_all(servers: &mut [Server]) {
+    servers.iter_mut().for_each(Server::start);
+    for server in &*servers {
+        server.ready().await;
+    }
+}
+
+/// Waits for a leader, and returns its index.
 pub(crate) async fn leader(servers: &[Server]) -> usize {
-    let since = Instant::now();
+    let started = Instant::now();
     loop {
         for (index, server) in servers.iter().enumerate() {
             if server.child.is_none() {
@@ -133,7 +138,7 @@ pub(crate) async fn leader(servers: &[Server]) -> usize {
                 return index;
             }
         }
-        assert!(since.elapsed() < WAIT, "no leader");
+        assert!(started.elapsed() < WAIT, "no leader");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
@@ -145,13 +150,16 @@ impl Server {
         self
     }
 
-    /// Runs the member with another program, which gets these arguments first.
-    pub(crate) fn run_by(mut self, program: impl Into<PathBuf>, first: Vec<OsString>) -> Self {
-        (self.program, self.first) = (program.into(), first);
+    /// Runs the member with another program, passing `leading_args` before the server's own.
+    pub(crate) fn run_by(
+        mut self,
+        program: impl Into<PathBuf>,
+        leading_args: Vec<OsString>,
+    ) -> Self {
+        (self.program, self.leading_args) = (program.into(), leading_args);
         self
     }
 
-    /// Sets an environment variable.
     pub(crate) fn with_env(mut self, name: &'static str, value: String) -> Self {
         self.env.push((name, value));
         self
@@ -170,7 +178,7 @@ impl Server {
         self.peer = other.peer;
     }
 
-    /// Another process with the identity of this member, but its own directory.
+    /// A server with the same name and initial cluster, but its own ports and directory.
     pub(crate) fn twin(&self) -> Self {
         let mut twin = members(&[&self.name]).remove(0);
         let url = |peer: u16| format!("=http://127.0.0.1:{peer}");
@@ -178,7 +186,7 @@ impl Server {
         twin
     }
 
-    /// With all else as it is, but without data.
+    /// Switches to an empty data directory, and keeps all other settings.
     pub(crate) fn in_an_empty_directory(mut self) -> Self {
         self.data = self.dir.path().join("empty");
         self
@@ -189,7 +197,7 @@ impl Server {
         self.at(other.data())
     }
 
-    /// Finds the other members with this server as the discovery service, by this token.
+    /// Bootstraps by etcd's discovery protocol, with `other` as the discovery service.
     pub(crate) fn that_finds(mut self, other: &Self, token: &str) -> Self {
         self.cluster.clear();
         let url = format!("http://127.0.0.1:{}", other.client);
@@ -198,33 +206,33 @@ impl Server {
 
     /// Starts the member without waiting.
     pub(crate) fn start(&mut self) {
-        assert!(self.child.is_none(), "it runs");
+        assert!(self.child.is_none(), "already running");
         let log = File::options().create(true).append(true).open(self.dir.path().join("stderr"));
         let client = format!("http://127.0.0.1:{}", self.client);
         let peer = format!("http://127.0.0.1:{}", self.peer);
-        let known = match &*self.cluster {
+        let cluster_args = match &*self.cluster {
             "" => vec![],
             cluster => vec!["--initial-cluster", cluster],
         };
         let child = self
             .program()
-            .args(&self.first)
+            .args(&self.leading_args)
             .args(["--log", "info", "server", "--name", &self.name])
             .args(["--listen-client-urls", &client, "--advertise-client-urls", &client])
             .args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer])
-            .args(known)
+            .args(cluster_args)
             .arg("--data-dir")
             .arg(self.data())
             .args(&self.flags)
             .env_remove("KVORUM_LOG")
-            // The lowest cost makes passwords fast.
+            // The lowest cost makes password hashing fast.
             .env("ETCD_BCRYPT_COST", "4")
             .envs(self.env.iter().cloned())
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(log.expect("a file"))
             .spawn()
-            .expect("the program is built");
+            .expect("spawn the process");
         self.child = Some(child);
     }
 
@@ -238,9 +246,9 @@ impl Server {
 
     /// Waits until the member serves in a cluster that has a leader.
     pub(crate) async fn ready(&self) {
-        let since = Instant::now();
+        let started = Instant::now();
         while self.status().await.is_none_or(|status| status.leader == 0) {
-            assert!(since.elapsed() < WAIT, "it is not ready: {}", self.printed());
+            assert!(started.elapsed() < WAIT, "the server is not ready: {}", self.printed());
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
@@ -253,37 +261,36 @@ impl Server {
 
     /// Kills the process with SIGKILL, so that it cannot clean up.
     pub(crate) fn kill(&mut self) {
-        let mut child = self.child.take().expect("it runs");
-        child.kill().expect("it runs");
-        child.wait().expect("it is ours");
+        let mut child = self.child.take().expect("the server is running");
+        child.kill().expect("kill the process");
+        child.wait().expect("wait for the process");
     }
 
-    /// Stops the process with SIGTERM, and waits for its end.
+    /// Sends SIGTERM, and waits for the process to exit.
     pub(crate) fn terminate(&mut self) -> ExitStatus {
-        let mut child = self.child.take().expect("it runs");
+        let mut child = self.child.take().expect("the server is running");
         let pid = child.id().to_string();
         let kill = Command::new("kill").args(["-TERM", &pid]).status();
-        assert!(kill.expect("there is a kill").success());
+        assert!(kill.expect("run kill").success());
         wait_for_end(&mut child)
     }
 
-    /// Waits until the process ends by itself. Returns its status and output.
+    /// Waits until the process exits by itself. Returns its status and log.
     pub(crate) fn ends(&mut self) -> (ExitStatus, String) {
-        let status = wait_for_end(&mut self.child.take().expect("it runs"));
+        let status = wait_for_end(&mut self.child.take().expect("the server is running"));
         (status, self.printed())
     }
 
-    /// Whether the process has ended.
     pub(crate) fn has_ended(&mut self) -> bool {
-        let child = self.child.as_mut().expect("it was started");
-        child.try_wait().expect("it is ours").is_some()
+        let child = self.child.as_mut().expect("the server was started");
+        child.try_wait().expect("poll the process").is_some()
     }
 
     pub(crate) fn runs(&self) -> bool {
         self.child.is_some()
     }
 
-    /// The output of all runs; empty if the member was never started.
+    /// The stderr of all runs so far; empty if the member was never started.
     pub(crate) fn printed(&self) -> String {
         std::fs::read_to_string(self.dir.path().join("stderr")).unwrap_or_default()
     }
@@ -292,7 +299,7 @@ impl Server {
         self.data.clone()
     }
 
-    /// The names and peer URLs of all members.
+    /// The value of `--initial-cluster`.
     pub(crate) fn cluster(&self) -> &str {
         &self.cluster
     }
@@ -316,12 +323,12 @@ impl Server {
 
     /// The complete response to a GET request for this path.
     pub(crate) async fn get(&self, path: &str) -> String {
-        let mut stream = TcpStream::connect(self.address()).await.expect("it listens");
+        let mut stream = TcpStream::connect(self.address()).await.expect("connect");
         let host = self.address();
         let request = format!("GET {path} HTTP/1.1\r\nConnection: close\r\nHost: {host}\r\n\r\n");
-        stream.write_all(request.as_bytes()).await.expect("it reads");
+        stream.write_all(request.as_bytes()).await.expect("write");
         let mut answer = Vec::new();
-        stream.read_to_end(&mut answer).await.expect("it answers");
+        stream.read_to_end(&mut answer).await.expect("read the response");
         String::from_utf8_lossy(&answer).into_owned()
     }
 
@@ -331,7 +338,7 @@ impl Server {
         let count = page
             .lines()
             .find_map(|line| line.strip_prefix("etcd_disk_wal_fsync_duration_seconds_count "));
-        count.and_then(|count| count.trim().parse().ok()).expect("the metric is there")
+        count.and_then(|count| count.trim().parse().ok()).expect("the metric exists")
     }
 }
 
@@ -357,7 +364,7 @@ pub(crate) fn get(key: &str) -> pb::RangeRequest {
     pb::RangeRequest { key: key.to_owned().into(), ..Default::default() }
 }
 
-/// Clients that put keys one after the other, at any member that answers.
+/// Background clients that put unique keys in a loop, and fail over to the next member on errors.
 pub(crate) struct Load {
     stop: watch::Sender<bool>,
     callers: Vec<JoinHandle<Vec<String>>>,
@@ -372,7 +379,7 @@ impl Load {
         let caller = |number: usize| {
             let clients: Vec<_> = servers.iter().map(Server::kv).collect();
             let (stopped, count) = (stopped.clone(), acknowledged.clone());
-            tokio::spawn(call(number, clients, stopped, count))
+            tokio::spawn(put_loop(number, clients, stopped, count))
         };
         let callers = (0..callers).map(caller).collect();
         Self { stop, callers, acknowledged }
@@ -385,12 +392,12 @@ impl Load {
 
     /// Waits for this many more acknowledged puts. Returns how long it took.
     pub(crate) async fn more(&self, count: u64) -> Duration {
-        let (since, target) = (Instant::now(), self.count() + count);
+        let (started, target) = (Instant::now(), self.count() + count);
         while self.count() < target {
-            assert!(since.elapsed() < WAIT, "no put succeeds any more");
+            assert!(started.elapsed() < WAIT, "no put succeeds any more");
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
-        since.elapsed()
+        started.elapsed()
     }
 
     /// Stops the clients. Returns all acknowledged keys.
@@ -404,20 +411,20 @@ impl Load {
     }
 }
 
-async fn call(
+async fn put_loop(
     number: usize,
     mut clients: Vec<KvClient<Channel>>,
     stopped: watch::Receiver<bool>,
     count: Arc<AtomicU64>,
 ) -> Vec<String> {
     let mut keys = Vec::new();
-    let mut at = number % clients.len();
+    let mut endpoint = number % clients.len();
     for n in 0.. {
         if *stopped.borrow() {
             break;
         }
         let key = format!("load/{number}/{n}");
-        let put = clients[at].put(put(&key, &key));
+        let put = clients[endpoint].put(put(&key, &key));
         // The outcome of a put that takes longer is unknown, so it does not count.
         match tokio::time::timeout(Duration::from_secs(2), put).await {
             Ok(Ok(_)) => {
@@ -425,7 +432,7 @@ async fn call(
                 count.fetch_add(1, Ordering::Relaxed);
             }
             Ok(Err(_)) | Err(_) => {
-                at = (at + 1) % clients.len();
+                endpoint = (endpoint + 1) % clients.len();
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         }
@@ -437,14 +444,23 @@ async fn call(
 pub(crate) async fn all_there(server: &Server, keys: &[String]) {
     let mut kv = server.kv().max_decoding_message_size(usize::MAX);
     let request = pb::RangeRequest { range_end: "load0".into(), ..get("load/") };
-    let answer = kv.range(request).await.expect("it reads").into_inner();
-    let there: BTreeSet<&[u8]> = answer.kvs.iter().map(|pair| pair.key.as_ref()).collect();
-    let lost: Vec<_> = keys.iter().filter(|key| !there.contains(key.as_bytes())).collect();
+    let answer = kv.range(request).await.expect("range").into_inner();
+    let present: BTreeSet<&[u8]> = answer.kvs.iter().map(|pair| pair.key.as_ref()).collect();
+    let lost: Vec<_> = keys.iter().filter(|key| !present.contains(key.as_bytes())).collect();
     assert!(
         lost.is_empty(),
         "{} of {} acknowledged puts are lost: {lost:?}",
         lost.len(),
         keys.len()
     );
-    assert!(answer.kvs.iter().all(|pair| pair.key == pair.value), "a value that nobody put");
+    assert!(answer.kvs.iter().all(|pair| pair.key == pair.value), "a value was never written");
+}
+
+/// Copies the files of a data directory.
+pub(crate) fn copy_dir(from: &Path, to: &Path) {
+    std::fs::create_dir_all(to).expect("create the directory");
+    for entry in std::fs::read_dir(from).expect("list the directory") {
+        let entry = entry.expect("list the directory");
+        std::fs::copy(entry.path(), to.join(entry.file_name())).expect("copy the file");
+    }
 }

@@ -1,5 +1,5 @@
-//! Sends random programs of requests to the real etcd and to Kvorum, and compares all answers
-//! except for ids and times.
+//! Differential test: sends random programs (sequences of requests) to the real etcd and to Kvorum,
+//! and compares all answers except for ids and times.
 //!
 //! ```text
 //! cargo xtask diff-etcd --ops 100000 --seed 7
@@ -23,12 +23,12 @@ use shrink::shrink;
 use side::Side;
 use tempfile::TempDir;
 
-/// The steps of a program. All programs use the same two servers, and begin with empty stores.
-const STEPS: usize = 200;
-/// The number of differences after which the test ends.
-const DIFFERENCES: usize = 8;
+/// All programs use the same two servers, whose stores are emptied in between.
+const STEPS_PER_PROGRAM: usize = 200;
+/// The test stops after this many distinct differences.
+const MAX_DIFFERENCES: usize = 8;
 
-/// Both servers.
+/// The two servers under comparison.
 struct Pair {
     etcd: Side,
     kvorum: Side,
@@ -45,7 +45,7 @@ struct Difference {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the real etcd: `cargo xtask test` brings it"]
+#[ignore = "needs the real etcd: cargo xtask test"]
 async fn random_programs_get_the_same_answers_as_from_etcd() {
     let number = |name: &str, default: u64| match std::env::var(name) {
         Ok(text) => text.parse().unwrap_or_else(|_| panic!("{name}={text} is not a number")),
@@ -58,25 +58,26 @@ async fn random_programs_get_the_same_answers_as_from_etcd() {
     });
     let programs = match &script {
         Some(_) => 1,
-        None => ops.div_ceil(STEPS as u64),
+        None => ops.div_ceil(STEPS_PER_PROGRAM as u64),
     };
-    let since = Instant::now();
+    let started = Instant::now();
     let mut pair = Pair::start().await;
-    let (mut found, mut kinds) = (Vec::new(), BTreeSet::new());
+    let (mut found, mut seen_paths) = (Vec::new(), BTreeSet::new());
     for n in 0..programs {
-        let program = script.clone().unwrap_or_else(|| program::program(seed + n, STEPS));
+        let program =
+            script.clone().unwrap_or_else(|| program::program(seed + n, STEPS_PER_PROGRAM));
         let Err(difference) = pair.run(&program).await else { continue };
         // Other differences for the same path probably have the same cause.
-        if kinds.insert(path(&program, &difference).to_owned()) {
+        if seen_paths.insert(path(&program, &difference).to_owned()) {
             let report = pair.explain(program, difference).await;
             println!("program {}:\n{report}", seed + n);
             found.push(report);
         }
-        if found.len() == DIFFERENCES {
+        if found.len() == MAX_DIFFERENCES {
             break;
         }
     }
-    println!("{programs} programs from seed {seed} in {:?}", since.elapsed());
+    println!("{programs} programs from seed {seed} in {:?}", started.elapsed());
     assert!(found.is_empty(), "{} differences:\n{}", found.len(), found.join("\n"));
 }
 
@@ -90,7 +91,7 @@ impl Pair {
     async fn start() -> Self {
         let dir = || match TempDir::new_in("/dev/shm") {
             Ok(dir) => dir,
-            Err(_) => tempfile::tempdir().expect("a directory"),
+            Err(_) => tempfile::tempdir().expect("create a temp dir"),
         };
         let etcd = Etcd::start_in(dir(), &tool("ETCD", "etcd"), &tool("ETCDCTL", "etcdctl"));
         let dir = dir();
@@ -107,17 +108,19 @@ impl Pair {
             *self = Self::start().await;
         }
         for (index, step) in program.iter().enumerate() {
-            // The events that a watch has not sent yet depend on timing.
+            // Drain the watches first: which events a cancel or compaction cuts off is a race.
             let is_cancel = step.message.get("cancel_request").is_some();
             if is_cancel || step.path == "/v3/kv/compaction" {
                 self.compare_watches(index).await?;
             }
-            let answers =
-                tokio::join!(self.etcd.ask(step, self.base), self.kvorum.ask(step, self.base));
-            // etcd remembers the hashes before its last compactions.
-            let is_remembered = step.path == "/v3/maintenance/hashkv"
+            let answers = tokio::join!(
+                self.etcd.send_step(step, self.base),
+                self.kvorum.send_step(step, self.base)
+            );
+            // etcd may answer from its cache of the hashes taken at its last compactions.
+            let is_cached = step.path == "/v3/maintenance/hashkv"
                 && answers.0["compact_revision"] != answers.1["compact_revision"];
-            if !is_remembered {
+            if !is_cached {
                 self.compare(index, answers)?;
             }
         }
@@ -136,39 +139,39 @@ impl Pair {
         if !self.etcd.has_watches() && !self.kvorum.has_watches() {
             return Ok(());
         }
-        let answers = tokio::join!(self.etcd.watched(), self.kvorum.watched());
+        let answers = tokio::join!(self.etcd.drain_watches(), self.kvorum.drain_watches());
         self.compare(step, answers)
     }
 
-    /// Empties both stores. Returns whether they are then equal.
+    /// Empties both stores. Returns whether they end up at the same revision.
     async fn clear(&mut self) -> bool {
         if self.processes.0.has_ended() {
             println!("etcd has ended, and is started again");
             return false;
         }
-        let all = Step::new("/v3/kv/deleterange", json!({"key": "\0", "range_end": "\0"}));
+        let delete_all = Step::new("/v3/kv/deleterange", json!({"key": "\0", "range_end": "\0"}));
         let leases = LEASES.map(|id| Step::new("/v3/lease/revoke", json!({"ID": id})));
-        let steps: Vec<Step> = leases.chain([all]).collect();
+        let steps: Vec<Step> = leases.chain([delete_all]).collect();
         let mut bases = [0; 2];
         for (side, base) in [&mut self.etcd, &mut self.kvorum].into_iter().zip(&mut bases) {
-            side.forget_watches();
+            side.close_watches();
             for step in &steps {
-                let answer = side.ask(step, 1).await;
+                let answer = side.send_step(step, 1).await;
                 *base = answer["header"]["revision"].as_str().map_or(0, |r| r.parse().unwrap_or(0));
             }
             let compaction = json!({"revision": *base, "physical": true});
-            side.ask(&Step::new("/v3/kv/compaction", compaction), 1).await;
+            side.send_step(&Step::new("/v3/kv/compaction", compaction), 1).await;
         }
         self.base = bases[0];
         bases[0] > 0 && bases[0] == bases[1]
     }
 
-    /// The shortest script with such a difference, and both answers.
+    /// Shrinks a failing program. Returns its script, followed by the two differing answers.
     async fn explain(&mut self, mut program: Vec<Step>, mut last: Difference) -> String {
         program.truncate(last.step + 1);
-        let wanted = path(&program, &last).to_owned();
+        let failing_path = path(&program, &last).to_owned();
         let program = shrink(program, async |program| match self.run(program).await {
-            Err(difference) if path(program, &difference) == wanted => {
+            Err(difference) if path(program, &difference) == failing_path => {
                 last = difference;
                 true
             }

@@ -13,12 +13,10 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 use sim::random::Random;
 
-/// The gateway has no path for this call of etcd's.
+/// A made-up path for `KV/RangeStream`, which etcd's gateway does not expose.
 pub(crate) const RANGE_STREAM: &str = "/v3/kv/rangestream";
-/// Fields with bytes.
-const BYTES: [&str; 3] = ["key", "range_end", "value"];
-/// Fields with a revision.
-const REVISIONS: [&str; 8] = [
+const BYTES_FIELDS: [&str; 3] = ["key", "range_end", "value"];
+const REVISION_FIELDS: [&str; 8] = [
     "revision",
     "start_revision",
     "create_revision",
@@ -43,22 +41,22 @@ impl Step {
         Self { path: path.into(), message }
     }
 
-    /// Parses a line.
     pub(crate) fn parse(line: &str) -> Option<Self> {
         let (path, message) = line.trim().split_once(' ')?;
         Some(Self::new(path, serde_json::from_str(message).ok()?))
     }
 
-    /// The message for the gateway, if the store was at revision `base` when the program began. An
-    /// empty store is at 1.
+    /// Encodes the message for the gateway: bytes in base64, and revisions shifted so that
+    /// revision 1 (an empty store) becomes `base`, the store's revision when the program began.
     pub(crate) fn json(&self, base: i64) -> String {
         let mut message = self.message.clone();
         visit(&mut message, &mut |name, value| {
-            if let (true, Some(text)) = (BYTES.contains(&name), value.as_str()) {
+            if let (true, Some(text)) = (BYTES_FIELDS.contains(&name), value.as_str()) {
                 let bytes: Vec<u8> = text.chars().map(|c| c as u8).collect();
                 *value = STANDARD.encode(bytes).into();
             }
-            if let (true, Some(revision @ 1..)) = (REVISIONS.contains(&name), value.as_i64()) {
+            if let (true, Some(revision @ 1..)) = (REVISION_FIELDS.contains(&name), value.as_i64())
+            {
                 *value = revision.saturating_add(base - 1).into();
             }
         });
@@ -72,29 +70,29 @@ impl std::fmt::Display for Step {
     }
 }
 
-/// Calls `each` with the name and the value of every field, beginning with those of inner messages.
-pub(crate) fn visit(value: &mut Value, each: &mut impl FnMut(&str, &mut Value)) {
+/// Calls `visitor` with the name and the value of every field, innermost fields first.
+pub(crate) fn visit(value: &mut Value, visitor: &mut impl FnMut(&str, &mut Value)) {
     match value {
         Value::Object(fields) => fields.iter_mut().for_each(|(name, value)| {
-            visit(value, each);
-            each(name, value);
+            visit(value, visitor);
+            visitor(name, value);
         }),
-        Value::Array(values) => values.iter_mut().for_each(|value| visit(value, each)),
+        Value::Array(values) => values.iter_mut().for_each(|value| visit(value, visitor)),
         _ => {}
     }
 }
 
 /// The random program for a seed.
 pub(crate) fn program(seed: u64, steps: usize) -> Vec<Step> {
-    let mut writer = Writer { random: Random::new(seed), revision: 1, watches: 0 };
+    let mut generator = Generator { random: Random::new(seed), revision: 1, watches: 0 };
     let mut program = Vec::with_capacity(steps);
     while program.len() < steps {
-        writer.step(&mut program);
+        generator.step(&mut program);
     }
     program
 }
 
-struct Writer {
+struct Generator {
     random: Random,
     /// The approximate revision of the store.
     revision: i64,
@@ -102,7 +100,7 @@ struct Writer {
     watches: i64,
 }
 
-impl Writer {
+impl Generator {
     fn step(&mut self, program: &mut Vec<Step>) {
         let (path, message) = match self.below(100) {
             0..30 => ("/v3/kv/range", self.range()),
@@ -151,9 +149,9 @@ impl Writer {
         values[self.below(values.len() as u64) as usize]
     }
 
-    /// A message with this field in `cases` of 1000 cases, and otherwise an empty one.
-    fn maybe(&mut self, cases: u64, name: &str, value: Value) -> Value {
-        if self.random.in_1000(cases) { json!({ name: value }) } else { json!({}) }
+    /// A message with this field at a probability of `per_mille` in 1000, or else an empty message.
+    fn maybe(&mut self, per_mille: u64, name: &str, value: Value) -> Value {
+        if self.random.in_1000(per_mille) { json!({ name: value }) } else { json!({}) }
     }
 
     fn key(&mut self) -> &'static str {
@@ -198,7 +196,7 @@ impl Writer {
             let target = self.one_of(&[0, 1, 2, 3, 4, 4, 5]);
             parts.push(json!({"sort_order": order, "sort_target": target}));
         }
-        for name in &REVISIONS[4..] {
+        for name in &REVISION_FIELDS[4..] {
             if self.random.in_1000(60) {
                 parts.push(json!({ *name: self.some_revision() }));
             }
@@ -235,10 +233,10 @@ impl Writer {
         merged(parts)
     }
 
-    fn delete(&mut self, may_be_open: bool) -> Value {
+    fn delete(&mut self, allow_open_end: bool) -> Value {
         self.revision += 1;
         let mut keys = self.keys();
-        if !may_be_open && keys["range_end"] == "\0" {
+        if !allow_open_end && keys["range_end"] == "\0" {
             keys["range_end"] = "z".into();
         }
         let prev_kv = self.maybe(400, "prev_kv", json!(true));
@@ -263,8 +261,8 @@ impl Writer {
         match self.below(20) {
             0..8 => json!({"request_put": self.put()}),
             8..13 => json!({"request_range": self.range()}),
-            // A deletion without an end, together with a put of a later key, crashes etcd, which
-            // does not notice that both concern the same key.
+            // etcd crashes on an open-ended delete combined with a put of a later key, because its
+            // check for duplicate keys misses the overlap.
             13..17 => json!({"request_delete_range": self.delete(false)}),
             17 if self.random.in_1000(100) => json!({}),
             _ if depth > 0 => json!({"request_txn": self.txn(depth - 1)}),
@@ -286,8 +284,8 @@ impl Writer {
             3 => json!({"value": self.one_of(&["", "1", "2"])}),
             _ => json!({"lease": number}),
         };
-        // Sometimes the operand has another type than the target. An unknown target always holds in
-        // etcd.
+        // Sometimes mismatch the target and the operand. Unknown targets are not generated: etcd
+        // treats such a comparison as true.
         let target = if self.random.in_1000(30) { self.below(5) } else { target };
         let keys = if self.random.in_1000(700) { json!({"key": self.key()}) } else { self.keys() };
         merged([keys, json!({"result": result, "target": target}), operand])

@@ -4,38 +4,38 @@ use serde_json::Value;
 
 use crate::program::Step;
 
-/// The most programs that are tried.
-const TRIES: usize = 600;
+/// The limit on candidate programs that are run.
+const MAX_TRIES: usize = 600;
 
-/// The shortest program found for which `differs` returns true, as it does for `program`.
+/// Removes steps, and then fields, from `program` for as long as `differs` still returns true.
 pub(crate) async fn shrink(
     mut program: Vec<Step>,
     mut differs: impl AsyncFnMut(&[Step]) -> bool,
 ) -> Vec<Step> {
     let mut tries = 0;
     let mut size = program.len().div_ceil(2);
-    while size > 0 && tries < TRIES {
-        let (mut at, mut has_changed) = (0, false);
-        while at < program.len() && tries < TRIES {
+    while size > 0 && tries < MAX_TRIES {
+        let (mut index, mut has_changed) = (0, false);
+        while index < program.len() && tries < MAX_TRIES {
             let mut fewer = program.clone();
-            fewer.drain(at..(at + size).min(program.len()));
+            fewer.drain(index..(index + size).min(program.len()));
             tries += 1;
             if differs(&fewer).await {
                 (program, has_changed) = (fewer, true);
             } else {
-                at += size;
+                index += size;
             }
         }
-        // The last steps may be removable after others were removed.
+        // Repeat the last pass until nothing changes: one removal may enable another.
         size = if size == 1 && has_changed { 1 } else { size / 2 };
     }
-    for at in 0..program.len() {
+    for index in 0..program.len() {
         let mut part = 0;
-        while let Some(message) = without(&program[at].message, part) {
+        while let Some(message) = without(&program[index].message, part) {
             let mut smaller = program.clone();
-            smaller[at].message = message;
+            smaller[index].message = message;
             tries += 1;
-            if tries < TRIES && differs(&smaller).await {
+            if tries < MAX_TRIES && differs(&smaller).await {
                 program = smaller;
             } else {
                 part += 1;
@@ -47,31 +47,31 @@ pub(crate) async fn shrink(
 
 /// A message without its nth part, which is a field or a value of a list. Outer parts come first.
 fn without(message: &Value, nth: usize) -> Option<Value> {
-    let (mut message, mut left) = (message.clone(), nth);
-    remove(&mut message, &mut left).then_some(message)
+    let (mut message, mut skip) = (message.clone(), nth);
+    remove(&mut message, &mut skip).then_some(message)
 }
 
-fn remove(value: &mut Value, left: &mut usize) -> bool {
+fn remove(value: &mut Value, skip: &mut usize) -> bool {
     let count = match value {
         Value::Object(fields) => fields.len(),
         Value::Array(values) => values.len(),
         _ => 0,
     };
-    if *left < count {
+    if *skip < count {
         match value {
             Value::Object(fields) => {
-                let name = fields.keys().nth(*left).cloned();
+                let name = fields.keys().nth(*skip).cloned();
                 name.and_then(|name| fields.remove(&name));
             }
-            Value::Array(values) => drop(values.remove(*left)),
+            Value::Array(values) => drop(values.remove(*skip)),
             _ => {}
         }
         return true;
     }
-    *left -= count;
+    *skip -= count;
     match value {
-        Value::Object(fields) => fields.values_mut().any(|value| remove(value, left)),
-        Value::Array(values) => values.iter_mut().any(|value| remove(value, left)),
+        Value::Object(fields) => fields.values_mut().any(|value| remove(value, skip)),
+        Value::Array(values) => values.iter_mut().any(|value| remove(value, skip)),
         _ => false,
     }
 }
@@ -80,12 +80,12 @@ fn remove(value: &mut Value, left: &mut usize) -> bool {
 fn a_difference_is_reduced_to_the_steps_that_cause_it() {
     let put = |key: &str| Step::new("/v3/kv/put", serde_json::json!({"key": key, "value": "1"}));
     let program: Vec<Step> = (0..200).map(|n| put(&format!("k{n}"))).collect();
-    let needs = async |program: &[Step]| {
+    let differs = async |program: &[Step]| {
         let has = |key: &str| program.iter().any(|step| step.message["key"] == key);
         has("k7") && has("k150")
     };
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
-    let short = runtime.block_on(shrink(program, needs));
+    let short = runtime.block_on(shrink(program, differs));
     let lines: Vec<String> = short.iter().map(Step::to_string).collect();
     assert_eq!(lines, [r#"/v3/kv/put {"key":"k7"}"#, r#"/v3/kv/put {"key":"k150"}"#]);
 }

@@ -1,4 +1,4 @@
-//! One of the two servers, with its answers as JSON that can be compared.
+//! A client for one of the two servers. It sends steps, and normalizes the answers for comparison.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,13 +21,12 @@ use crate::common::WAIT;
 use crate::program::{RANGE_STREAM, Step, visit};
 
 const WATCH: &str = "/v3/watch";
-/// The interval at which progress is requested, because etcd does not answer while a watch is
-/// behind.
-const ASK_AGAIN: Duration = Duration::from_millis(20);
-/// The key that is put so that watches receive an event.
-const MARK: &str = "~";
+/// How often to repeat a progress request. etcd ignores these while a watch is behind.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(20);
+/// The key that is put to advance the revision.
+const FILLER_KEY: &str = "~";
 
-/// A server, and the watch stream of the program that runs.
+/// The connection to a server, and the watch stream of the current program.
 pub(crate) struct Side {
     channel: Channel,
     stream: Option<Watches>,
@@ -37,10 +36,11 @@ struct Watches {
     requests: mpsc::UnboundedSender<Vec<u8>>,
     answers: mpsc::UnboundedReceiver<Result<Bytes, Status>>,
     /// The events of each watch since the last comparison.
-    printed: BTreeMap<String, Vec<Value>>,
+    events: BTreeMap<String, Vec<Value>>,
+    /// The ids of the watches that have not been canceled.
     live: Vec<String>,
-    /// The start revision of the latest watch.
-    starts: i64,
+    /// The highest start revision of any watch.
+    max_start_revision: i64,
 }
 
 impl Side {
@@ -51,7 +51,7 @@ impl Side {
     }
 
     /// Ends the watches of the last program.
-    pub(crate) fn forget_watches(&mut self) {
+    pub(crate) fn close_watches(&mut self) {
         self.stream = None;
     }
 
@@ -59,8 +59,8 @@ impl Side {
         self.stream.as_ref().is_some_and(|stream| !stream.live.is_empty())
     }
 
-    /// Returns the answer to a step.
-    pub(crate) async fn ask(&mut self, step: &Step, base: i64) -> Value {
+    /// Sends a step, and returns the normalized answer.
+    pub(crate) async fn send_step(&mut self, step: &Step, base: i64) -> Value {
         let (path, is_stream) = match step.path.as_str() {
             RANGE_STREAM => ("/v3/kv/range", true),
             path => (path, false),
@@ -81,8 +81,8 @@ impl Side {
             }
             Err(_) => return json!("no answer"),
         };
-        let answer = if is_stream { whole(&answers) } else { answers.concat() };
-        compared(&call.response.json(&answer).unwrap_or_else(|| "null".into()))
+        let answer = if is_stream { join_parts(&answers) } else { answers.concat() };
+        normalize(&call.response.json(&answer).unwrap_or_else(|| "null".into()))
     }
 
     /// Returns the answers to a call with one request.
@@ -102,7 +102,7 @@ impl Side {
     async fn watch(&mut self, message: &Value, base: i64, request: Vec<u8>) -> Value {
         let stream = self.stream.get_or_insert_with(|| Watches::open(self.channel.clone()));
         let start = message["create_request"]["start_revision"].as_i64().unwrap_or_default();
-        stream.starts = stream.starts.max(start + base - 1);
+        stream.max_start_revision = stream.max_start_revision.max(start + base - 1);
         let canceled = message["cancel_request"]["watch_id"].as_i64().map(|id| id.to_string());
         // Cancelling an unknown watch has no answer.
         if canceled.as_ref().is_some_and(|id| !stream.live.contains(id)) {
@@ -110,37 +110,37 @@ impl Side {
         }
         let _ = stream.requests.send(request);
         let Some(id) = canceled else {
-            return stream.until(|answer| answer["created"] == true).await;
+            return stream.receive_until(|answer| answer["created"] == true).await;
         };
         stream.live.retain(|live| *live != id);
-        let ends = |answer: &Value| {
+        let is_cancellation = |answer: &Value| {
             answer["canceled"] == true && answer["watch_id"].as_str().unwrap_or("0") == id
         };
-        stream.until(ends).await
+        stream.receive_until(is_cancellation).await
     }
 
-    /// Waits until all watches have sent all of their events, and returns these.
-    pub(crate) async fn watched(&mut self) -> Value {
-        let mark = Step::new("/v3/kv/put", json!({"key": MARK}));
-        let starts = self.stream.as_ref().map_or(0, |stream| stream.starts);
+    /// Waits until all watches have caught up. Returns their events since the last call.
+    pub(crate) async fn drain_watches(&mut self) -> Value {
+        let filler = Step::new("/v3/kv/put", json!({"key": FILLER_KEY}));
+        let max_start_revision = self.stream.as_ref().map_or(0, |stream| stream.max_start_revision);
         let mut revision = 0;
         // A stream reports no progress while one of its watches starts at a future revision.
-        while revision <= starts {
-            let put = self.ask(&mark, 1).await;
+        while revision <= max_start_revision {
+            let put = self.send_step(&filler, 1).await;
             revision = number(&put["header"]["revision"]).max(revision + 1);
         }
         let Some(stream) = &mut self.stream else { return json!({}) };
-        let request = gateway::call(WATCH).expect("it is there").request;
-        let progress = request.protobuf(br#"{"progress_request":{}}"#).expect("it is one");
-        let since = std::time::Instant::now();
-        while since.elapsed() < WAIT {
+        let request = gateway::call(WATCH).expect("the gateway has the watch path").request;
+        let progress = request.protobuf(br#"{"progress_request":{}}"#).expect("a valid request");
+        let started = std::time::Instant::now();
+        while started.elapsed() < WAIT {
             let _ = stream.requests.send(progress.clone());
             let passed = |answer: &Value| {
                 answer["watch_id"] == "-1" && number(&answer["header"]["revision"]) >= revision
             };
-            if timeout(ASK_AGAIN, stream.until(passed)).await.is_ok() {
-                stream.printed.retain(|_, printed| !printed.is_empty());
-                return json!(std::mem::take(&mut stream.printed));
+            if timeout(PROGRESS_INTERVAL, stream.receive_until(passed)).await.is_ok() {
+                stream.events.retain(|_, events| !events.is_empty());
+                return json!(std::mem::take(&mut stream.events));
             }
         }
         json!("watches do not catch up")
@@ -170,43 +170,44 @@ impl Watches {
                 }
             }
         });
-        Self { requests, answers, printed: BTreeMap::new(), live: Vec::new(), starts: 0 }
+        Self { requests, answers, events: BTreeMap::new(), live: Vec::new(), max_start_revision: 0 }
     }
 
-    /// Handles answers until one is `wanted`, and returns it.
-    async fn until(&mut self, wanted: impl Fn(&Value) -> bool) -> Value {
+    /// Records answers until `matches` accepts one, and returns that answer.
+    async fn receive_until(&mut self, matches: impl Fn(&Value) -> bool) -> Value {
         loop {
             let answer = match timeout(WAIT, self.answers.recv()).await {
                 Ok(Some(Ok(answer))) => answer,
                 Ok(Some(Err(status))) => return json!(format!("the stream ends: {status}")),
-                Ok(None) | Err(_) => return json!("the stream says nothing"),
+                Ok(None) | Err(_) => return json!("no answer on the stream"),
             };
-            let form = gateway::call(WATCH).expect("it is there").response;
-            let answer = compared(&form.json(&answer).unwrap_or_else(|| "null".into()));
-            self.take(&answer);
-            if wanted(&answer) {
+            let schema = gateway::call(WATCH).expect("the gateway has the watch path").response;
+            let answer = normalize(&schema.json(&answer).unwrap_or_else(|| "null".into()));
+            self.record(&answer);
+            if matches(&answer) {
                 return answer;
             }
         }
     }
 
-    /// Records the events in an answer. Their distribution over answers may differ.
-    fn take(&mut self, answer: &Value) {
+    /// Records the events in an answer by watch, because the servers may batch them differently.
+    fn record(&mut self, answer: &Value) {
         let id = answer["watch_id"].as_str().unwrap_or("0").to_owned();
         let is_canceled = answer["canceled"] == true;
         if answer["created"] == true && !is_canceled {
             self.live.push(id.clone());
         }
-        let printed = self.printed.entry(id.clone()).or_default();
-        printed.extend(answer["events"].as_array().into_iter().flatten().cloned());
+        let events = self.events.entry(id.clone()).or_default();
+        events.extend(answer["events"].as_array().into_iter().flatten().cloned());
         if is_canceled && self.live.contains(&id) {
-            printed.push(json!({"ends": [answer["compact_revision"], answer["cancel_reason"]]}));
+            events.push(json!({"ends": [answer["compact_revision"], answer["cancel_reason"]]}));
             self.live.retain(|live| *live != id);
             // Cancel the watch, as etcd's clients do. Until then the stream gets no progress
             // reports.
             let cancel = json!({"cancel_request": {"watch_id": id}}).to_string();
-            let form = gateway::call(WATCH).expect("it is there").request;
-            let _ = self.requests.send(form.protobuf(cancel.as_bytes()).expect("it is one"));
+            let schema = gateway::call(WATCH).expect("the gateway has the watch path").request;
+            let _ =
+                self.requests.send(schema.protobuf(cancel.as_bytes()).expect("a valid request"));
         }
     }
 }
@@ -215,28 +216,28 @@ fn number(value: &Value) -> i64 {
     value.as_str().and_then(|text| text.parse().ok()).unwrap_or_default()
 }
 
-/// Joins the parts of a stream to one answer.
-fn whole(parts: &[Bytes]) -> Vec<u8> {
-    let mut whole = api::kv::RangeResponse::default();
+/// Joins the parts of a streamed range into one encoded response.
+fn join_parts(parts: &[Bytes]) -> Vec<u8> {
+    let mut joined = api::kv::RangeResponse::default();
     for part in parts {
         let part = api::kv::RangeStreamResponse::decode(part.clone());
         let Ok(Some(part)) = part.map(|part| part.range_response) else { continue };
-        whole.kvs.extend(part.kvs);
-        (whole.header, whole.more, whole.count) = (part.header, part.more, part.count);
+        joined.kvs.extend(part.kvs);
+        (joined.header, joined.more, joined.count) = (part.header, part.more, part.count);
     }
-    whole.encode_to_vec()
+    joined.encode_to_vec()
 }
 
-/// An answer without ids and times, and with bytes as text.
-fn compared(json: &str) -> Value {
+/// Removes ids and times from an answer, decodes its bytes as text, and sorts unordered lists.
+fn normalize(json: &str) -> Value {
     let mut answer: Value = serde_json::from_str(json).unwrap_or_default();
-    let is_time_left = answer.get("grantedTTL").is_some();
+    let is_ttl_response = answer.get("grantedTTL").is_some();
     visit(&mut answer, &mut |name, value| match name {
         "cluster_id" | "member_id" | "raft_term" => *value = Value::Null,
-        "TTL" if is_time_left => *value = Value::Null,
+        "TTL" if is_ttl_response => *value = Value::Null,
         "key" | "value" => *value = text(value),
         "keys" | "leases" => {
-            let values = value.as_array_mut().expect("it is a list");
+            let values = value.as_array_mut().expect("an array");
             if name == "keys" {
                 values.iter_mut().for_each(|value| *value = text(value));
             }
@@ -253,7 +254,7 @@ fn text(base64: &Value) -> Value {
     bytes.unwrap_or_default().into_iter().map(char::from).collect::<String>().into()
 }
 
-/// A codec that does not change messages.
+/// A codec that passes encoded messages through unchanged.
 struct Raw;
 
 impl Codec for Raw {

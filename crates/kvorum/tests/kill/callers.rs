@@ -24,10 +24,10 @@ use crate::history::Record;
 
 /// The number of keys, which all clients share.
 const KEYS: u64 = 12;
-/// The time limit for an answer. Without an answer, the outcome of a write is unknown.
-const PATIENCE: Duration = Duration::from_secs(3);
+/// After this timeout, the outcome of a write is unknown.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// The time without progress after which the test fails.
-const STUCK: Duration = Duration::from_secs(20);
+const STALL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Random numbers from a seed.
 pub(crate) struct Random(pub(crate) u64);
@@ -45,7 +45,8 @@ pub(crate) struct Callers {
     stop: Arc<AtomicBool>,
     acknowledged: Arc<AtomicU64>,
     record: Record,
-    seen: Arc<Mutex<Vec<Vec<Event>>>>,
+    /// The events that the watch has received: one entry per revision, starting at revision 2.
+    watched_events: Arc<Mutex<Vec<Vec<Event>>>>,
     tasks: Vec<JoinHandle<()>>,
     watch: JoinHandle<Result<(), String>>,
 }
@@ -55,7 +56,7 @@ impl Callers {
     pub(crate) fn start(servers: &[Server], count: u64, seed: u64) -> Self {
         let stop = Arc::<AtomicBool>::default();
         let acknowledged = Arc::<AtomicU64>::default();
-        let (record, seen) = (Record::default(), Arc::<Mutex<Vec<_>>>::default());
+        let (record, watched_events) = (Record::default(), Arc::<Mutex<Vec<_>>>::default());
         let channels: Vec<Channel> = servers.iter().map(Server::channel).collect();
         let caller = |number: u64| {
             let caller = Caller {
@@ -68,34 +69,34 @@ impl Callers {
             tokio::spawn(caller.call(stop.clone()))
         };
         let tasks = (0..count).map(caller).collect();
-        let watch = tokio::spawn(watch(channels, seen.clone()));
-        Self { stop, acknowledged, record, seen, tasks, watch }
+        let watch = tokio::spawn(watch(channels, watched_events.clone()));
+        Self { stop, acknowledged, record, watched_events, tasks, watch }
     }
 
     /// Waits for this many more acknowledged writes. Returns how long it took.
-    pub(crate) async fn more(&self, count: u64) -> Result<Duration, String> {
+    pub(crate) async fn wait_for_writes(&self, count: u64) -> Result<Duration, String> {
         let acknowledged = || self.acknowledged.load(Ordering::Relaxed);
-        let (since, target) = (Instant::now(), acknowledged() + count);
+        let (started, target) = (Instant::now(), acknowledged() + count);
         while acknowledged() < target {
-            if since.elapsed() > STUCK {
-                return Err(format!("no write is acknowledged for {STUCK:?}"));
+            if started.elapsed() > STALL_TIMEOUT {
+                return Err(format!("no write is acknowledged for {STALL_TIMEOUT:?}"));
             }
             sleep(Duration::from_millis(1)).await;
         }
-        Ok(since.elapsed())
+        Ok(started.elapsed())
     }
 
     /// The last revision that the watch has received.
-    pub(crate) fn watched(&self) -> i64 {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner).len() as i64 + 1
+    pub(crate) fn watched_revision(&self) -> i64 {
+        self.watched_events.lock().unwrap_or_else(PoisonError::into_inner).len() as i64 + 1
     }
 
-    /// Stops the clients. The watch continues up to this revision.
+    /// Stops the watch once it has reached `revision`. Returns the clients' record and the events.
     pub(crate) async fn stop(self, revision: i64) -> Result<(Record, Vec<Vec<Event>>), String> {
-        let since = Instant::now();
-        while self.watched() < revision && !self.watch.is_finished() {
-            if since.elapsed() > STUCK {
-                return Err(format!("a watch saw {}, and not {revision}", self.watched()));
+        let started = Instant::now();
+        while self.watched_revision() < revision && !self.watch.is_finished() {
+            if started.elapsed() > STALL_TIMEOUT {
+                return Err(format!("a watch saw {}, and not {revision}", self.watched_revision()));
             }
             sleep(Duration::from_millis(10)).await;
         }
@@ -104,12 +105,14 @@ impl Callers {
         } else {
             self.watch.abort();
         }
-        let seen = std::mem::take(&mut *self.seen.lock().unwrap_or_else(PoisonError::into_inner));
-        Ok((self.record, seen))
+        let watched_events = std::mem::take(
+            &mut *self.watched_events.lock().unwrap_or_else(PoisonError::into_inner),
+        );
+        Ok((self.record, watched_events))
     }
 
-    /// Stops only the clients.
-    pub(crate) async fn quiet(&mut self) {
+    /// Stops the clients, and leaves the watch running.
+    pub(crate) async fn stop_clients(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         for task in self.tasks.drain(..) {
             task.await.expect("no panic");
@@ -127,30 +130,30 @@ struct Caller {
 
 impl Caller {
     async fn call(mut self, stop: Arc<AtomicBool>) {
-        let mut at = self.random.below(self.clients.len() as u64) as usize;
+        let mut endpoint = self.random.below(self.clients.len() as u64) as usize;
         for n in 0.. {
             if stop.load(Ordering::Relaxed) {
                 return;
             }
             let (value, request) = self.request(n);
             let writes = value.is_some();
-            self.record.asked(&self.name, value, request.clone());
-            let kv = &mut self.clients[at];
-            match timeout(PATIENCE, send(kv, request)).await {
+            self.record.sent(&self.name, value, request.clone());
+            let kv = &mut self.clients[endpoint];
+            match timeout(REQUEST_TIMEOUT, send(kv, request)).await {
                 Ok(Ok(response)) => {
                     self.record.answered(&self.name, response);
                     self.acknowledged.fetch_add(writes.into(), Ordering::Relaxed);
                 }
                 Ok(Err(_)) | Err(_) => {
                     self.record.failed(&self.name);
-                    at = (at + 1) % self.clients.len();
+                    endpoint = (endpoint + 1) % self.clients.len();
                     sleep(Duration::from_millis(5)).await;
                 }
             }
         }
     }
 
-    /// The next request, and the unique value that it puts.
+    /// Generates a request. For a write, also returns the unique value that identifies it.
     fn request(&mut self, n: u64) -> (Option<Bytes>, Request) {
         let length = self.length();
         let value: Bytes = format!("{}-{n}{}", self.name, "-".repeat(length)).into();
@@ -171,13 +174,13 @@ impl Caller {
                 let range_end = if self.random.below(3) == 0 { "k2".into() } else { Bytes::new() };
                 let delete = DeleteRangeRequest { key, range_end, prev_kv: true };
                 // A deletion has no unique value, so the transaction also puts one.
-                let tells = RequestOp::Put(put("told".into()));
-                let success = vec![RequestOp::DeleteRange(delete), tells];
+                let put_unique = RequestOp::Put(put("unique".into()));
+                let success = vec![RequestOp::DeleteRange(delete), put_unique];
                 Request::Txn(TxnRequest { success, ..TxnRequest::default() })
             }
             70..90 => return (None, Request::Range(read(key))),
-            at => {
-                let serializable = at < 97;
+            roll => {
+                let serializable = roll < 97;
                 let range_end = "l".into();
                 return (
                     None,
@@ -202,7 +205,7 @@ impl Caller {
         format!("k{}", self.random.below(KEYS)).into()
     }
 
-    /// The length of a value. Most are short, and some need pages of their own.
+    /// The padding of a value. Usually none; sometimes enough to span several disk pages.
     fn length(&mut self) -> usize {
         match self.random.below(20) {
             0 => self.random.below(20_000) as usize,
@@ -216,14 +219,18 @@ async fn send(kv: &mut KvClient<Channel>, request: Request) -> Result<Response, 
         Request::Put(put) => kv.put(put).await?.into_inner().into(),
         Request::Range(range) => kv.range(range).await?.into_inner().into(),
         Request::Txn(txn) => kv.txn(txn).await?.into_inner().into(),
-        other => unreachable!("nobody asks for {other:?}"),
+        other => unreachable!("never generated: {other:?}"),
     })
 }
 
 /// Watches all keys from the first revision on, at any member that answers.
-async fn watch(channels: Vec<Channel>, seen: Arc<Mutex<Vec<Vec<Event>>>>) -> Result<(), String> {
-    for at in (0..channels.len()).cycle() {
-        let next = || seen.lock().unwrap_or_else(PoisonError::into_inner).len() as i64 + 2;
+async fn watch(
+    channels: Vec<Channel>,
+    watched_events: Arc<Mutex<Vec<Vec<Event>>>>,
+) -> Result<(), String> {
+    for endpoint in (0..channels.len()).cycle() {
+        let next =
+            || watched_events.lock().unwrap_or_else(PoisonError::into_inner).len() as i64 + 2;
         let create = pb::WatchCreateRequest {
             key: vec![0].into(),
             range_end: vec![0].into(),
@@ -236,16 +243,16 @@ async fn watch(channels: Vec<Channel>, seen: Arc<Mutex<Vec<Vec<Event>>>>) -> Res
             tokio_stream::once(create),
             tokio_stream::pending::<pb::WatchRequest>(),
         );
-        let mut client = WatchClient::new(channels[at].clone());
-        let opened = timeout(PATIENCE, client.watch(requests)).await;
+        let mut client = WatchClient::new(channels[endpoint].clone());
+        let opened = timeout(REQUEST_TIMEOUT, client.watch(requests)).await;
         if let Ok(Ok(answers)) = opened {
             let mut answers = answers.into_inner();
             // A member without a leader sends nothing, so another one is tried.
-            while let Ok(Ok(Some(answer))) = timeout(PATIENCE, answers.message()).await {
+            while let Ok(Ok(Some(answer))) = timeout(REQUEST_TIMEOUT, answers.message()).await {
                 if answer.canceled {
                     return Err(format!("a watch from {} was ended: {answer:?}", next()));
                 }
-                see(answer, &seen)?;
+                record_events(answer, &watched_events)?;
             }
         }
         sleep(Duration::from_millis(20)).await;
@@ -253,22 +260,25 @@ async fn watch(channels: Vec<Channel>, seen: Arc<Mutex<Vec<Vec<Event>>>>) -> Res
     Ok(())
 }
 
-fn see(answer: pb::WatchResponse, seen: &Mutex<Vec<Vec<Event>>>) -> Result<(), String> {
-    let mut seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
+fn record_events(
+    answer: pb::WatchResponse,
+    watched_events: &Mutex<Vec<Vec<Event>>>,
+) -> Result<(), String> {
+    let mut watched_events = watched_events.lock().unwrap_or_else(PoisonError::into_inner);
     for event in answer.events {
         let revision = event.kv.mod_revision;
-        let last = seen.len() as i64 + 1;
-        match seen.last_mut().filter(|_| revision == last) {
+        let last = watched_events.len() as i64 + 1;
+        match watched_events.last_mut().filter(|_| revision == last) {
             Some(events) => events.push(event),
-            None if revision == last + 1 => seen.push(vec![event]),
+            None if revision == last + 1 => watched_events.push(vec![event]),
             None => return Err(format!("a watch saw {revision} after {last}")),
         }
     }
     Ok(())
 }
 
-/// Runs this program as a member whose disk ignores all but the first `syncs` syncs.
+/// Makes the server run this test binary, with a disk that ignores all but the first `syncs` syncs.
 pub(crate) fn lossy(server: Server, syncs: u64) -> Server {
-    let program = std::env::current_exe().expect("it runs");
-    server.run_by(program, Vec::new()).with_env(crate::SYNCS, syncs.to_string())
+    let program = std::env::current_exe().expect("the path of this binary");
+    server.run_by(program, Vec::new()).with_env(crate::SYNCS_VAR, syncs.to_string())
 }

@@ -1,8 +1,8 @@
 //! Compares the requests and answers of clients with the order of events in a watch.
 //!
-//! The check is the simulator's: see `strict_serializability` there. It needs the order of all
-//! writes. Each write here makes one revision, in which it puts a unique value. So a watch from the
-//! first revision on returns this order. The watch itself is checked as well.
+//! This reuses the simulator's `strict_serializability` checker, which needs the order of all
+//! writes. Each write creates one revision and puts a unique value, so a watch from the first
+//! revision reveals that order. The watch's events are checked against a model of the store, too.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,17 +17,17 @@ use sim::truth::CommittedLog;
 
 /// The requests and answers of clients, in order. Clones share the same record.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Record(Arc<Mutex<Vec<Act>>>);
+pub(crate) struct Record(Arc<Mutex<Vec<Entry>>>);
 
 #[derive(Debug)]
-enum Act {
-    /// A request was sent. It has the unique value that it puts, if any.
-    Asked {
+enum Entry {
+    /// A request was sent. `value` is the unique value of a write.
+    Sent {
         caller: String,
         value: Option<Bytes>,
         request: Request,
     },
-    /// A request had no answer or an error, so a write may have happened.
+    /// A request timed out or failed. If it was a write, it may still have been applied.
     Failed {
         caller: String,
     },
@@ -39,53 +39,51 @@ enum Act {
 
 impl Record {
     /// Records a request before it is sent.
-    pub(crate) fn asked(&self, caller: &str, value: Option<Bytes>, request: Request) {
-        self.acts().push(Act::Asked { caller: caller.into(), value, request });
+    pub(crate) fn sent(&self, caller: &str, value: Option<Bytes>, request: Request) {
+        self.entries().push(Entry::Sent { caller: caller.into(), value, request });
     }
 
-    /// Records an answer.
     pub(crate) fn answered(&self, caller: &str, response: Response) {
-        self.acts().push(Act::Answered { caller: caller.into(), response });
+        self.entries().push(Entry::Answered { caller: caller.into(), response });
     }
 
-    /// Records a failed request.
     pub(crate) fn failed(&self, caller: &str) {
-        self.acts().push(Act::Failed { caller: caller.into() });
+        self.entries().push(Entry::Failed { caller: caller.into() });
     }
 
-    fn acts(&self) -> MutexGuard<'_, Vec<Act>> {
+    fn entries(&self) -> MutexGuard<'_, Vec<Entry>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Checks that all answers agree with the watch, which begins at revision 2.
-    pub(crate) fn check(&self, seen: Vec<Vec<Event>>) -> Result<CheckedHistory, String> {
-        let mut judge = HistoryChecker { seen, ..HistoryChecker::default() };
-        for act in self.acts().drain(..) {
-            judge.take(act)?;
+    pub(crate) fn check(&self, watched_events: Vec<Vec<Event>>) -> Result<CheckedHistory, String> {
+        let mut checker = HistoryChecker { watched_events, ..HistoryChecker::default() };
+        for entry in self.entries().drain(..) {
+            checker.process(entry)?;
         }
-        while judge.truth.model().revision() <= judge.seen.len() as i64 {
-            judge.commit()?;
+        while checker.log.model().revision() <= checker.watched_events.len() as i64 {
+            checker.commit_next()?;
         }
-        let answered = judge.history.answered;
-        Ok(CheckedHistory { truth: judge.truth, answered })
+        let answered = checker.history.answered;
+        Ok(CheckedHistory { log: checker.log, answered })
     }
 }
 
-/// A correct history.
+/// A history that has passed the check, with the model of the store that results from it.
 pub(crate) struct CheckedHistory {
-    truth: CommittedLog,
+    log: CommittedLog,
     pub(crate) answered: u64,
 }
 
 impl CheckedHistory {
     /// The last revision.
     pub(crate) fn revision(&self) -> i64 {
-        self.truth.model().revision()
+        self.log.model().revision()
     }
 
     /// The correct answer to this read at the last revision.
     pub(crate) fn read(&self, range: RangeRequest) -> RangeResponse {
-        match self.truth.model().read_at(&Request::Range(range), self.revision()) {
+        match self.log.model().read_at(&Request::Range(range), self.revision()) {
             Response::Range(response) => response,
             _ => unreachable!("a range is read"),
         }
@@ -94,62 +92,62 @@ impl CheckedHistory {
 
 #[derive(Debug, Default)]
 struct HistoryChecker {
-    seen: Vec<Vec<Event>>,
-    asked: BTreeMap<Bytes, Request>,
-    truth: CommittedLog,
+    watched_events: Vec<Vec<Event>>,
+    request_by_value: BTreeMap<Bytes, Request>,
+    log: CommittedLog,
     history: History,
-    open: BTreeMap<String, u64>,
+    in_flight: BTreeMap<String, u64>,
 }
 
 impl HistoryChecker {
-    fn take(&mut self, act: Act) -> Result<(), String> {
-        match act {
-            Act::Asked { caller, value, request } => {
+    fn process(&mut self, entry: Entry) -> Result<(), String> {
+        match entry {
+            Entry::Sent { caller, value, request } => {
                 if let Some(value) = value {
-                    self.asked.insert(value, request.clone());
+                    self.request_by_value.insert(value, request.clone());
                 }
-                let id = self.history.ask(&caller, request, &self.truth);
-                self.open.insert(caller, id);
+                let id = self.history.ask(&caller, request, &self.log);
+                self.in_flight.insert(caller, id);
             }
-            Act::Failed { caller } => self.history.lost(&caller),
-            Act::Answered { caller, response } => {
+            Entry::Failed { caller } => self.history.lost(&caller),
+            Entry::Answered { caller, response } => {
                 let revision = response.header().revision;
-                while self.truth.model().revision() < revision {
-                    self.commit()?;
+                while self.log.model().revision() < revision {
+                    self.commit_next()?;
                 }
-                let id = self.open.remove(&caller).unwrap_or_default();
-                let answered = self.history.answered(&caller, id, Ok(response), &self.truth);
-                answered.map_err(text)?;
+                let id = self.in_flight.remove(&caller).unwrap_or_default();
+                let answered = self.history.answered(&caller, id, Ok(response), &self.log);
+                answered.map_err(describe)?;
             }
         }
         Ok(())
     }
 
-    /// The next revision.
-    fn commit(&mut self) -> Result<(), String> {
-        let revision = self.truth.model().revision() + 1;
-        let Some(events) = self.seen.get(revision as usize - 2) else {
-            return Err(format!("revision {revision} was acknowledged, and is nowhere"));
+    /// Applies the write of the next revision to the model, and checks the watch's events for it.
+    fn commit_next(&mut self) -> Result<(), String> {
+        let revision = self.log.model().revision() + 1;
+        let Some(events) = self.watched_events.get(revision as usize - 2) else {
+            return Err(format!("revision {revision} was acknowledged, and then lost"));
         };
-        let value = events.iter().find_map(|event| self.asked.get(&event.kv.value));
+        let value = events.iter().find_map(|event| self.request_by_value.get(&event.kv.value));
         let Some(request) = value.cloned() else {
-            return Err(format!("nobody asked for revision {revision}: {events:?}"));
+            return Err(format!("no request matches revision {revision}: {events:?}"));
         };
-        if !self.truth.append(0, 0, Some(request)) {
+        if !self.log.append(0, 0, Some(request)) {
             return Err(format!("revision {revision} repeats an earlier one: {events:?}"));
         }
-        let entry = self.truth.at(self.truth.last()).expect("it was just appended");
-        self.history.committed(self.truth.last(), entry).map_err(text)?;
-        let right = self.truth.model().store.events(&[], &[0], revision, revision);
-        let right: Vec<Event> =
-            right.into_iter().map(|event| Event { prev_kv: None, ..event.clone() }).collect();
-        match right == *events {
+        let entry = self.log.at(self.log.last()).expect("the entry was just appended");
+        self.history.committed(self.log.last(), entry).map_err(describe)?;
+        let expected = self.log.model().store.events(&[], &[0], revision, revision);
+        let expected: Vec<Event> =
+            expected.into_iter().map(|event| Event { prev_kv: None, ..event.clone() }).collect();
+        match expected == *events {
             true => Ok(()),
-            false => Err(format!("at {revision} a watch saw {events:?}, not {right:?}")),
+            false => Err(format!("at {revision} a watch saw {events:?}, not {expected:?}")),
         }
     }
 }
 
-fn text(violation: Violation) -> String {
+fn describe(violation: Violation) -> String {
     format!("{}: {}", violation.property, violation.text)
 }

@@ -2,8 +2,8 @@
 //! clients are then compared with the remaining data.
 //!
 //! ```text
-//!  callers ──ask, answer──► record ──┐
-//!  watch ───every revision───────────┼─► judge: does one order explain all answers?
+//!  clients ─requests, answers─► record ─┐
+//!  watch ───every revision──────────────┴─► checker: does one order explain all answers?
 //!  kills ─► a, b, c ◄─ this program, as `kvorum server` on files that lose unsynced data
 //! ```
 //!
@@ -21,37 +21,37 @@ use std::time::{Duration, Instant, SystemTime};
 
 use api::kv::RangeRequest;
 use callers::{Callers, Random};
-use common::server::{Server, members};
+use common::server::{Server, members, start_all};
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
 use history::CheckedHistory;
 use lossy::LossyDirectory;
 use tokio::time::sleep;
 
-/// The variable with the number of working syncs. If it is set, this program runs as a member.
-const SYNCS: &str = "KVORUM_TEST_SYNCS";
-/// The variable with the number of kills, and its default.
+/// The environment variable with the number of working syncs. If set, this binary runs as a member.
+const SYNCS_VAR: &str = "KVORUM_TEST_SYNCS";
+/// The environment variable with the number of rounds of kills, and its default.
 const ROUNDS: (&str, u64) = ("KVORUM_TEST_ROUNDS", 20);
-const SEED: &str = "KVORUM_TEST_SEED";
+const SEED_VAR: &str = "KVORUM_TEST_SEED";
 const CALLERS: u64 = 12;
-/// The longest time without a quorum while all members run.
+/// The longest allowed wait for the next write after killed members have been restarted.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 type Test = (&'static str, fn());
 
 const TESTS: [Test; 4] = [
     ("the_disk_loses_what_was_not_synced", lossy::check),
-    ("killed_at_random_under_load_they_lose_nothing", killed_at_random),
-    ("syncs_that_do_nothing_are_caught", || caught(0)),
-    ("syncs_that_stop_to_do_anything_are_caught", || caught(30)),
+    ("killed_at_random_under_load_members_lose_nothing", killed_at_random),
+    ("ignored_syncs_are_detected", || assert_loss_detected(0)),
+    ("syncs_ignored_after_a_while_are_detected", || assert_loss_detected(30)),
 ];
 
 fn main() -> ExitCode {
-    if let Ok(syncs) = std::env::var(SYNCS) {
+    if let Ok(syncs) = std::env::var(SYNCS_VAR) {
         let syncs = syncs.parse().expect("a number of syncs");
         return kvorum::run(|path| LossyDirectory::open(path, syncs));
     }
-    // Like the usual test runner, this accepts parts of tests' names, and one flag.
+    // Like the standard test harness, accept name filters and `--list`.
     let args: Vec<String> = std::env::args().skip(1).collect();
     let (flags, names): (Vec<_>, Vec<_>) = args.into_iter().partition(|w| w.starts_with("--"));
     let chosen = |test: &&Test| names.is_empty() || names.iter().any(|part| test.0.contains(part));
@@ -73,28 +73,29 @@ fn main() -> ExitCode {
 }
 
 fn killed_at_random() {
-    let rounds = number(ROUNDS.0).unwrap_or(ROUNDS.1);
-    let seed = number(SEED).unwrap_or_else(|| {
+    let rounds = env_number(ROUNDS.0).unwrap_or(ROUNDS.1);
+    let seed = env_number(SEED_VAR).unwrap_or_else(|| {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-        now.expect("it is later than 1970").as_nanos() as u64
+        now.expect("the clock is after 1970").as_nanos() as u64
     });
-    println!("{rounds} rounds, {SEED}={seed}");
-    let since = Instant::now();
-    let judged = block_on(live(rounds, u64::MAX, seed)).unwrap_or_else(|lost| panic!("{lost}"));
-    let (answered, revision) = (judged.answered, judged.revision());
-    println!("{answered} answers up to revision {revision} in {:?}", since.elapsed());
+    println!("{rounds} rounds, {SEED_VAR}={seed}");
+    let started = Instant::now();
+    let history =
+        block_on(run_cluster(rounds, u64::MAX, seed)).unwrap_or_else(|failure| panic!("{failure}"));
+    let (answered, revision) = (history.answered, history.revision());
+    println!("{answered} answers up to revision {revision} in {:?}", started.elapsed());
     assert!(answered > 20 * rounds, "there was no load");
 }
 
 /// Checks that lost writes are detected if only the first `syncs` syncs work.
-fn caught(syncs: u64) {
-    let lost = block_on(live(1, syncs, 7)).err().expect("it is noticed");
-    println!("noticed: {lost}");
-    let args = ["was acknowledged, and", "strict_serializability", "a watch saw"];
-    assert!(args.iter().any(|args| lost.contains(args)), "for another reason: {lost}");
+fn assert_loss_detected(syncs: u64) {
+    let failure = block_on(run_cluster(1, syncs, 7)).err().expect("the fault is detected");
+    println!("detected: {failure}");
+    let symptoms = ["was acknowledged, and", "strict_serializability", "a watch saw"];
+    assert!(symptoms.iter().any(|text| failure.contains(text)), "unexpected failure: {failure}");
 }
 
-fn number(name: &str) -> Option<u64> {
+fn env_number(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
     Some(text.parse().unwrap_or_else(|_| panic!("{name}={text} is not a number")))
 }
@@ -105,50 +106,47 @@ fn block_on<T>(work: impl Future<Output = T>) -> T {
 }
 
 /// Runs a cluster and kills its members `rounds` times. An error is a violated guarantee.
-async fn live(rounds: u64, syncs: u64, seed: u64) -> Result<CheckedHistory, String> {
+async fn run_cluster(rounds: u64, syncs: u64, seed: u64) -> Result<CheckedHistory, String> {
     let servers = members(&["a", "b", "c"]).into_iter();
-    // With this flag most data is flushed, logs are truncated, and restarted members need
-    // snapshots.
+    // A low snapshot count makes members flush, truncate their logs, and catch up by snapshot.
     let flags = ["--snapshot-count", "100"];
     let mut servers: Vec<Server> =
         servers.map(|server| callers::lossy(server.with(&flags), syncs)).collect();
-    servers.iter_mut().for_each(Server::start);
-    for server in &servers {
-        server.ready().await;
-    }
+    start_all(&mut servers).await;
     let mut callers = Callers::start(&servers, CALLERS, seed);
     let mut random = Random(seed);
     for round in 0..rounds {
         // A single round kills all members, so there must be writes that can be lost.
-        let least = if rounds == 1 { 500 } else { 1 };
-        callers.more(least + random.below(150)).await?;
+        let min_writes = if rounds == 1 { 500 } else { 1 };
+        callers.wait_for_writes(min_writes + random.below(150)).await?;
         // Usually one member is killed, sometimes two or all.
         let (chosen, spared) = (random.below(3), random.below(3));
-        let hit: Vec<usize> = match random.below(6) {
+        let victims: Vec<usize> = match random.below(6) {
             0 | 1 if rounds > 1 => (0..3).filter(|index| *index as u64 != spared).collect(),
             2..5 if rounds > 1 => vec![chosen as usize],
             _ => vec![0, 1, 2],
         };
-        hit.iter().for_each(|&index| servers[index].kill());
+        victims.iter().for_each(|&index| servers[index].kill());
         sleep(Duration::from_millis(random.below(400))).await;
-        hit.iter().for_each(|&index| servers[index].start());
-        let pause = callers.more(1).await.map_err(|error| with_logs(&error, &servers))?;
+        victims.iter().for_each(|&index| servers[index].start());
+        let pause =
+            callers.wait_for_writes(1).await.map_err(|error| with_logs(&error, &servers))?;
         if pause > PAUSE_MAX {
             return Err(format!("round {round}: no write for {pause:?}"));
         }
         if random.below(3) == 0 {
-            compact(&servers[chosen as usize], callers.watched() - 20).await;
+            compact(&servers[chosen as usize], callers.watched_revision() - 20).await;
         }
     }
-    callers.quiet().await;
+    callers.stop_clients().await;
     let settled = settle(&servers).await.map_err(|error| with_logs(&error, &servers));
-    let (record, seen) = callers.stop(*settled.as_ref().unwrap_or(&0)).await?;
-    let judged = record.check(seen)?;
+    let (record, watched_events) = callers.stop(*settled.as_ref().unwrap_or(&0)).await?;
+    let history = record.check(watched_events)?;
     settled?;
     for server in &servers {
-        hold(server, &judged).await?;
+        check_contents(server, &history).await?;
     }
-    for revision in [judged.revision(), judged.revision() - 10] {
+    for revision in [history.revision(), history.revision() - 10] {
         let mut hashes = Vec::new();
         for server in &servers {
             hashes.push(hash(server, revision).await?);
@@ -157,7 +155,7 @@ async fn live(rounds: u64, syncs: u64, seed: u64) -> Result<CheckedHistory, Stri
             return Err(format!("hashes at revision {revision} differ: {hashes:?}"));
         }
     }
-    Ok(judged)
+    Ok(history)
 }
 
 fn with_logs(error: &str, servers: &[Server]) -> String {
@@ -179,7 +177,7 @@ async fn compact(server: &Server, revision: i64) {
 
 /// Waits until all members have the same revision, and returns it.
 async fn settle(servers: &[Server]) -> Result<i64, String> {
-    let since = Instant::now();
+    let started = Instant::now();
     loop {
         let mut revisions = Vec::new();
         for server in servers {
@@ -191,31 +189,31 @@ async fn settle(servers: &[Server]) -> Result<i64, String> {
         if revisions.len() == servers.len() && revisions.iter().all(|r| *r == revisions[0]) {
             return Ok(revisions[0]);
         }
-        if since.elapsed() > common::WAIT {
-            return Err(format!("they do not come to agree: {revisions:?}"));
+        if started.elapsed() > common::WAIT {
+            return Err(format!("the members' revisions do not converge: {revisions:?}"));
         }
         sleep(Duration::from_millis(50)).await;
     }
 }
 
-/// Checks that a member has the correct data, and the same hash as the others.
-async fn hold(server: &Server, judged: &CheckedHistory) -> Result<(), String> {
+/// Checks that a member's keys match the model at the last revision.
+async fn check_contents(server: &Server, history: &CheckedHistory) -> Result<(), String> {
     let all = RangeRequest { key: vec![0].into(), range_end: vec![0].into(), ..Default::default() };
     let request = RangeRequest { serializable: true, ..all.clone() };
     let mut kv = server.kv().max_decoding_message_size(usize::MAX);
     let answer = kv.range(request).await.map_err(|error| error.to_string())?.into_inner();
     let revision = answer.header.revision;
-    if revision < judged.revision() {
+    if revision < history.revision() {
         return Err(format!(
             "revision {} was acknowledged, and {} is at {revision}",
-            judged.revision(),
+            history.revision(),
             server.name
         ));
     }
-    let right = judged.read(all);
+    let expected = history.read(all);
     let found = answer.kvs;
-    if found != right.kvs {
-        return Err(format!("{} holds {found:?}, not {:?}", server.name, right.kvs));
+    if found != expected.kvs {
+        return Err(format!("{} holds {found:?}, not {:?}", server.name, expected.kvs));
     }
     Ok(())
 }

@@ -14,12 +14,12 @@ use crate::common::WAIT;
 use crate::common::etcd::{Etcd, program, run};
 use crate::common::server::{self, Server};
 
-/// Everything that a backup must keep: hash, revisions, and the lease of a key.
+/// The state that a backup must preserve: the hash, the compact revision, and the leases.
 pub(crate) fn state(etcdctl: &Path, address: &str) -> String {
     let hash = run(etcdctl, address, &["endpoint", "hashkv", "-w", "json"], b"").out;
     let hash: Value = serde_json::from_str(&hash).expect("JSON");
     let leases = run(etcdctl, address, &["lease", "list"], b"").out;
-    // A leader sorts leases by the time that is left.
+    // A leader sorts leases by their remaining TTL.
     let mut leases: Vec<&str> = leases.lines().collect();
     leases.sort_unstable();
     let hash = &hash[0]["HashKV"];
@@ -37,7 +37,7 @@ fn write(etcdctl: &Path, address: &str, round: &str, compacted: &str) {
     }
     ok(&["put", &format!("{round}1"), "new"], b"");
     let lease = ok(&["lease", "grant", "9000"], b"");
-    let lease = lease.split(' ').nth(1).expect("its id");
+    let lease = lease.split(' ').nth(1).expect("the lease id");
     ok(&["put", &format!("{round}leased"), "x", "--lease", lease], b"");
     ok(&["del", &format!("{round}2")], b"");
     ok(&["compact", compacted], b"");
@@ -53,19 +53,19 @@ fn utl(program: &Path, args: &[&str]) -> Output {
     Command::new(program).arg0("etcdutl").args(args).output().expect("etcdutl starts")
 }
 
-/// Saves a backup and restores it into a directory. Both programs must report the same about it.
-fn restore(by: &Path, etcdctl: &Path, address: &str, name: &str, cluster: &str, data: &Path) {
+/// Saves a backup and restores it into `data`. Both etcdutls must report the same status and hash.
+fn restore(etcdutl: &Path, etcdctl: &Path, address: &str, name: &str, cluster: &str, data: &Path) {
     let file = data.with_extension("backup");
-    let path = file.to_str().expect("a name");
+    let path = file.to_str().expect("a UTF-8 path");
     let printed = run(etcdctl, address, &["snapshot", "save", path], b"");
     assert_eq!(printed.code, Some(0), "{printed:?}");
     let url = cluster.split(',').find_map(|member| member.strip_prefix(&format!("{name}=")));
-    let data = data.to_str().expect("a name");
+    let data = data.to_str().expect("a UTF-8 path");
     let restored = utl(
-        by,
+        etcdutl,
         &[
             &["snapshot", "restore", path, "--name", name, "--initial-cluster", cluster][..],
-            &["--initial-advertise-peer-urls", url.expect("its URL"), "--data-dir", data],
+            &["--initial-advertise-peer-urls", url.expect("the peer URL"), "--data-dir", data],
         ]
         .concat(),
     );
@@ -92,12 +92,12 @@ async fn a_backup_moves_from_etcd_to_servers_and_back() {
 
     let mut servers = server::members(&["a", "b", "c"]);
     let utls = utls();
-    for (server, by) in servers.iter().zip(utls.iter().cycle()) {
+    for (server, etcdutl) in servers.iter().zip(utls.iter().cycle()) {
         let _ = fs::remove_dir_all(server.data());
-        restore(by, &etcdctl, &first.address, &server.name, server.cluster(), &server.data());
+        restore(etcdutl, &etcdctl, &first.address, &server.name, server.cluster(), &server.data());
     }
     // A crash at the beginning of a restore leaves this file.
-    fs::write(servers[0].data().join("log-00000001"), "").expect("writes");
+    fs::write(servers[0].data().join("log-00000001"), "").expect("write the file");
     servers.iter_mut().for_each(Server::start);
     for server in &servers {
         server.ready().await;
@@ -109,15 +109,15 @@ async fn a_backup_moves_from_etcd_to_servers_and_back() {
     servers[0].kill();
     servers[0].start();
     servers[0].ready().await;
-    let since = Instant::now();
-    for behind in [&servers[0], &servers[2]] {
-        while state(&etcdctl, &behind.address()) != state(&etcdctl, &servers[1].address()) {
-            assert!(since.elapsed() < WAIT, "it does not catch up");
+    let started = Instant::now();
+    for follower in [&servers[0], &servers[2]] {
+        while state(&etcdctl, &follower.address()) != state(&etcdctl, &servers[1].address()) {
+            assert!(started.elapsed() < WAIT, "the follower does not catch up");
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
 
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("create a temp dir");
     let data: PathBuf = dir.path().join("data");
     restore(
         &utls[0],
@@ -127,7 +127,7 @@ async fn a_backup_moves_from_etcd_to_servers_and_back() {
         "default=http://127.0.0.1:1",
         &data,
     );
-    let backup = fs::read(data.with_extension("backup")).expect("it was saved");
+    let backup = fs::read(data.with_extension("backup")).expect("read the file");
     assert!(!String::from_utf8_lossy(&backup).contains("clusterVersion"), "etcd 3.6 would panic");
     let last = Etcd::start_in(dir, &etcd, &etcdctl);
     assert_eq!(state(&etcdctl, &last.address), state(&etcdctl, &servers[2].address()));
@@ -137,20 +137,22 @@ async fn a_backup_moves_from_etcd_to_servers_and_back() {
 /// each page begins at its number times the page size.
 fn with_pages_of(size: usize, backup: &[u8]) -> Vec<u8> {
     const PAGE: usize = 4096;
-    let number = |page: &[u8]| u32::from_le_bytes(page[12..16].try_into().expect("four bytes"));
+    let overflow_pages =
+        |page: &[u8]| u32::from_le_bytes(page[12..16].try_into().expect("four bytes"));
     let database = &backup[..backup.len() / PAGE * PAGE];
     let mut larger = vec![0; database.len() / PAGE * size];
     let mut id = 0;
     while id * PAGE < database.len() {
-        // A page that is too long continues in the next ones.
-        let bytes = (number(&database[id * PAGE..]) as usize + 1) * PAGE;
+        // A page's header counts the overflow pages that follow it.
+        let bytes = (overflow_pages(&database[id * PAGE..]) as usize + 1) * PAGE;
         larger[id * size..][..bytes].copy_from_slice(&database[id * PAGE..][..bytes]);
         id += bytes / PAGE;
     }
-    // Both meta pages contain the page size. A checksum follows the database.
+    // Patch the page size and the FNV-1a checksum of both meta pages, then append the SHA-256.
     for begin in [0, size] {
         let meta = &mut larger[begin + 16..][..64];
-        meta[8..12].copy_from_slice(&u32::try_from(size).expect("a small one").to_le_bytes());
+        meta[8..12]
+            .copy_from_slice(&u32::try_from(size).expect("the size fits in u32").to_le_bytes());
         let checksum = meta[..56].iter().fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| {
             (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
         });
@@ -174,10 +176,10 @@ async fn backups_of_machines_with_larger_pages_are_read() {
         ctl(&first, &["put", &format!("k{i}"), &"x".repeat(100)]);
     }
     ctl(&first, &["put", "large", &"x".repeat(100_000)]);
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("create a temp dir");
     let path = |name: &str| dir.path().join(name).display().to_string();
     ctl(&first, &["snapshot", "save", &path("4096")]);
-    let backup = fs::read(path("4096")).expect("there is a backup");
+    let backup = fs::read(path("4096")).expect("read the file");
 
     let status = |name: &str| {
         let printed = utl(ours, &["snapshot", "status", &path(name), "-w", "json"]);
@@ -186,18 +188,18 @@ async fn backups_of_machines_with_larger_pages_are_read() {
     };
     for size in [16 << 10, 64 << 10] {
         let (name, mut larger) = (size.to_string(), with_pages_of(size, &backup));
-        fs::write(path(&name), &larger).expect("writes");
-        for fact in ["hash", "revision", "totalKey"] {
-            assert_eq!(status(&name)[fact], status("4096")[fact], "{size}: {fact}");
+        fs::write(path(&name), &larger).expect("write the file");
+        for field in ["hash", "revision", "totalKey"] {
+            assert_eq!(status(&name)[field], status("4096")[field], "{size}: {field}");
         }
         assert_eq!(status(&name)["totalSize"], larger.len() - 32, "{size}");
         // If the first meta page is invalid, the second one is used.
         larger[..size].fill(0);
-        fs::write(path("torn"), &larger).expect("writes");
+        fs::write(path("torn"), &larger).expect("write the file");
         assert_eq!(status("torn"), status(&name), "{size}");
     }
 
-    // Tests a directory of etcd from such a machine, and one that was restored from its backup.
+    // Start on an etcd directory with 16 KiB pages, and on a directory restored from such a backup.
     for is_restored in [false, true] {
         let mut second = server::members(&["default"]).remove(0);
         let (data, url) = (second.data(), second.peer_url());
@@ -209,8 +211,8 @@ async fn backups_of_machines_with_larger_pages_are_read() {
             let restored = utl(ours, &[&all[..], &cluster, &peer].concat());
             assert!(restored.status.success(), "{restored:?}");
         } else {
-            fs::create_dir_all(data.join("member/snap")).expect("a directory");
-            fs::copy(path("16384"), data.join("member/snap/db")).expect("copies");
+            fs::create_dir_all(data.join("member/snap")).expect("create a directory");
+            fs::copy(path("16384"), data.join("member/snap/db")).expect("copy the file");
         }
         second.start();
         second.ready().await;
@@ -219,35 +221,35 @@ async fn backups_of_machines_with_larger_pages_are_read() {
     }
 }
 
-/// A backup is read part by part. A compaction that comes meanwhile must not remove a deletion of
-/// which the backup has the put already.
+/// A backup is read in parts. A concurrent compaction must not drop the tombstone of a key whose
+/// put is already in the backup.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_has_no_key_that_was_deleted_before_it() {
     let server = server::one().await;
     let mut kv = server.kv();
-    kv.put(server::put("a", "deleted")).await.expect("it writes");
+    kv.put(server::put("a", "deleted")).await.expect("put");
     let large = "x".repeat(1_000_000);
     for i in 0..20 {
-        kv.put(server::put(&format!("k{i}"), &large)).await.expect("it writes");
+        kv.put(server::put(&format!("k{i}"), &large)).await.expect("put");
     }
     let delete = pb::DeleteRangeRequest { key: "a".into(), ..<_>::default() };
-    kv.delete_range(delete).await.expect("it writes");
-    let last = kv.put(server::put("b", "")).await.expect("it writes").into_inner().header.revision;
+    kv.delete_range(delete).await.expect("delete");
+    let last = kv.put(server::put("b", "")).await.expect("put").into_inner().header.revision;
     let mut backup = MaintenanceClient::new(server.channel())
         .snapshot(pb::SnapshotRequest {})
         .await
-        .expect("it begins")
+        .expect("start the snapshot")
         .into_inner();
-    let mut file = backup.message().await.expect("it goes on").expect("a part").blob.to_vec();
+    let mut file = backup.message().await.expect("receive").expect("a part").blob.to_vec();
     let compaction = pb::CompactionRequest { revision: last, physical: false };
-    kv.compact(compaction).await.expect("it compacts");
+    kv.compact(compaction).await.expect("compact");
     tokio::time::sleep(Duration::from_millis(500)).await;
-    while let Some(part) = backup.message().await.expect("it goes on") {
+    while let Some(part) = backup.message().await.expect("receive") {
         file.extend_from_slice(&part.blob);
     }
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("create a temp dir");
     let path = dir.path().join("backup.db");
-    fs::write(&path, file).expect("a file");
+    fs::write(&path, file).expect("write the file");
     let data = dir.path().join("data");
     let (path, to) = (path.to_string_lossy(), data.to_string_lossy());
     let printed = run(
@@ -261,6 +263,6 @@ async fn a_backup_has_no_key_that_was_deleted_before_it() {
     restored.start();
     restored.ready().await;
     let all = pb::RangeRequest { range_end: "b".into(), ..server::get("a") };
-    let left = restored.kv().range(all).await.expect("it reads").into_inner();
-    assert_eq!(left.count, 0, "{:?}", left.kvs);
+    let remaining = restored.kv().range(all).await.expect("range").into_inner();
+    assert_eq!(remaining.count, 0, "{:?}", remaining.kvs);
 }

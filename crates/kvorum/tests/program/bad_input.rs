@@ -17,28 +17,28 @@ use tokio_tungstenite::tungstenite::Message;
 use crate::common::WAIT;
 use crate::common::server::{Server, get, one, put};
 
-/// The number of calls without any message on one connection, and of connections that stop in the
-/// middle of a request.
-const SILENT: usize = 1000;
+/// The number of watch streams that never send a message, all on one connection.
+const IDLE_STREAMS: usize = 1000;
+/// The number of connections that stall in the middle of a request.
 const HALF_OPEN: usize = 200;
 
-/// Sends these bytes, and closes the sending direction if `is_all` is set. Returns the response.
-async fn send(port: u16, bytes: &[u8], is_all: bool) -> String {
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).await.expect("it listens");
+/// Sends these bytes, and closes the sending direction if `half_close` is set. Returns the response.
+async fn send(port: u16, bytes: &[u8], half_close: bool) -> String {
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).await.expect("connect");
     // The server may close the connection before it has read everything.
     let _ = stream.write_all(bytes).await;
-    if is_all {
+    if half_close {
         let _ = stream.shutdown().await;
     }
     let mut answer = Vec::new();
-    let _ = timeout(WAIT, stream.read_to_end(&mut answer)).await.expect("it ends");
+    let _ = timeout(WAIT, stream.read_to_end(&mut answer)).await.expect("no timeout");
     String::from_utf8_lossy(&answer).into_owned()
 }
 
-async fn post(server: &Server, path: &str, kind: &str, body: &[u8]) -> String {
+async fn post(server: &Server, path: &str, content_type: &str, body: &[u8]) -> String {
     let (host, length) = (server.address(), body.len());
     let head = format!(
-        "POST {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nContent-Type: {kind}\r\n\
+        "POST {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nContent-Type: {content_type}\r\n\
          Content-Length: {length}\r\n\r\n"
     );
     send(server.client, &[head.as_bytes(), body].concat(), false).await
@@ -58,7 +58,7 @@ async fn only_the_sender_of_bad_input_gets_an_error() {
     let other = tokio::spawn(async move {
         let mut count = 0;
         while !stopped.load(Ordering::Relaxed) {
-            timeout(WAIT, kv.put(put("a", "1"))).await.expect("in time").expect("puts");
+            timeout(WAIT, kv.put(put("a", "1"))).await.expect("no timeout").expect("put");
             count += 1;
         }
         count
@@ -68,43 +68,43 @@ async fn only_the_sender_of_bad_input_gets_an_error() {
     let half = format!("POST /v3/kv/put HTTP/1.1\r\nHost: {}\r\nContent-Le", server.address());
     let mut open = Vec::new();
     for _ in 0..HALF_OPEN {
-        let mut stream = TcpStream::connect(server.address()).await.expect("it listens");
-        stream.write_all(half.as_bytes()).await.expect("it reads");
+        let mut stream = TcpStream::connect(server.address()).await.expect("connect");
+        stream.write_all(half.as_bytes()).await.expect("write");
         open.push(stream);
     }
     let channel = server.channel();
-    let silent = (0..SILENT).map(|_| {
+    let silent = (0..IDLE_STREAMS).map(|_| {
         let (mut client, nothing) =
             (WatchClient::new(channel.clone()), futures_util::stream::pending());
         async move { client.watch(nothing).await }
     });
     let silent = join_all(silent).await;
-    assert!(silent.iter().all(Result::is_ok), "a watch may begin whenever it likes");
+    assert!(silent.iter().all(Result::is_ok), "idle watch streams are accepted");
 
     let range = "/etcdserverpb.KV/Range";
     let web = "application/grpc-web+proto";
-    for (what, body) in [
-        ("4 GiB that never come", frame(u32::MAX, b"")),
-        ("fewer bytes than it says", frame(9, b"\x0a\x01a")),
+    for (case, body) in [
+        ("a length of 4 GiB and no body", frame(u32::MAX, b"")),
+        ("a truncated body", frame(9, b"\x0a\x01a")),
         ("a key that is longer than the message", frame(3, b"\x0a\x7fa")),
         ("a key that is a number", frame(2, b"\x08\x01")),
         (
-            "a number without an end",
+            "an unterminated varint",
             frame(11, &[0x18, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255]),
         ),
-        ("groups without an end", frame(4, &[0x0b; 4])),
+        ("unterminated groups", frame(4, &[0x0b; 4])),
     ] {
         let answer = post(&server, range, web, &body).await;
         let status = answer.to_ascii_lowercase();
         assert!(
             status.contains("grpc-status") && !status.contains("grpc-status: 0"),
-            "{what}: {answer}"
+            "{case}: {answer}"
         );
     }
     let deep = "{\"success\":[{\"request_txn\":".repeat(5000);
-    for (what, body) in [("deep", &*deep), ("open", "{\"key\":"), ("a type", "{\"compare\":1}")] {
+    for (case, body) in [("deep", &*deep), ("open", "{\"key\":"), ("a type", "{\"compare\":1}")] {
         let answer = post(&server, "/v3/kv/txn", "application/json", body.as_bytes()).await;
-        assert!(answer.starts_with("HTTP/1.1 4"), "{what}: {answer}");
+        assert!(answer.starts_with("HTTP/1.1 4"), "{case}: {answer}");
     }
     let junk = [
         &[0x16, 3, 1, 255, 255][..],
@@ -122,19 +122,20 @@ async fn only_the_sender_of_bad_input_gets_an_error() {
         for bytes in [&b"\xff\xff\xff\xff\xff\xff"[..], &[0; 64], b"", &[1; 100_000]] {
             let _ = socket.send(Message::binary(bytes.to_vec())).await;
         }
-        let last = async { while socket.next().await.is_some_and(|message| message.is_ok()) {} };
-        timeout(WAIT, last).await.unwrap_or_else(|_| panic!("{url} does not end this"));
+        let closed = async { while socket.next().await.is_some_and(|message| message.is_ok()) {} };
+        timeout(WAIT, closed).await.unwrap_or_else(|_| panic!("{url} keeps the socket open"));
     }
 
     stop.store(true, Ordering::Relaxed);
     let count = other.await.expect("all its puts succeed");
-    let read = server.kv().range(get("a")).await.expect("reads").into_inner();
+    let read = server.kv().range(get("a")).await.expect("range").into_inner();
     assert_eq!((read.kvs[0].version, read.header.revision), (count, count + 1));
     let request =
         pb::WatchRequest::Create(pb::WatchCreateRequest { key: "a".into(), ..<_>::default() });
     let requests = tokio_stream::iter([request]).chain(futures_util::stream::pending());
-    let mut watch = WatchClient::new(server.channel()).watch(requests).await.expect("one more");
-    let created = watch.get_mut().message().await.expect("answers").expect("a word");
+    let mut watch =
+        WatchClient::new(server.channel()).watch(requests).await.expect("open another watch");
+    let created = watch.get_mut().message().await.expect("receive").expect("a response");
     assert!(created.created && !created.canceled);
     assert!(!server.printed().contains("panicked"), "{}", server.printed());
 }

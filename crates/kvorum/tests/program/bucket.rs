@@ -1,4 +1,4 @@
-//! A bucket that speaks S3, on loopback, in a directory.
+//! A local S3 server with one bucket, backed by a temporary directory.
 
 use std::net::{Ipv4Addr, TcpListener};
 
@@ -23,17 +23,17 @@ pub(crate) struct Bucket {
 
 impl Bucket {
     pub(crate) fn start(port: u16) -> Self {
-        let dir = tempfile::tempdir().expect("a directory");
-        std::fs::create_dir(dir.path().join("bucket")).expect("a directory");
+        let dir = tempfile::tempdir().expect("create a temp dir");
+        std::fs::create_dir(dir.path().join("bucket")).expect("create a directory");
         let mut service = S3ServiceBuilder::new(FileSystem::new(dir.path()).expect("a directory"));
         service.set_auth(SimpleAuth::from_single(USER, SECRET));
         let mut bucket = Self { port, service: service.build(), serving: None, _dir: dir };
-        bucket.open();
+        bucket.listen();
         bucket
     }
 
-    /// Lets everybody in, again.
-    pub(crate) fn open(&mut self) {
+    /// Starts accepting connections, also after a [`stop`](Self::stop).
+    pub(crate) fn listen(&mut self) {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, self.port)).expect("a free port");
         listener.set_nonblocking(true).expect("a socket");
         let listener = tokio::net::TcpListener::from_std(listener).expect("a socket");
@@ -51,14 +51,14 @@ impl Bucket {
         }));
     }
 
-    /// Cuts everybody off.
-    pub(crate) async fn cut(&mut self) {
-        let serving = self.serving.take().expect("it is open");
+    /// Simulates an outage: closes the listener and all connections.
+    pub(crate) async fn stop(&mut self) {
+        let serving = self.serving.take().expect("the server is listening");
         serving.abort();
         drop(serving.await);
     }
 
-    /// What a process needs to know to use it.
+    /// The environment variables that point an S3 client at this server.
     pub(crate) fn env(&self) -> [(&'static str, String); 4] {
         [
             ("AWS_ENDPOINT_URL", format!("http://127.0.0.1:{}", self.port)),

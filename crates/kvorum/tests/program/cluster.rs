@@ -1,4 +1,4 @@
-//! Members behind a hub, and etcd's clients that use them through it.
+//! etcd's gRPC API through a hub, served by three in-process members.
 
 use std::time::{Duration, Instant};
 
@@ -16,24 +16,8 @@ use tonic::transport::Channel;
 use tonic::{Code, Streaming};
 
 use crate::common::members::{cluster, leader};
+use crate::common::server::{get, put};
 use crate::common::{Hub, WAIT, send};
-
-async fn channel(hub: &Hub) -> Channel {
-    let url = format!("http://{}", hub.address());
-    Channel::from_shared(url).expect("a URL").connect().await.expect("it listens")
-}
-
-fn put(key: &str, value: &str) -> pb::PutRequest {
-    pb::PutRequest {
-        key: key.to_owned().into(),
-        value: value.to_owned().into(),
-        ..Default::default()
-    }
-}
-
-fn get(key: &str) -> pb::RangeRequest {
-    pb::RangeRequest { key: key.to_owned().into(), ..Default::default() }
-}
 
 struct Watch {
     send: mpsc::Sender<pb::WatchRequest>,
@@ -59,7 +43,7 @@ impl Watch {
 
     async fn next(&mut self) -> pb::WatchResponse {
         let next = tokio::time::timeout(Duration::from_secs(10), self.answers.message());
-        next.await.expect("in time").expect("no error").expect("an answer")
+        next.await.expect("no timeout").expect("no error").expect("an answer")
     }
 }
 
@@ -75,20 +59,20 @@ fn keys(response: &pb::WatchResponse) -> Vec<Bytes> {
 async fn keys_are_written_read_and_deleted() {
     let hub = Hub::start().await;
     let members = cluster(&hub).await;
-    let mut kv = KvClient::new(channel(&hub).await);
-    let first = kv.put(put("a", "1")).await.expect("puts").into_inner();
+    let mut kv = KvClient::new(hub.channel().await);
+    let first = kv.put(put("a", "1")).await.expect("put").into_inner();
     let header = first.header;
     assert_eq!(header.revision, 2);
-    let report = members[0].report().expect("it runs");
-    assert_eq!(header.cluster_id, report.cluster.expect("formed").0);
+    let report = members[0].report().expect("a report");
+    assert_eq!(header.cluster_id, report.cluster.expect("the cluster has formed").0);
     let second = pb::PutRequest { prev_kv: true, ..put("a", "2") };
-    let second = kv.put(second).await.expect("puts").into_inner();
-    assert_eq!(second.prev_kv.expect("what was there").value, "1");
-    let read = kv.range(get("a")).await.expect("reads").into_inner();
+    let second = kv.put(second).await.expect("put").into_inner();
+    assert_eq!(second.prev_kv.expect("a previous value").value, "1");
+    let read = kv.range(get("a")).await.expect("range").into_inner();
     let [pair] = read.kvs.as_slice() else { panic!("one key: {read:?}") };
     assert_eq!((pair.version, pair.create_revision, pair.mod_revision), (2, 2, 3));
     let old = pb::RangeRequest { revision: 2, ..get("a") };
-    let old = kv.range(old).await.expect("reads").into_inner();
+    let old = kv.range(old).await.expect("range").into_inner();
     assert_eq!(old.kvs[0].value, "1");
 
     let value = pb::TargetUnion::Value("2".into());
@@ -96,21 +80,21 @@ async fn keys_are_written_read_and_deleted() {
     let delete = pb::DeleteRangeRequest { key: "a".into(), ..Default::default() };
     let op = pb::RequestOp::DeleteRange(delete);
     let txn = pb::TxnRequest { compare: vec![compare], success: vec![op], failure: vec![] };
-    let done = kv.txn(txn.clone()).await.expect("runs").into_inner();
+    let done = kv.txn(txn.clone()).await.expect("txn").into_inner();
     assert!(done.succeeded && done.responses.len() == 1);
-    assert!(!kv.txn(txn).await.expect("runs").into_inner().succeeded);
+    assert!(!kv.txn(txn).await.expect("txn").into_inner().succeeded);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_input_gets_etcds_errors() {
     let hub = Hub::start().await;
     let _members = cluster(&hub).await;
-    let mut kv = KvClient::new(channel(&hub).await);
+    let mut kv = KvClient::new(hub.channel().await);
     let error = kv.put(put("", "x")).await.expect_err("no key");
     let received = (error.code(), error.message());
     assert_eq!(received, (Code::InvalidArgument, "etcdserver: key is not provided"));
     let future = pb::RangeRequest { revision: 99, ..get("a") };
-    let error = kv.range(future).await.expect_err("not yet");
+    let error = kv.range(future).await.expect_err("a future revision");
     let message = "etcdserver: mvcc: required revision is a future revision";
     assert_eq!((error.code(), error.message()), (Code::OutOfRange, message));
     let large = pb::PutRequest { value: vec![0; 1536 * 1024].into(), ..put("a", "") };
@@ -120,17 +104,17 @@ async fn bad_input_gets_etcds_errors() {
     let sorted = pb::RangeRequest { sort_order: 7, ..get("a") };
     let error = kv.range(sorted).await.expect_err("no such order");
     assert_eq!(error.message(), "etcdserver: invalid sort option");
-    let nearly = pb::PutRequest { value: vec![0; 1535 * 1024].into(), ..put("a", "") };
-    kv.put(nearly).await.expect("fits");
+    let almost_too_large = pb::PutRequest { value: vec![0; 1535 * 1024].into(), ..put("a", "") };
+    kv.put(almost_too_large).await.expect("put");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn many_watches_share_a_stream() {
     let hub = Hub::start().await;
     let _members = cluster(&hub).await;
-    let channel = channel(&hub).await;
+    let channel = hub.channel().await;
     let mut kv = KvClient::new(channel.clone());
-    kv.put(put("b/0", "old")).await.expect("puts");
+    kv.put(put("b/0", "old")).await.expect("put");
 
     let mut watch = Watch::open(channel.clone()).await;
     watch.create(prefix("a/", "a0")).await;
@@ -142,7 +126,7 @@ async fn many_watches_share_a_stream() {
     let old = watch.next().await;
     assert_eq!((old.watch_id, keys(&old)), (1, vec!["b/0".into()]));
 
-    kv.put(put("a/1", "x")).await.expect("puts");
+    kv.put(put("a/1", "x")).await.expect("put");
     let seen = watch.next().await;
     assert_eq!((seen.watch_id, keys(&seen)), (0, vec!["a/1".into()]));
     watch.send(pb::WatchProgressRequest {}).await;
@@ -151,8 +135,8 @@ async fn many_watches_share_a_stream() {
     assert_eq!((progress.watch_id, revision, progress.events.len()), (-1, 3, 0));
 
     watch.create(pb::WatchCreateRequest { watch_id: 1, ..prefix("c", "d") }).await;
-    let doubled = watch.next().await;
-    assert!(doubled.created && doubled.canceled && doubled.watch_id == -1, "{doubled:?}");
+    let duplicate = watch.next().await;
+    assert!(duplicate.created && duplicate.canceled && duplicate.watch_id == -1, "{duplicate:?}");
     watch.send(pb::WatchCancelRequest { watch_id: 0 }).await;
     let canceled = watch.next().await;
     assert_eq!((canceled.canceled, canceled.watch_id), (true, 0));
@@ -161,8 +145,8 @@ async fn many_watches_share_a_stream() {
     let mut other = Watch::open(channel).await;
     other.create(prefix("a/", "a0")).await;
     assert_eq!(other.next().await.watch_id, 0);
-    kv.put(put("b/1", "y")).await.expect("puts");
-    kv.put(put("a/2", "z")).await.expect("puts");
+    kv.put(put("b/1", "y")).await.expect("put");
+    kv.put(put("a/2", "z")).await.expect("put");
     assert_eq!(keys(&watch.next().await), ["b/1"]);
     assert_eq!(keys(&other.next().await), ["a/2"]);
 }
@@ -171,15 +155,15 @@ async fn many_watches_share_a_stream() {
 async fn large_answers_pass_the_hub() {
     let hub = Hub::start().await;
     let _members = cluster(&hub).await;
-    let channel = channel(&hub).await;
+    let channel = hub.channel().await;
     let mut kv = KvClient::new(channel.clone()).max_decoding_message_size(usize::MAX);
     for n in 0..6 {
         let value = vec![b'a' + n; 1024 * 1024];
         let put = pb::PutRequest { value: value.into(), ..put(&format!("l/{n:02}"), "") };
-        kv.put(put).await.expect("puts");
+        kv.put(put).await.expect("put");
     }
     let all = pb::RangeRequest { range_end: "l0".into(), ..get("l/") };
-    let all = kv.range(all).await.expect("reads").into_inner();
+    let all = kv.range(all).await.expect("range").into_inner();
     assert_eq!((all.count, all.kvs.len()), (6, 6));
     for (n, pair) in all.kvs.iter().enumerate() {
         assert!(pair.value.len() == 1024 * 1024 && usize::from(pair.value[0] - b'a') == n);
@@ -199,9 +183,10 @@ async fn large_answers_pass_the_hub() {
 async fn members_and_their_state_are_shown() {
     let hub = Hub::start().await;
     let members = cluster(&hub).await;
-    let channel = channel(&hub).await;
+    let channel = hub.channel().await;
     let request = pb::MemberListRequest { linearizable: true };
-    let list = ClusterClient::new(channel.clone()).member_list(request).await.expect("lists");
+    let list =
+        ClusterClient::new(channel.clone()).member_list(request).await.expect("list members");
     let list = list.into_inner().members;
     let mut names: Vec<&str> = list.iter().map(|member| member.name.as_str()).collect();
     names.sort_unstable();
@@ -209,9 +194,12 @@ async fn members_and_their_state_are_shown() {
     // Clients reach members without an address through the hub.
     assert!(list.iter().all(|m| m.client_urls == [format!("http://{}", hub.address())]));
     let status = MaintenanceClient::new(channel).status(pb::StatusRequest {}).await;
-    let status = status.expect("answers").into_inner();
-    let leads = &members[leader(&members).await];
-    assert_eq!(status.leader, leads.report().expect("it runs").raft.expect("formed").0);
+    let status = status.expect("a status").into_inner();
+    let leading = &members[leader(&members).await];
+    assert_eq!(
+        status.leader,
+        leading.report().expect("a report").raft.expect("the cluster has formed").0
+    );
     assert!(status.raft_term > 0 && status.raft_applied_index > 0);
 }
 
@@ -241,9 +229,9 @@ async fn health_checks_are_answered_as_by_etcd() {
 async fn health_reports_problems_and_writes_nothing() {
     let hub = Hub::start().await;
     let mut members = cluster(&hub).await;
-    let mut maintenance = MaintenanceClient::new(channel(&hub).await);
+    let mut maintenance = MaintenanceClient::new(hub.channel().await);
     let mut status =
-        async || maintenance.status(pb::StatusRequest {}).await.expect("answers").into_inner();
+        async || maintenance.status(pb::StatusRequest {}).await.expect("a status").into_inner();
     let before = status().await;
     for _ in 0..3 {
         assert!(hub.get("/health", &[]).await.starts_with("HTTP/1.1 200"));
@@ -258,7 +246,7 @@ async fn health_reports_problems_and_writes_nothing() {
         (AlarmAction::Deactivate, "{\"health\":\"true\",\"reason\":\"\"}"),
     ] {
         alarm.set_action(action);
-        MaintenanceClient::new(channel(&hub).await).alarm(alarm).await.expect("answers");
+        MaintenanceClient::new(hub.channel().await).alarm(alarm).await.expect("alarm");
         let answer = hub.get("/health", &[]).await;
         assert!(answer.ends_with(message), "{answer}");
         let answer = hub.get("/health?exclude=NOSPACE", &[]).await;
@@ -266,9 +254,9 @@ async fn health_reports_problems_and_writes_nothing() {
     }
 
     // Without a quorum the remaining member is alive, but the cluster is not healthy.
-    let stays = leader(&members).await;
+    let survivor = leader(&members).await;
     for (index, member) in members.iter_mut().enumerate() {
-        if index != stays {
+        if index != survivor {
             member.kill();
         }
     }
@@ -284,22 +272,22 @@ async fn health_reports_problems_and_writes_nothing() {
 async fn a_lost_leader_is_replaced_and_rejoins() {
     let hub = Hub::start().await;
     let mut members = cluster(&hub).await;
-    let mut kv = KvClient::new(channel(&hub).await);
-    kv.put(put("a", "1")).await.expect("puts");
+    let mut kv = KvClient::new(hub.channel().await);
+    kv.put(put("a", "1")).await.expect("put");
     let lost = leader(&members).await;
     members[lost].kill();
-    let since = Instant::now();
+    let started = Instant::now();
     loop {
         match kv.put(put("a", "2")).await {
             Ok(_) => break,
-            Err(error) => assert!(since.elapsed() < Duration::from_secs(5), "{error}"),
+            Err(error) => assert!(started.elapsed() < Duration::from_secs(5), "{error}"),
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    assert!(since.elapsed() < Duration::from_secs(2), "{:?}", since.elapsed());
+    assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
     members[lost].restart();
     leader(&members).await;
-    let read = kv.range(get("a")).await.expect("reads").into_inner();
+    let read = kv.range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, "2");
 }
 
@@ -307,80 +295,78 @@ async fn a_lost_leader_is_replaced_and_rejoins() {
 async fn without_a_quorum_requests_time_out_as_in_etcd() {
     let hub = Hub::start().await;
     let mut members = cluster(&hub).await;
-    let channel = channel(&hub).await;
+    let channel = hub.channel().await;
     let mut kv = KvClient::new(channel.clone());
-    kv.put(put("a", "1")).await.expect("puts");
-    let stays = leader(&members).await;
+    kv.put(put("a", "1")).await.expect("put");
+    let survivor = leader(&members).await;
     for (index, member) in members.iter_mut().enumerate() {
-        if index != stays {
+        if index != survivor {
             member.kill();
         }
     }
-    let since = Instant::now();
+    let started = Instant::now();
     let error = kv.put(put("a", "2")).await.expect_err("no quorum");
     assert_eq!(error.code(), Code::Unavailable);
     assert!(error.message().starts_with("etcdserver: "), "{error}");
-    assert!(since.elapsed() < Duration::from_millis(7500), "{:?}", since.elapsed());
+    assert!(started.elapsed() < Duration::from_millis(7500), "{:?}", started.elapsed());
     let stale = pb::RangeRequest { serializable: true, ..get("a") };
-    let stale = kv.range(stale).await.expect("answers").into_inner();
+    let stale = kv.range(stale).await.expect("range").into_inner();
     assert_eq!(stale.kvs[0].value, "1");
 
-    // If the member with an unanswered put disconnects, the client learns at once that the outcome
-    // is unknown.
+    // If the member disconnects while a put is in flight, the client gets an error at once.
     let waiting = tokio::spawn(async move { kv.put(put("a", "3")).await });
     tokio::time::sleep(Duration::from_millis(200)).await;
-    let since = Instant::now();
-    members[stays].kill();
+    let started = Instant::now();
+    members[survivor].kill();
     let error = waiting.await.expect("no panic").expect_err("the member is gone");
     assert_eq!(error.code(), Code::Unavailable);
-    assert!(since.elapsed() < Duration::from_secs(1), "{:?}", since.elapsed());
+    assert!(started.elapsed() < Duration::from_secs(1), "{:?}", started.elapsed());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stopping_hub_ends_its_watches() {
     let mut hub = Hub::start().await;
     let _members = cluster(&hub).await;
-    let mut watch = Watch::open(channel(&hub).await).await;
+    let mut watch = Watch::open(hub.channel().await).await;
     watch.create(prefix("a/", "a0")).await;
     assert!(watch.next().await.created);
-    let ending = std::thread::spawn(move || hub.terminate());
-    // After this error etcd's clients open the watch again. After an end without an error they do
-    // not.
-    let error = watch.answers.message().await.expect_err("the hub ends");
+    let stopping = std::thread::spawn(move || hub.terminate());
+    // etcd's clients reopen a watch after this error, but not after a stream that ends cleanly.
+    let error = watch.answers.message().await.expect_err("the hub stops");
     assert_eq!((error.code(), error.message()), (Code::Unavailable, "etcdserver: server stopped"));
-    assert!(ending.join().expect("no panic").success());
+    assert!(stopping.join().expect("no panic").success());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_reconnect_to_a_restarted_hub() {
     let mut hub = Hub::start().await;
     let members = cluster(&hub).await;
-    let mut kv = KvClient::new(channel(&hub).await);
-    kv.put(put("a", "1")).await.expect("puts");
+    let mut kv = KvClient::new(hub.channel().await);
+    kv.put(put("a", "1")).await.expect("put");
     hub.kill_and_restart().await;
     leader(&members).await;
-    let mut kv = KvClient::new(channel(&hub).await);
-    let since = Instant::now();
+    let mut kv = KvClient::new(hub.channel().await);
+    let started = Instant::now();
     let read = loop {
         match kv.range(get("a")).await {
             Ok(read) => break read.into_inner(),
-            Err(error) => assert!(since.elapsed() < WAIT, "{error}"),
+            Err(error) => assert!(started.elapsed() < WAIT, "{error}"),
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     };
     assert_eq!(read.kvs[0].value, "1");
-    kv.put(put("a", "2")).await.expect("puts");
+    kv.put(put("a", "2")).await.expect("put");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cancelled_call_leaves_nothing_behind() {
     let hub = Hub::start().await;
     let mut members = cluster(&hub).await;
-    let channel = channel(&hub).await;
+    let channel = hub.channel().await;
     let mut kv = KvClient::new(channel.clone());
-    let stays = leader(&members).await;
+    let survivor = leader(&members).await;
     for (index, member) in members.iter_mut().enumerate() {
-        if index != stays {
+        if index != survivor {
             member.kill();
         }
     }
@@ -389,7 +375,7 @@ async fn a_cancelled_call_leaves_nothing_behind() {
         assert!(tokio::time::timeout(Duration::from_millis(50), call).await.is_err());
     }
     for (index, member) in members.iter_mut().enumerate() {
-        if index != stays {
+        if index != survivor {
             member.restart();
         }
     }
@@ -402,12 +388,12 @@ async fn a_transaction_nested_too_deeply_harms_no_member() {
     let hub = Hub::start().await;
     let _members = cluster(&hub).await;
     let mut console = hub.socket().await;
-    let attach = Frame::Register(Register {
+    let register = Frame::Register(Register {
         cluster: "default".into(),
         build: String::new(),
         who: ClientKind::Console,
     });
-    send(&mut console, attach.encode()).await;
+    send(&mut console, register.encode()).await;
     // Request 7 is a transaction whose only operation is a transaction, and so on.
     const DEPTH: usize = 1_000_000;
     let mut body = vec![0, 7, 3];
@@ -419,6 +405,6 @@ async fn a_transaction_nested_too_deeply_harms_no_member() {
     let session = 5;
     send(&mut console, Frame::Client { session, body: &body }.encode()).await;
     tokio::time::sleep(Duration::from_millis(500)).await;
-    let mut kv = KvClient::new(channel(&hub).await);
-    kv.put(put("a", "1")).await.expect("the members go on");
+    let mut kv = KvClient::new(hub.channel().await);
+    kv.put(put("a", "1")).await.expect("the members still serve");
 }

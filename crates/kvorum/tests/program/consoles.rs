@@ -1,5 +1,5 @@
-//! Consoles that request more than they read, or more than a member can handle. They may lose their
-//! own link, but must not affect others.
+//! Misbehaving consoles (clients at `/relay`) that request more than they read, or more than a
+//! member can handle. They may lose their own link, but must not affect other clients.
 
 use std::time::Duration;
 
@@ -21,54 +21,57 @@ use crate::common::{Hub, Socket, closed, receive, send};
 
 const MIB: usize = 1024 * 1024;
 
-fn attach(who: ClientKind) -> Vec<u8> {
-    Frame::Register(Register { cluster: "default".into(), build: String::new(), who }).encode()
+fn register(kind: ClientKind) -> Vec<u8> {
+    Frame::Register(Register { cluster: "default".into(), build: String::new(), who: kind })
+        .encode()
 }
 
 async fn console(address: &str) -> Socket {
-    let (mut socket, _) = connect_async(format!("ws://{address}/relay")).await.expect("it listens");
-    send(&mut socket, attach(ClientKind::Console)).await;
+    let (mut socket, _) =
+        connect_async(format!("ws://{address}/relay")).await.expect("open the WebSocket");
+    send(&mut socket, register(ClientKind::Console)).await;
     socket
 }
 
-fn ask(session: u64, request: Request) -> Vec<u8> {
+fn request_frame(session: u64, request: Request) -> Vec<u8> {
     let body = ClientMessage::Request(Call::new(1, request)).encode_to_vec();
     Frame::Client { session, body: &body }.encode()
 }
 
-fn everything() -> Request {
+fn range_all() -> Request {
     let (key, range_end) = ("l/".into(), "l0".into());
     Request::Range(RangeRequest { key, range_end, ..RangeRequest::default() })
 }
 
 /// A member with 28 MiB of data.
-async fn loaded() -> Server {
+async fn loaded_server() -> Server {
     let server = one().await;
     let value = "x".repeat(MIB);
     for n in 0..28 {
-        server.kv().put(put(&format!("l/{n:02}"), &value)).await.expect("puts");
+        server.kv().put(put(&format!("l/{n:02}"), &value)).await.expect("put");
     }
     server
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_console_that_does_not_read_does_not_slow_the_member() {
-    let server = loaded().await;
+    let server = loaded_server().await;
     let mut other = console(&server.address()).await;
     let mut greedy = console(&server.address()).await;
     // The answers are much larger than any queue.
     for session in 1..=20 {
-        send(&mut greedy, ask(session, everything())).await;
+        send(&mut greedy, request_frame(session, range_all())).await;
     }
     // A client with small requests is served meanwhile, on the same link of the member.
     for session in 1..=20 {
         let key = "l/00".into();
         let request = Request::Range(RangeRequest { key, ..RangeRequest::default() });
-        send(&mut other, ask(session, request)).await;
+        send(&mut other, request_frame(session, request)).await;
         loop {
-            let bytes = timeout(Duration::from_secs(5), receive(&mut other)).await.expect("soon");
+            let bytes =
+                timeout(Duration::from_secs(5), receive(&mut other)).await.expect("no timeout");
             match Frame::decode(&bytes).expect("a frame") {
-                Frame::Gone(presence) => panic!("the member lost its link: {presence:?}"),
+                Frame::Gone(identity) => panic!("the member lost its link: {identity:?}"),
                 Frame::Server { session: answered, body } => {
                     let message = ServerMessage::decode(body).expect("a message");
                     assert!(matches!(message, ServerMessage::Lost(_)), "{message:?}");
@@ -94,32 +97,35 @@ async fn consoles_that_ask_too_much_get_an_error() {
     let hub = Hub::start().await;
     // This member does not read for a while.
     let mut slow = hub.socket().await;
-    send(&mut slow, attach(member("1", 1))).await;
+    send(&mut slow, register(member("1", 1))).await;
     receive(&mut slow).await;
     let mut peer = hub.socket().await;
-    send(&mut peer, attach(member("2", 2))).await;
+    send(&mut peer, register(member("2", 2))).await;
 
     let mut greedy = console(&hub.address()).await;
     let value = vec![b'x'; FRAME_BYTES - 1024].into();
     let request = Request::Put(PutRequest { key: "k".into(), value, ..PutRequest::default() });
-    let asks = ask(7, request);
-    let mut asked = 0;
+    let frame_bytes = request_frame(7, request);
+    let mut sent_bytes = 0;
     let refusal = 'asking: loop {
-        greedy.send(Message::binary(asks.clone())).await.expect("the console keeps its link");
-        asked += asks.len();
-        assert!(asked < 400 * MIB, "no request is refused");
+        greedy
+            .send(Message::binary(frame_bytes.clone()))
+            .await
+            .expect("the console keeps its link");
+        sent_bytes += frame_bytes.len();
+        assert!(sent_bytes < 400 * MIB, "no request is refused");
         // Reads all frames that have arrived.
         while let Ok(bytes) = timeout(Duration::from_millis(1), receive(&mut greedy)).await {
             match Frame::decode(&bytes).expect("a frame") {
                 Frame::Server { session: 7, body } => break 'asking ServerMessage::decode(body),
-                Frame::Gone(presence) => panic!("{presence:?} is gone"),
+                Frame::Gone(identity) => panic!("{identity:?} is gone"),
                 _ => {}
             }
         }
     };
     assert_eq!(refusal, Ok(ServerMessage::Lost(Error::TimeoutConnectionLost)));
 
-    // Frames of the member itself still arrive, after everything that was requested before.
+    // Peer frames still reach the slow member, queued behind the earlier requests.
     let route = Route::Names { from: "2".into(), to: "1".into() };
     let frame = Frame::Peer { route, body: b"hello" }.encode();
     send(&mut peer, frame.clone()).await;
@@ -132,11 +138,11 @@ async fn consoles_that_ask_too_much_get_an_error() {
             _ => {}
         }
     }
-    assert!(served * asks.len() > 90 * MIB, "{served}");
+    assert!(served * frame_bytes.len() > 90 * MIB, "{served}");
     // Once the queue has space, the member gets new sessions again.
     for session in 8.. {
-        assert!(session < 50, "nobody asks it any more");
-        send(&mut greedy, ask(session, Request::Status(StatusRequest {}))).await;
+        assert!(session < 50, "no new session reaches the member");
+        send(&mut greedy, request_frame(session, Request::Status(StatusRequest {}))).await;
         let bytes = timeout(Duration::from_millis(300), receive(&mut slow)).await;
         if let Ok(bytes) = bytes
             && matches!(Frame::decode(&bytes), Ok(Frame::Client { .. }))
@@ -162,22 +168,22 @@ async fn the_name_of_a_servers_cluster_cannot_be_rebound() {
         }
     };
     assert_eq!(refusal, "it is the name of a server's own cluster");
-    server.kv().put(put("a", "1")).await.expect("the member goes on");
+    server.kv().put(put("a", "1")).await.expect("the member still serves");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_console_cannot_vouch_for_a_user() {
+async fn a_console_cannot_use_internal_credentials() {
     let server = one().await;
     for line in ["user add root:secret", "auth enable"] {
-        crate::from_etcd::ask(env!("CARGO_BIN_EXE_kvorum").as_ref(), &server.address(), line);
+        crate::from_etcd::run_line(env!("CARGO_BIN_EXE_kvorum").as_ref(), &server.address(), line);
     }
     let mut socket = console(&server.address()).await;
-    let call = Call { id: 1, request: everything(), credentials: Some(Credentials::own()) };
+    let call = Call { id: 1, request: range_all(), credentials: Some(Credentials::own()) };
     let body = ClientMessage::Request(call).encode_to_vec();
     send(&mut socket, Frame::Client { session: 1, body: &body }.encode()).await;
     let answer = loop {
         if let Ok(Frame::Server { body, .. }) = Frame::decode(&receive(&mut socket).await) {
-            break ServerMessage::decode(body).expect("it is a message");
+            break ServerMessage::decode(body).expect("decode");
         }
     };
     assert_eq!(answer, Answer { id: 1, result: Err(Error::UserEmpty) }.into());

@@ -15,7 +15,7 @@ use crate::common::etcd::{Etcd, Printed, lines_of, program};
 const FORMATS: [&str; 5] = ["simple", "fields", "json", "protobuf", "table"];
 
 /// The real etcdctl, and this program under the same name.
-fn both() -> [PathBuf; 2] {
+fn etcdctls() -> [PathBuf; 2] {
     [program("ETCDCTL", "etcdctl"), PathBuf::from(env!("CARGO_BIN_EXE_kvorum"))]
 }
 
@@ -32,10 +32,10 @@ fn command(program: &Path, address: &str, args: &[&str]) -> Command {
 
 /// Runs a command to its end.
 fn run(program: &Path, address: &str, args: &[&str], input: &str) -> Printed {
-    let mut child = command(program, address, args).spawn().expect("it starts");
+    let mut child = command(program, address, args).spawn().expect("spawn the process");
     // The write fails if the command has ended without reading; its output says why.
-    let _ = child.stdin.take().expect("it is piped").write_all(input.as_bytes());
-    let output = child.wait_with_output().expect("it ends");
+    let _ = child.stdin.take().expect("the stream is piped").write_all(input.as_bytes());
+    let output = child.wait_with_output().expect("wait for the process");
     // Each byte becomes a character, because the output may not be text.
     let out: String = output.stdout.iter().copied().map(char::from).collect();
     let err = String::from_utf8_lossy(&output.stderr);
@@ -58,7 +58,7 @@ fn run(program: &Path, address: &str, args: &[&str], input: &str) -> Printed {
 /// Removes durations, and with them the width of tables.
 fn without_times(text: &str) -> String {
     let is_timed = text.to_lowercase().contains("took");
-    // The last three are the bytes of a table's border.
+    // Each character is one byte of output: `c2 b5` is `µ`, and `e2 94 80` is a table's `─`.
     let is_time = |c: char| " .0123456789\u{c2}\u{b5}ms\u{e2}\u{94}\u{80}".contains(c);
     text.chars().filter(|&c| !is_timed || !is_time(c)).collect()
 }
@@ -193,27 +193,27 @@ const READS: &[&str] = &[
 #[test]
 #[ignore = "needs the real etcd: cargo xtask test"]
 fn reading_commands_print_the_same_as_etcdctl() {
-    let (programs, etcd) = (both(), etcd());
+    let (programs, etcd) = (etcdctls(), etcd());
     for args in [["put", "a1", "one"], ["put", "a2", "two"], ["put", "a3", "<three>"]] {
         run(&programs[0], &etcd.address, &args, "");
     }
     run(&programs[0], &etcd.address, &["put", "odd"], "\u{1}\"\\ é\u{a0}\n\u{10ffff}");
-    let mut wrong = Vec::new();
+    let mut differences = Vec::new();
     for line in READS {
         for (format, hex) in FORMATS.into_iter().flat_map(|name| [(name, false), (name, true)]) {
             let mut args: Vec<&str> = line.split(' ').collect();
             args.splice(0..0, ["-w", format]);
             args.splice(0..0, hex.then_some("--hex"));
-            let ask = || {
+            let compare = || {
                 let printed = programs.each_ref().map(|p| run(p, &etcd.address, &args, ""));
                 difference(&args, "", printed)
             };
-            // etcd's sizes change for a while after a write.
-            let found = ask().and_then(|_| ask()).and_then(|_| ask());
-            wrong.extend(found);
+            // Retry, because etcd's reported sizes keep changing for a while after a write.
+            let found = compare().and_then(|_| compare()).and_then(|_| compare());
+            differences.extend(found);
         }
     }
-    assert!(wrong.is_empty(), "{} differ:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(differences.is_empty(), "{} differ:\n{}", differences.len(), differences.join("\n"));
 }
 
 /// Commands that change something, and their standard input.
@@ -295,14 +295,14 @@ const WRITES: &[(&str, &str)] = &[
 #[test]
 #[ignore = "needs the real etcd: cargo xtask test"]
 fn writing_commands_print_the_same_as_etcdctl() {
-    let programs = both();
-    let mut wrong = Vec::new();
+    let programs = etcdctls();
+    let mut differences = Vec::new();
     for format in FORMATS {
         // Both servers have the same ids, except for those of leases.
         let servers = [etcd(), etcd()];
         let leases = servers.each_ref().map(|etcd| {
             let printed = run(&programs[0], &etcd.address, &["lease", "grant", "5000"], "");
-            printed.out.split(' ').nth(1).expect("lease ID granted").to_owned()
+            printed.out.split(' ').nth(1).expect("the lease id").to_owned()
         });
         for (line, input) in WRITES {
             if line.starts_with("member add") {
@@ -314,26 +314,26 @@ fn writing_commands_print_the_same_as_etcdctl() {
                 args.extend(line.split(' '));
                 without_lease(run(&programs[n], &servers[n].address, &args, input), &leases[n])
             });
-            wrong.extend(difference(&["-w", format, line], input, printed));
+            differences.extend(difference(&["-w", format, line], input, printed));
         }
     }
-    assert!(wrong.is_empty(), "{} differ:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(differences.is_empty(), "{} differ:\n{}", differences.len(), differences.join("\n"));
 }
 
 /// Waits for the next second. etcd derives the id of a new member from its URL and the current
 /// second, so both servers return the same id only within one second.
 fn await_next_second() {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after 1970");
     std::thread::sleep(Duration::from_secs(1) - Duration::from_nanos(now.subsec_nanos().into()));
 }
 
-/// Removes the id of a lease and the time that it has left.
+/// Masks the id of a lease, and its remaining TTL.
 fn without_lease(printed: Printed, id: &str) -> Printed {
     let number = i64::from_str_radix(id, 16).expect("a hexadecimal number");
-    // The varint of protobuf: seven bits in each byte, and one that marks more bytes.
-    let seven =
+    // The id as a protobuf varint: seven bits per byte, plus a continuation bit.
+    let varint_byte =
         |index: u32| (number >> (7 * index)) as u8 & 0x7f | if index < 8 { 0x80 } else { 0 };
-    let bytes: String = (0..9).map(|index| char::from(seven(index))).collect();
+    let bytes: String = (0..9).map(|index| char::from(varint_byte(index))).collect();
     let number = number.to_string();
     let text = |text: String| {
         let mut text = text.replace(id, "LEASE").replace(&number, "LEASE").replace(&bytes, "LEASE");
@@ -353,8 +353,8 @@ fn without_lease(printed: Printed, id: &str) -> Printed {
 
 #[test]
 #[ignore = "needs the real etcd: cargo xtask test"]
-fn watches_and_queues_print_the_same_as_etcdctl() {
-    let (programs, etcd) = (both(), etcd());
+fn watch_lock_and_elect_print_the_same_as_etcdctl() {
+    let (programs, etcd) = (etcdctls(), etcd());
     let history = [
         ("put w1 1", ""),
         ("put w2 2", ""),
@@ -380,17 +380,17 @@ fn watches_and_queues_print_the_same_as_etcdctl() {
         ("lock queue", "", 1),
         ("elect votes me", "", 2),
     ];
-    let mut wrong = Vec::new();
+    let mut differences = Vec::new();
     for (line, input, count) in watches {
         let printed = [0, 1].map(|n| {
-            // A killed client keeps its position in the queue for a while, so each has its own
-            // queue.
+            // A killed client holds its lock until its lease expires, so use separate names.
             let line =
                 line.replace("queue", &format!("queue{n}")).replace("votes", &format!("votes{n}"));
             let args: Vec<&str> = line.split(' ').collect();
-            let mut child = command(&programs[n], &etcd.address, &args).spawn().expect("it starts");
-            let stdin = child.stdin.as_mut().expect("it is piped");
-            stdin.write_all(input.as_bytes()).expect("it reads");
+            let mut child =
+                command(&programs[n], &etcd.address, &args).spawn().expect("spawn the process");
+            let stdin = child.stdin.as_mut().expect("the stream is piped");
+            stdin.write_all(input.as_bytes()).expect("write");
             let mut lines = lines_of(child, count);
             assert_eq!(lines.len(), count, "{line}: {lines:?}");
             if lines[0].starts_with("queue") || lines[0].starts_with("votes") {
@@ -402,26 +402,27 @@ fn watches_and_queues_print_the_same_as_etcdctl() {
             lines
         });
         if printed[0] != printed[1] {
-            wrong.push(format!("{line}\n etcdctl: {:?}\n ours:    {:?}", printed[0], printed[1]));
+            differences
+                .push(format!("{line}\n etcdctl: {:?}\n ours:    {:?}", printed[0], printed[1]));
         }
     }
-    assert!(wrong.is_empty(), "{} differ:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(differences.is_empty(), "{} differ:\n{}", differences.len(), differences.join("\n"));
 }
 
 #[test]
 #[ignore = "needs the real etcd: cargo xtask test"]
 fn a_backup_is_complete() {
-    let (programs, etcd) = (both(), etcd());
-    let dir = tempfile::tempdir().expect("a directory");
+    let (programs, etcd) = (etcdctls(), etcd());
+    let dir = tempfile::tempdir().expect("create a temp dir");
     let path = dir.path().join("backup").display().to_string();
     let printed = programs.each_ref().map(|program| {
         let printed = run(program, &etcd.address, &["snapshot", "save", &path], "");
-        let bytes = std::fs::read(&path).expect("there is a backup");
-        std::fs::remove_file(&path).expect("it is ours");
+        let bytes = std::fs::read(&path).expect("read the file");
+        std::fs::remove_file(&path).expect("remove the file");
         // A hash follows the database.
         assert_eq!(bytes.len() % 512, 32);
         printed
     });
     assert_eq!(printed[0], printed[1]);
-    assert_eq!(std::fs::read_dir(dir.path()).expect("it is there").count(), 0);
+    assert_eq!(std::fs::read_dir(dir.path()).expect("list the directory").count(), 0);
 }

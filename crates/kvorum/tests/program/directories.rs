@@ -1,6 +1,6 @@
 //! Starts servers on data directories of all earlier formats. Each `tests/directories/NAME.tar.gz`
-//! was written by an earlier `kvorum server`, and the file next to it has the answers of that
-//! server. They must not change.
+//! was written by an earlier `kvorum server`, and `NAME.txt` records the answers of that server.
+//! The current build must give the same answers.
 //!
 //! `KVORUM_KEEP_DIRECTORY=NAME cargo test -p kvorum --test program directories` adds a directory
 //! of this build.
@@ -16,11 +16,11 @@ use tokio::net::TcpStream;
 
 use crate::common::server::{Server, members};
 
-const KEPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/directories");
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/directories");
 
-/// The requests to a new directory. Keys and values are in base64. `AA==` is the lowest key; as an
-/// end it means no end.
-const QUESTIONS: &[(&str, &str)] = &[
+/// The requests whose answers are recorded for a new fixture. Keys and values are in base64. `AA==`
+/// is the lowest key; as a range end it means that the range is open.
+const REQUESTS: &[(&str, &str)] = &[
     ("/v3/kv/range", r#"{"key":"AA==","range_end":"AA=="}"#),
     ("/v3/kv/range", r#"{"key":"AA==","range_end":"AA==","revision":"25"}"#),
     ("/v3/kv/range", r#"{"key":"AA==","range_end":"AA==","revision":"24"}"#),
@@ -36,137 +36,136 @@ const QUESTIONS: &[(&str, &str)] = &[
 async fn fill(server: &Server) {
     let put = |n: u32| async move {
         let (key, value) = (base64(&format!("k{}", n % 10)), base64(&format!("value {n}")));
-        ask(server, "/v3/kv/put", &json!({ "key": key, "value": value }).to_string()).await;
+        post(server, "/v3/kv/put", &json!({ "key": key, "value": value }).to_string()).await;
     };
     for n in 0..30 {
         put(n).await;
     }
     for (id, ttl) in [("7", "1000000"), ("8", "2000000")] {
-        ask(server, "/v3/lease/grant", &json!({ "ID": id, "TTL": ttl }).to_string()).await;
+        post(server, "/v3/lease/grant", &json!({ "ID": id, "TTL": ttl }).to_string()).await;
     }
     let leased = json!({ "key": base64("leased"), "value": base64("7"), "lease": "7" });
     let delete = json!({ "key": base64("k1") });
-    let both =
-        json!({ "success": [{ "request_put": leased }, { "request_delete_range": delete }] });
-    ask(server, "/v3/kv/txn", &both.to_string()).await;
-    // The answer comes only when the changes are in the store, and not only in the log.
-    ask(server, "/v3/kv/compaction", r#"{"revision":"25","physical":true}"#).await;
+    let txn = json!({ "success": [{ "request_put": leased }, { "request_delete_range": delete }] });
+    post(server, "/v3/kv/txn", &txn.to_string()).await;
+    // A physical compaction returns only after the changes have been flushed to the store.
+    post(server, "/v3/kv/compaction", r#"{"revision":"25","physical":true}"#).await;
     for n in 30..39 {
         put(n).await;
     }
-    let member = &ask(server, "/v3/maintenance/status", "{}").await["header"]["member_id"];
+    let member = &post(server, "/v3/maintenance/status", "{}").await["header"]["member_id"];
     let alarm = json!({ "action": "ACTIVATE", "memberID": member, "alarm": "NOSPACE" });
-    ask(server, "/v3/maintenance/alarm", &alarm.to_string()).await;
+    post(server, "/v3/maintenance/alarm", &alarm.to_string()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn directories_of_all_versions_are_served() {
     if let Ok(name) = env::var("KVORUM_KEEP_DIRECTORY") {
-        keep(&name).await;
+        save_fixture(&name).await;
     }
-    let files = fs::read_dir(KEPT).expect("there are some");
-    let files = files.map(|file| file.expect("it can be listed").path());
+    let files = fs::read_dir(FIXTURES).expect("list the directory");
+    let files = files.map(|file| file.expect("list the directory").path());
     let mut archives: Vec<_> =
         files.filter(|file| file.extension().is_some_and(|end| end == "gz")).collect();
     archives.sort();
-    assert!(!archives.is_empty(), "no directory is kept in {KEPT}");
+    assert!(!archives.is_empty(), "no directory is kept in {FIXTURES}");
     for archive in archives {
         let mut server = members(&["default"]).remove(0);
-        fs::create_dir(server.data()).expect("it is new");
+        fs::create_dir(server.data()).expect("create a directory");
         tar(&["-xzf"], &archive, &server.data(), &[]);
         server.start();
         server.ready().await;
-        check_answers(&server, &answers_of(&archive)).await;
+        check_answers(&server, &answers_path(&archive)).await;
         // The server also accepts writes.
-        let member = &ask(&server, "/v3/maintenance/status", "{}").await["header"]["member_id"];
+        let member = &post(&server, "/v3/maintenance/status", "{}").await["header"]["member_id"];
         let alarm = json!({ "action": "DEACTIVATE", "memberID": member, "alarm": "NOSPACE" });
-        ask(&server, "/v3/maintenance/alarm", &alarm.to_string()).await;
+        post(&server, "/v3/maintenance/alarm", &alarm.to_string()).await;
         let key = base64("new");
-        ask(&server, "/v3/kv/put", &json!({ "key": key }).to_string()).await;
-        let read = ask(&server, "/v3/kv/range", &json!({ "key": key }).to_string()).await;
+        post(&server, "/v3/kv/put", &json!({ "key": key }).to_string()).await;
+        let read = post(&server, "/v3/kv/range", &json!({ "key": key }).to_string()).await;
         assert_eq!(read["count"], "1", "{}", archive.display());
     }
 }
 
-/// Sends the requests in a file, where each answer is in the line after its request.
+/// Replays a file of alternating request and answer lines, and compares the answers.
 async fn check_answers(server: &Server, file: &Path) {
-    let known = fs::read_to_string(file).expect("the answers are there");
-    let lines: Vec<&str> = known.lines().collect();
+    let expected = fs::read_to_string(file).expect("read the file");
+    let lines: Vec<&str> = expected.lines().collect();
     assert!(!lines.is_empty());
-    for question in lines.chunks(2) {
-        let [question, known] = question else { panic!("a question has an answer") };
-        let (path, body) = question.split_once(' ').expect("a path and a body");
-        let answer = ask(server, path, body).await.to_string();
-        assert_eq!(answer, *known, "{}: {question}", file.display());
+    for request in lines.chunks(2) {
+        let [request, expected] = request else { panic!("a request has no answer") };
+        let (path, body) = request.split_once(' ').expect("a path and a body");
+        let answer = post(server, path, body).await.to_string();
+        assert_eq!(answer, *expected, "{}: {request}", file.display());
     }
 }
 
-/// `v0` has two of three members of a version from before the first release.
+/// The fixture `v0` has the directories of two of three members, from before the first release.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
-    let kept = Path::new(KEPT).join("v0");
+    let fixtures = Path::new(FIXTURES).join("v0");
     let mut servers = members(&["a", "b", "c"]);
     for server in &mut servers[..2] {
-        fs::create_dir(server.data()).expect("it is new");
-        tar(&["-xzf"], &kept.join(format!("{}.tar.gz", server.name)), &server.data(), &[]);
+        fs::create_dir(server.data()).expect("create a directory");
+        tar(&["-xzf"], &fixtures.join(format!("{}.tar.gz", server.name)), &server.data(), &[]);
         // The first member has no majority, and waits for the second.
         server.start();
     }
     servers[0].ready().await;
-    check_answers(&servers[0], &kept.join("answers.txt")).await;
+    check_answers(&servers[0], &fixtures.join("answers.txt")).await;
     let key = base64("new");
-    ask(&servers[0], "/v3/kv/put", &json!({ "key": key }).to_string()).await;
+    post(&servers[0], "/v3/kv/put", &json!({ "key": key }).to_string()).await;
     assert!(servers[0].terminate().success());
-    // The directory has now the current format.
+    // The directory is now in the current format.
     servers[0].start();
     servers[0].ready().await;
-    let read = ask(&servers[0], "/v3/kv/range", &json!({ "key": key }).to_string()).await;
+    let read = post(&servers[0], "/v3/kv/range", &json!({ "key": key }).to_string()).await;
     assert_eq!(read["count"], "1");
 }
 
 /// Saves a directory and the answers of its server.
-async fn keep(name: &str) {
+async fn save_fixture(name: &str) {
     // All but the last ten entries are flushed to the store.
     let mut server = members(&["default"]).remove(0).with(&["--snapshot-count", "10"]);
     server.start();
     server.ready().await;
     fill(&server).await;
     let mut answers = String::new();
-    for (path, body) in QUESTIONS {
-        answers += &format!("{path} {body}\n{}\n", ask(&server, path, body).await);
+    for (path, body) in REQUESTS {
+        answers += &format!("{path} {body}\n{}\n", post(&server, path, body).await);
     }
     assert!(server.terminate().success());
-    let archive = Path::new(KEPT).join(format!("{name}.tar.gz"));
-    fs::write(answers_of(&archive), answers).expect("it can be written");
-    // The reserve contains no data.
+    let archive = Path::new(FIXTURES).join(format!("{name}.tar.gz"));
+    fs::write(answers_path(&archive), answers).expect("write the file");
+    // The file `reserve` only preallocates disk space.
     tar(&["--exclude=./reserve", "--exclude=./lock", "-czf"], &archive, &server.data(), &["."]);
 }
 
-fn answers_of(archive: &Path) -> PathBuf {
+fn answers_path(archive: &Path) -> PathBuf {
     archive.with_extension("").with_extension("txt")
 }
 
 fn tar(first: &[&str], archive: &Path, directory: &Path, last: &[&str]) {
     let mut tar = Command::new("tar");
     tar.args(first).arg(archive).arg("-C").arg(directory).args(last);
-    assert!(tar.status().expect("there is a tar").success(), "{}", archive.display());
+    assert!(tar.status().expect("run tar").success(), "{}", archive.display());
 }
 
-/// The answer to a call, without values that change with time.
-async fn ask(server: &Server, path: &str, body: &str) -> Value {
+/// Calls the JSON gateway. Returns the answer without the fields that change over time.
+async fn post(server: &Server, path: &str, body: &str) -> Value {
     let (address, length) = (server.address(), body.len());
-    let mut stream = TcpStream::connect(&address).await.expect("it listens");
+    let mut stream = TcpStream::connect(&address).await.expect("connect");
     let request = format!(
         "POST {path} HTTP/1.0\r\nHost: {address}\r\nContent-Length: {length}\r\n\r\n{body}"
     );
-    stream.write_all(request.as_bytes()).await.expect("it reads");
+    stream.write_all(request.as_bytes()).await.expect("write");
     let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.expect("it answers");
+    stream.read_to_string(&mut answer).await.expect("read the response");
     let (_, json) = answer.split_once("\r\n\r\n").expect("a head and a body");
     let mut json: Value = serde_json::from_str(json).expect("JSON");
-    for (part, changes) in [("/header", "raft_term"), ("", "TTL")] {
+    for (part, field) in [("/header", "raft_term"), ("", "TTL")] {
         if let Some(part) = json.pointer_mut(part).and_then(Value::as_object_mut) {
-            part.remove(changes);
+            part.remove(field);
         }
     }
     json

@@ -13,7 +13,7 @@ use tonic::{Code, Status};
 
 use crate::common::WAIT;
 use crate::common::mount::Mount;
-use crate::common::server::{Load, Server, all_there, get, leader, members, put};
+use crate::common::server::{Load, Server, all_there, get, leader, members, put, start_all};
 
 const NO_SPACE: &str = "etcdserver: mvcc: database space exceeded";
 
@@ -25,7 +25,7 @@ async fn put_until_refused(server: &Server, prefix: &str, bytes: usize) -> (usiz
         if let Err(error) = kv.put(put(&format!("{prefix}{n:04}"), &value)).await {
             return (n, error);
         }
-        assert!(n < 5000, "it is never full");
+        assert!(n < 5000, "the disk never fills");
     }
     unreachable!("the loop returns when the disk is full")
 }
@@ -33,7 +33,7 @@ async fn put_until_refused(server: &Server, prefix: &str, bytes: usize) -> (usiz
 async fn count(server: &Server, prefix: &str, end: &str) -> i64 {
     let range =
         pb::RangeRequest { range_end: end.to_owned().into(), count_only: true, ..get(prefix) };
-    server.kv().range(range).await.expect("reads go on").into_inner().count
+    server.kv().range(range).await.expect("reads still work").into_inner().count
 }
 
 async fn alarms(server: &Server) -> Vec<pb::AlarmMember> {
@@ -50,19 +50,19 @@ async fn alarm(server: &Server, action: AlarmAction) -> Vec<pb::AlarmMember> {
     for pb::AlarmMember { member_id, alarm } in raised {
         let request = pb::AlarmRequest { action: action.into(), member_id, alarm };
         let answer = MaintenanceClient::new(server.channel()).alarm(request).await;
-        found.extend(answer.expect("it answers").into_inner().alarms);
+        found.extend(answer.expect("alarm").into_inner().alarms);
     }
     found
 }
 
 /// Clears the alarms until a put succeeds, as an operator would.
 async fn disarm_until_writable(server: &Server) {
-    let since = Instant::now();
+    let started = Instant::now();
     loop {
         alarm(server, AlarmAction::Deactivate).await;
         match server.kv().put(put("again", "1")).await {
             Ok(_) => return,
-            Err(error) => assert!(since.elapsed() < WAIT, "{error}: {}", server.printed()),
+            Err(error) => assert!(started.elapsed() < WAIT, "{error}: {}", server.printed()),
         }
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
@@ -74,13 +74,13 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     let mut server = mount.place_data_of(members(&["default"]).remove(0));
     server.start();
     server.ready().await;
-    server.kv().put(put("first", "1")).await.expect("puts");
+    server.kv().put(put("first", "1")).await.expect("put");
     let (acknowledged, error) = put_until_refused(&server, "k", 100_000).await;
     assert!(acknowledged > 100, "only {acknowledged}: {error}");
     assert_eq!((error.code(), error.message()), (Code::ResourceExhausted, NO_SPACE));
-    let since = Instant::now();
+    let started = Instant::now();
     while alarms(&server).await.is_empty() {
-        assert!(since.elapsed() < WAIT, "no alarm: {}", server.printed());
+        assert!(started.elapsed() < WAIT, "no alarm: {}", server.printed());
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert_eq!(alarms(&server).await[0].alarm, pb::AlarmType::NoSpace as i32);
@@ -88,20 +88,20 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     assert!(!server.has_ended(), "the log reserves space for entries such as the alarm");
     assert_eq!(count(&server, "k", "l").await, acknowledged as i64);
 
-    // A start also needs some space.
+    // Starting needs some disk space, too, and must still succeed.
     server.kill();
     server.start();
     server.ready().await;
     assert_eq!(count(&server, "k", "l").await, acknowledged as i64);
-    let error = server.kv().put(put("more", "1")).await.expect_err("it is still raised");
+    let error = server.kv().put(put("more", "1")).await.expect_err("the alarm is still raised");
     assert_eq!(error.message(), NO_SPACE);
 
     let mut kv = server.kv();
     let delete = pb::DeleteRangeRequest { key: "k".into(), range_end: "l".into(), prev_kv: false };
-    let deleted = kv.delete_range(delete).await.expect("deletes").into_inner();
+    let deleted = kv.delete_range(delete).await.expect("delete").into_inner();
     assert_eq!(deleted.deleted, acknowledged as i64);
     let revision = deleted.header.revision;
-    kv.compact(pb::CompactionRequest { revision, physical: false }).await.expect("compacts");
+    kv.compact(pb::CompactionRequest { revision, physical: false }).await.expect("compact");
     disarm_until_writable(&server).await;
     let value = "w".repeat(100_000);
     for n in 0..100 {
@@ -109,7 +109,7 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
         if kv.put(put.clone()).await.is_err() {
             // The changes before the deletion have to be flushed first.
             disarm_until_writable(&server).await;
-            kv.put(put).await.expect("there is room");
+            kv.put(put).await.expect("space was freed");
         }
     }
     server.kill();
@@ -119,7 +119,7 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     assert_eq!(count(&server, "first", "").await, 1);
 }
 
-/// More writes arrive at once than the log's reserve can hold.
+/// More writes arrive at once than fit in the disk space that the log has reserved.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_filled_by_many_large_puts_can_be_freed() {
     fill_at_once(&["default"], 400).await;
@@ -136,12 +136,8 @@ async fn fill_at_once(names: &[&str], mib: u32) {
     let servers = members(names).into_iter().zip(names);
     let mut servers: Vec<_> =
         servers.map(|(server, name)| mount.place_data_in(name, server)).collect();
-    servers.iter_mut().for_each(Server::start);
-    for server in &servers {
-        server.ready().await;
-    }
-    // The number of writes exceeds the reserves of the logs by far, but is small enough for a slow
-    // machine.
+    start_all(&mut servers).await;
+    // Enough concurrent writes to exceed the logs' reserved space, but few enough for slow machines.
     let callers = (0..15).map(|caller| {
         let mut kv = servers[caller % servers.len()].kv();
         let value = "v".repeat(1_500_000);
@@ -159,8 +155,8 @@ async fn fill_at_once(names: &[&str], mib: u32) {
     let callers: Vec<_> = callers.collect();
     let mut acknowledged = 0;
     for caller in callers {
-        let (count, error) = caller.await.expect("it ends");
-        // No write has timed out.
+        let (count, error) = caller.await.expect("join the task");
+        // Every client must be rejected for lack of space, and none may time out.
         assert_eq!(error.message(), NO_SPACE);
         acknowledged += count;
     }
@@ -168,9 +164,9 @@ async fn fill_at_once(names: &[&str], mib: u32) {
     assert_eq!(count(&servers[0], "k", "l").await, acknowledged);
     let mut kv = servers[0].kv();
     let delete = pb::DeleteRangeRequest { key: "k".into(), range_end: "l".into(), prev_kv: false };
-    let deleted = kv.delete_range(delete).await.expect("deletes").into_inner();
+    let deleted = kv.delete_range(delete).await.expect("delete").into_inner();
     let revision = deleted.header.revision;
-    kv.compact(pb::CompactionRequest { revision, physical: false }).await.expect("compacts");
+    kv.compact(pb::CompactionRequest { revision, physical: false }).await.expect("compact");
     for server in &servers {
         disarm_until_writable(server).await;
     }
@@ -189,10 +185,7 @@ async fn fill_one_disk(bytes: usize) {
     let mut servers = members(&["a", "b", "c"]);
     let full = mount.place_data_of(servers.remove(0));
     servers.insert(0, full);
-    servers.iter_mut().for_each(Server::start);
-    for server in &servers {
-        server.ready().await;
-    }
+    start_all(&mut servers).await;
     let load = Load::start(&servers, 4);
     load.more(200).await;
     mount.fill();
@@ -217,10 +210,10 @@ async fn a_read_only_directory_is_reported() {
     let mut server = mount.place_data_of(members(&["default"]).remove(0));
     server.start();
     server.ready().await;
-    server.kv().put(put("a", "1")).await.expect("puts");
+    server.kv().put(put("a", "1")).await.expect("put");
     server.kill();
     mount.set_read_only(true);
-    let probe = fs::write(mount.data().join("probe"), "").expect_err("nobody can write");
+    let probe = fs::write(mount.data().join("probe"), "").expect_err("the disk is read-only");
     server.start();
     let (status, printed) = server.ends();
     assert_eq!(status.code(), Some(1), "{printed}");
@@ -231,52 +224,49 @@ async fn a_read_only_directory_is_reported() {
     mount.set_read_only(false);
     server.start();
     server.ready().await;
-    let read = server.kv().range(get("a")).await.expect("reads").into_inner();
+    let read = server.kv().range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, "1");
 }
 
 /// Starts a member that must refuse its directory without changing it.
-fn refused(server: &mut Server, file: &Path) -> String {
-    let before = fs::read(file).expect("is there");
+fn assert_start_fails(server: &mut Server, file: &Path) -> String {
+    let before = fs::read(file).expect("read the file");
     server.start();
     let (status, printed) = server.ends();
     assert_eq!(status.code(), Some(1), "{printed}");
-    let last = printed.lines().rfind(|line| line.starts_with("kvorum: ")).expect("says why");
-    assert!(fs::read(file).expect("is there") == before, "nothing is overwritten");
+    let last = printed.lines().rfind(|line| line.starts_with("kvorum: ")).expect("an error line");
+    assert!(fs::read(file).expect("read the file") == before, "nothing is overwritten");
     assert!(last.contains(&server.data().display().to_string()), "{last}");
     last.to_owned()
 }
 
 /// Restores the file of a refused member, which must then have all keys.
-async fn serves_again(server: &mut Server, file: &Path, good: &[u8], keys: &[String]) {
-    fs::write(file, good).expect("writes");
+async fn repair_and_check(server: &mut Server, file: &Path, good: &[u8], keys: &[String]) {
+    fs::write(file, good).expect("write the file");
     server.start();
     server.ready().await;
     all_there(server, keys).await;
 }
 
-fn flip(file: &Path, at: usize) {
-    let mut bytes = fs::read(file).expect("is there");
-    bytes[at] ^= 0x10;
-    fs::write(file, bytes).expect("writes");
+fn flip_bit(file: &Path, offset: usize) {
+    let mut bytes = fs::read(file).expect("read the file");
+    bytes[offset] ^= 0x10;
+    fs::write(file, bytes).expect("write the file");
 }
 
 /// Starts members, and flushes most of their data to the stores. The last member is stopped.
 async fn flushed_cluster(names: &[&str]) -> (Vec<Server>, Vec<String>) {
     let mut servers = members(names);
     servers = servers.into_iter().map(|s| s.with(&["--snapshot-count", "50"])).collect();
-    servers.iter_mut().for_each(Server::start);
-    for server in &servers {
-        server.ready().await;
-    }
+    start_all(&mut servers).await;
     let load = Load::start(&servers, 8);
     load.more(1500).await;
     let keys = load.stop().await;
-    let since = Instant::now();
-    let last = servers.last_mut().expect("there is one");
+    let started = Instant::now();
+    let last = servers.last_mut().expect("at least one server");
     let store = last.data().join("store-00000001");
     while fs::metadata(&store).map_or(0, |meta| meta.len()) < 500_000 {
-        assert!(since.elapsed() < WAIT, "nothing is flushed to the store's file");
+        assert!(started.elapsed() < WAIT, "nothing is flushed to the store's file");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert_eq!(last.terminate().code(), Some(0));
@@ -287,29 +277,29 @@ async fn flushed_cluster(names: &[&str]) -> (Vec<Server>, Vec<String>) {
 async fn a_damaged_log_is_reported_and_the_others_continue() {
     let (mut servers, keys) = flushed_cluster(&["a", "b", "c"]).await;
     let log = servers[2].data().join("log-00000001");
-    let good = fs::read(&log).expect("is there");
-    let end = good.iter().rposition(|byte| *byte != 0).expect("it holds something");
+    let good = fs::read(&log).expect("read the file");
+    let end = good.iter().rposition(|byte| *byte != 0).expect("the log is not empty");
     // The end stays intact, because damage there looks like a torn write, and is truncated.
-    for at in [20, end / 2] {
-        flip(&log, at);
-        let printed = refused(&mut servers[2], &log);
+    for offset in [20, end / 2] {
+        flip_bit(&log, offset);
+        let printed = assert_start_fails(&mut servers[2], &log);
         assert!(printed.contains("log-00000001") && printed.contains("damaged"), "{printed}");
         assert!(printed.contains("replace this member"), "{printed}");
-        fs::write(&log, &good).expect("writes");
+        fs::write(&log, &good).expect("write the file");
     }
     // A log of a later format version, with a valid checksum.
     let mut newer = good.clone();
     newer[8] = 2;
     let checksum = crc32c(&newer[..44]).to_le_bytes();
     newer[44..48].copy_from_slice(&checksum);
-    fs::write(&log, &newer).expect("writes");
-    let printed = refused(&mut servers[2], &log);
+    fs::write(&log, &newer).expect("write the file");
+    let printed = assert_start_fails(&mut servers[2], &log);
     assert!(printed.contains("it has format 2, this program knows up to 1"), "{printed}");
     assert!(printed.contains("or a newer one; nothing was changed"), "{printed}");
 
-    servers[0].kv().put(put("a", "1")).await.expect("the others go on");
+    servers[0].kv().put(put("a", "1")).await.expect("the other members still serve");
     all_there(&servers[0], &keys).await;
-    serves_again(&mut servers[2], &log, &good, &keys).await;
+    repair_and_check(&mut servers[2], &log, &good, &keys).await;
 }
 
 /// A crash may write only the second of a batch's two pages.
@@ -317,9 +307,9 @@ async fn a_damaged_log_is_reported_and_the_others_continue() {
 async fn an_incomplete_end_of_the_log_is_reported_and_cut() {
     let (mut servers, keys) = flushed_cluster(&["a"]).await;
     let log = servers[0].data().join("log-00000001");
-    let last = fs::read(&log).expect("reads").iter().rposition(|byte| *byte != 0);
-    let file = fs::File::options().write(true).open(&log).expect("opens");
-    file.write_all_at(&[7; 100], last.expect("it holds something") as u64 + 4096).expect("writes");
+    let last = fs::read(&log).expect("read the file").iter().rposition(|byte| *byte != 0);
+    let file = fs::File::options().write(true).open(&log).expect("open");
+    file.write_all_at(&[7; 100], last.expect("the log is not empty") as u64 + 4096).expect("write");
     servers[0].start();
     servers[0].ready().await;
     let printed = servers[0].printed();
@@ -327,20 +317,20 @@ async fn an_incomplete_end_of_the_log_is_reported_and_cut() {
     all_there(&servers[0], &keys).await;
 }
 
-/// The file has two copies of redb's header, each with a checksum.
+/// The store's file has two copies of redb's header, each with a checksum.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_copy_of_the_stores_header_is_enough() {
     let (mut servers, keys) = flushed_cluster(&["a", "b", "c"]).await;
     let store = servers[2].data().join("store-00000001");
-    let good = fs::read(&store).expect("is there");
-    flip(&store, 100);
-    flip(&store, 8192 + 100);
-    let printed = refused(&mut servers[2], &store);
+    let good = fs::read(&store).expect("read the file");
+    flip_bit(&store, 100);
+    flip_bit(&store, 8192 + 100);
+    let printed = assert_start_fails(&mut servers[2], &store);
     assert!(printed.contains("no valid header"), "{printed}");
     assert!(printed.contains("replace this member"), "{printed}");
-    for at in [100, 8192 + 100] {
-        fs::write(&store, &good).expect("writes");
-        flip(&store, at);
+    for offset in [100, 8192 + 100] {
+        fs::write(&store, &good).expect("write the file");
+        flip_bit(&store, offset);
         servers[2].start();
         servers[2].ready().await;
         all_there(&servers[2], &keys).await;
@@ -352,21 +342,21 @@ async fn one_copy_of_the_stores_header_is_enough() {
 async fn a_store_of_a_later_version_is_refused() {
     let (mut servers, keys) = flushed_cluster(&["a"]).await;
     let store = servers[0].data().join("store-00000001");
-    let good = fs::read(&store).expect("is there");
+    let good = fs::read(&store).expect("read the file");
     let mut newer = good.clone();
     for copy in newer[..2 * 8192].chunks_mut(8192) {
         copy[4104] = 2;
         let checksum = crc32c(&copy[..4116]).to_le_bytes();
         copy[4116..4120].copy_from_slice(&checksum);
     }
-    fs::write(&store, &newer).expect("writes");
-    let printed = refused(&mut servers[0], &store);
+    fs::write(&store, &newer).expect("write the file");
+    let printed = assert_start_fails(&mut servers[0], &store);
     assert!(
         printed.contains("the store's file has format 2, this program knows up to 1"),
         "{printed}"
     );
     assert!(printed.contains("or a newer one; nothing was changed"), "{printed}");
-    serves_again(&mut servers[0], &store, &good, &keys).await;
+    repair_and_check(&mut servers[0], &store, &good, &keys).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -375,24 +365,24 @@ async fn damaged_rows_are_never_returned() {
     let mut server = servers.remove(0);
     let store = server.data().join("store-00000001");
     let images: Vec<_> = fs::read_dir(server.data())
-        .expect("is there")
-        .map(|entry| entry.expect("is there").path())
-        .map(|path| (path.clone(), fs::read(path).expect("reads")))
+        .expect("list the directory")
+        .map(|entry| entry.expect("list the directory").path())
+        .map(|path| (path.clone(), fs::read(path).expect("read the file")))
         .collect();
-    let good = fs::read(&store).expect("is there");
-    // Damages all copies of some rows' values, including old ones.
+    let good = fs::read(&store).expect("read the file");
+    // The offsets of all copies of a row's value in the file, including stale ones.
     let copies = |key: &str| {
         let value = [&[0x2a, key.len() as u8], key.as_bytes()].concat();
         let found = good.windows(value.len()).enumerate().filter(|(_, window)| *window == value);
-        found.map(|(at, _)| at + 2).collect::<Vec<usize>>()
+        found.map(|(offset, _)| offset + 2).collect::<Vec<usize>>()
     };
-    for places in ["load/0/3", "load/3/50", "load/7/99"].map(copies) {
-        images.iter().for_each(|(path, bytes)| fs::write(path, bytes).expect("writes"));
-        assert!(!places.is_empty(), "the row is in the file");
-        places.iter().for_each(|at| flip(&store, *at));
+    for offsets in ["load/0/3", "load/3/50", "load/7/99"].map(copies) {
+        images.iter().for_each(|(path, bytes)| fs::write(path, bytes).expect("write the file"));
+        assert!(!offsets.is_empty(), "the row is in the file");
+        offsets.iter().for_each(|offset| flip_bit(&store, *offset));
         server.start();
         let printed =
-            read_until_damage_is_reported(&mut server, &keys).await.expect("it is noticed");
+            read_until_damage_is_reported(&mut server, &keys).await.expect("the fault is detected");
         assert!(
             printed.contains("damaged") && printed.contains("replace this member"),
             "{printed}"
@@ -403,7 +393,7 @@ async fn damaged_rows_are_never_returned() {
 /// Reads all keys. Returns the member's report of the damage, or `None` if all keys were correct.
 async fn read_until_damage_is_reported(server: &mut Server, keys: &[String]) -> Option<String> {
     let before = server.printed().len();
-    let since = Instant::now();
+    let started = Instant::now();
     let range = pb::RangeRequest { range_end: "load0".into(), serializable: true, ..get("load/") };
     loop {
         let mut kv = server.kv().max_decoding_message_size(usize::MAX);
@@ -428,7 +418,7 @@ async fn read_until_damage_is_reported(server: &mut Server, keys: &[String]) -> 
             return Some(printed[before..].to_owned());
         }
         assert!(
-            since.elapsed() < WAIT,
+            started.elapsed() < WAIT,
             "neither all keys nor a report of damage: {}",
             &server.printed()[before..]
         );
@@ -436,7 +426,7 @@ async fn read_until_damage_is_reported(server: &mut Server, keys: &[String]) -> 
     }
 }
 
-/// A simple implementation of CRC-32C, to change checksums.
+/// A simple CRC-32C, to recompute the checksums of patched headers.
 fn crc32c(bytes: &[u8]) -> u32 {
     !bytes.iter().fold(!0, |crc, byte| {
         (0..8).fold(crc ^ u32::from(*byte), |crc, _| {

@@ -14,7 +14,7 @@ use crate::common::etcd::program;
 use crate::common::server::{free_port, one, put};
 use crate::common::{WAIT, wait_for_end};
 
-/// A symbolic link to the program with the name `etcd`.
+/// A command that runs `kvorum` through a symbolic link named `etcd`.
 pub(crate) fn etcd(dir: &Path) -> Command {
     let link = dir.join("etcd");
     if !link.exists() {
@@ -25,28 +25,28 @@ pub(crate) fn etcd(dir: &Path) -> Command {
     command
 }
 
-/// The log, once it contains this line.
-pub(crate) fn logged(dir: &Path, line: &str) -> String {
-    let since = Instant::now();
+/// Waits until the log contains `line`, and returns the log.
+pub(crate) fn wait_for_log(dir: &Path, line: &str) -> String {
+    let started = Instant::now();
     loop {
-        let log = std::fs::read_to_string(dir.join("log")).expect("a file");
+        let log = std::fs::read_to_string(dir.join("log")).expect("read the file");
         if log.contains(line) {
             return log;
         }
-        assert!(since.elapsed() < WAIT, "it does not say {line:?}: {log}");
+        assert!(started.elapsed() < WAIT, "the log lacks {line:?}: {log}");
         std::thread::sleep(std::time::Duration::from_millis(10));
     }
 }
 
-pub(crate) fn end(child: &mut Child) -> Option<i32> {
+pub(crate) fn terminate(child: &mut Child) -> Option<i32> {
     let kill = Command::new("kill").args(["-TERM", &child.id().to_string()]).status();
-    assert!(kill.expect("there is a kill").success());
+    assert!(kill.expect("run kill").success());
     wait_for_end(child).signal()
 }
 
 #[tokio::test]
-async fn a_server_reports_readiness_and_ends_by_its_signal() {
-    let dir = tempfile::tempdir().expect("a directory");
+async fn a_server_logs_readiness_and_exits_by_sigterm() {
+    let dir = tempfile::tempdir().expect("create a temp dir");
     let [client, peer] = [free_port(), free_port()].map(|port| format!("http://127.0.0.1:{port}"));
     // etcd's own tests use names of this length.
     let name = "a-member-of-".repeat(8);
@@ -58,11 +58,11 @@ async fn a_server_reports_readiness_and_ends_by_its_signal() {
         .args(["--snapshot-count=10000", "--strict-reconfig-check=false", "--max-wals=5"])
         .args(["--initial-cluster-token", "first", "--initial-cluster-token", "second"])
         .env("ETCD_LOG_LEVEL", "info")
-        .stderr(File::create(dir.path().join("log")).expect("a file"))
+        .stderr(File::create(dir.path().join("log")).expect("create a file"))
         .spawn()
-        .expect("it starts");
+        .expect("spawn the process");
 
-    let log = logged(dir.path(), "\"msg\":\"ready to serve client requests\"");
+    let log = wait_for_log(dir.path(), "\"msg\":\"ready to serve client requests\"");
     let channel = Channel::from_shared(client).expect("a URL").connect_lazy();
     KvClient::new(channel).put(put("a", "b")).await.expect("the first put works");
     for line in log.lines() {
@@ -71,7 +71,7 @@ async fn a_server_reports_readiness_and_ends_by_its_signal() {
         assert!(["level", "ts", "caller", "msg"].into_iter().all(has), "{line}");
     }
     assert!(log.contains("change nothing in Kvorum: --max-wals"), "{log}");
-    assert_eq!(end(&mut child), Some(15), "like etcd, the process ends by the signal");
+    assert_eq!(terminate(&mut child), Some(15), "like etcd, the process ends by the signal");
     assert!(
         dir.path().join(format!("{name}.etcd")).is_dir(),
         "the data is in etcd's default directory"
@@ -80,33 +80,33 @@ async fn a_server_reports_readiness_and_ends_by_its_signal() {
 
 #[test]
 fn members_connect_by_unix_sockets() {
-    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
+    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("create a temp dir"));
     let urls = dirs.each_ref().map(|dir| format!("unix://{}/peer.sock", dir.path().display()));
-    let named = |(at, url): (usize, &String)| format!("{at}={url}");
+    let named = |(index, url): (usize, &String)| format!("{index}={url}");
     let cluster = urls.iter().enumerate().map(named).collect::<Vec<_>>().join(",");
     let mut children: Vec<Child> = Vec::new();
-    for (at, (dir, peer)) in dirs.iter().zip(&urls).enumerate() {
+    for (index, (dir, peer)) in dirs.iter().zip(&urls).enumerate() {
         let client = format!("http://127.0.0.1:{}", free_port());
         let command = etcd(dir.path())
-            .args(["--name", &at.to_string(), "--listen-client-urls", &client])
+            .args(["--name", &index.to_string(), "--listen-client-urls", &client])
             .args(["--advertise-client-urls", &client, "--listen-peer-urls", peer])
             .args(["--initial-advertise-peer-urls", peer, "--initial-cluster", &cluster])
-            .stderr(File::create(dir.path().join("log")).expect("a file"))
+            .stderr(File::create(dir.path().join("log")).expect("create a file"))
             .spawn();
-        children.push(command.expect("it starts"));
+        children.push(command.expect("spawn the process"));
     }
     for dir in &dirs {
-        logged(dir.path(), "\"msg\":\"ready to serve client requests\"");
+        wait_for_log(dir.path(), "\"msg\":\"ready to serve client requests\"");
     }
     for child in &mut children {
-        end(child);
+        terminate(child);
     }
 }
 
 #[test]
-#[ignore = "needs the real etcd: `cargo xtask test` brings it"]
-fn a_wrong_command_line_ends_as_etcd_does() {
-    let (real, dir) = (program("ETCD", "etcd"), tempfile::tempdir().expect("a directory"));
+#[ignore = "needs the real etcd: cargo xtask test"]
+fn exit_codes_match_those_of_etcd() {
+    let (real, dir) = (program("ETCD", "etcd"), tempfile::tempdir().expect("create a temp dir"));
     let lines: [&[&str]; 9] = [
         &["--version"],
         &["--help"],
@@ -123,7 +123,7 @@ fn a_wrong_command_line_ends_as_etcd_does() {
         real.current_dir(dir.path()).env_clear().stdout(Stdio::null());
         let code = |command: &mut Command| {
             let command = command.args(args).stderr(Stdio::null());
-            wait_for_end(&mut command.spawn().expect("it starts")).code()
+            wait_for_end(&mut command.spawn().expect("spawn the process")).code()
         };
         assert_eq!(code(&mut etcd(dir.path())), code(&mut real), "{args:?}");
     }
@@ -131,20 +131,21 @@ fn a_wrong_command_line_ends_as_etcd_does() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_tcp_gateway_forwards_to_running_members() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("create a temp dir");
     let server = one().await;
-    let (nobody, address) = (free_port(), format!("127.0.0.1:{}", free_port()));
-    let endpoints = format!("--endpoints=127.0.0.1:{nobody}, http://127.0.0.1:{},", server.client);
+    let (dead_port, address) = (free_port(), format!("127.0.0.1:{}", free_port()));
+    let endpoints =
+        format!("--endpoints=127.0.0.1:{dead_port}, http://127.0.0.1:{},", server.client);
     let mut gateway = etcd(dir.path())
         .args(["gateway", "start", &endpoints, "--listen-addr", &address])
-        .stderr(File::create(dir.path().join("log")).expect("a file"))
+        .stderr(File::create(dir.path().join("log")).expect("create a file"))
         .spawn()
-        .expect("it starts");
-    logged(dir.path(), "ready to proxy client requests");
+        .expect("spawn the process");
+    wait_for_log(dir.path(), "ready to proxy client requests");
     for n in 0..4 {
         let channel = Channel::from_shared(format!("http://{address}")).expect("an address");
-        let mut kv = KvClient::new(channel.connect().await.expect("it leads somewhere"));
-        kv.put(put("k", &n.to_string())).await.expect("it puts");
+        let mut kv = KvClient::new(channel.connect().await.expect("connect"));
+        kv.put(put("k", &n.to_string())).await.expect("put");
     }
-    assert!(end(&mut gateway).is_some());
+    assert!(terminate(&mut gateway).is_some());
 }

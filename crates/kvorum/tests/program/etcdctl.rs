@@ -26,7 +26,7 @@ fn step(args: &'static [&'static str]) -> Step {
     Step { args, input: Vec::new() }
 }
 
-fn reads(args: &'static [&'static str], input: impl Into<Vec<u8>>) -> Step {
+fn with_input(args: &'static [&'static str], input: impl Into<Vec<u8>>) -> Step {
     Step { args, input: input.into() }
 }
 
@@ -34,24 +34,24 @@ fn steps() -> Vec<Step> {
     let kib = |count: usize| vec![b'x'; count * 1024];
     let mut steps: Vec<Step> = COMMANDS.iter().map(|args| step(args)).collect();
     steps.extend([
-        reads(&["put", "piped"], "from a pipe\nof two lines"),
+        with_input(&["put", "piped"], "from a pipe\nof two lines"),
         step(&["get", "piped"]),
-        reads(&["put", "binary"], [0, 255, 10, 200]),
+        with_input(&["put", "binary"], [0, 255, 10, 200]),
         step(&["get", "binary", "--hex"]),
         step(&["get", "binary", "-w", "json"]),
-        reads(&["put", "large"], kib(1024)),
+        with_input(&["put", "large"], kib(1024)),
         step(&["get", "large", "--print-value-only"]),
-        reads(&["put", "toolarge"], kib(1537)),
-        reads(&["put", "toolarge"], kib(2049)),
+        with_input(&["put", "toolarge"], kib(1537)),
+        with_input(&["put", "toolarge"], kib(2049)),
         step(&["get", "toolarge"]),
-        reads(&["txn"], "mod(\"a1\") > \"0\"\n\nput t1 yes\nget a1\n\nput t2 no\n\n"),
-        reads(&["txn"], "value(\"a1\") = \"nothing\"\n\nput t1 no\n\ndel t1\nget t1\n\n"),
-        reads(&["txn"], "ver(\"none\") = \"0\"\nc(\"a1\") < \"99\"\n\nget a --prefix\n\n\n"),
-        reads(&["txn", "-w", "json"], "ver(\"a1\") != \"9\"\n\nput t3 3\ndel a1\n\n\n"),
-        reads(&["txn"], "\nput t4 1\nput t4 2\n\n\n"),
-        reads(&["txn"], "\n\n\n"),
-        reads(&["txn"], many_puts(128)),
-        reads(&["txn"], many_puts(129)),
+        with_input(&["txn"], "mod(\"a1\") > \"0\"\n\nput t1 yes\nget a1\n\nput t2 no\n\n"),
+        with_input(&["txn"], "value(\"a1\") = \"nothing\"\n\nput t1 no\n\ndel t1\nget t1\n\n"),
+        with_input(&["txn"], "ver(\"none\") = \"0\"\nc(\"a1\") < \"99\"\n\nget a --prefix\n\n\n"),
+        with_input(&["txn", "-w", "json"], "ver(\"a1\") != \"9\"\n\nput t3 3\ndel a1\n\n\n"),
+        with_input(&["txn"], "\nput t4 1\nput t4 2\n\n\n"),
+        with_input(&["txn"], "\n\n\n"),
+        with_input(&["txn"], many_puts(128)),
+        with_input(&["txn"], many_puts(129)),
         step(&["get", "n", "--prefix", "--limit", "3"]),
         step(&["del", "n", "--prefix"]),
         step(&["get", "", "--prefix", "-w", "fields"]),
@@ -178,7 +178,7 @@ async fn commands_print_the_same_at_a_hub() {
     let hub = Hub::start().await;
     let _members = cluster(&hub).await;
     let etcd = Etcd::start(&etcd, &etcdctl);
-    the_same(&etcdctl, &hub.address(), &etcd.address);
+    assert_same_output(&etcdctl, &hub.address(), &etcd.address);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -187,22 +187,22 @@ async fn commands_print_the_same_at_a_server() {
     let (etcd, etcdctl) = programs();
     let server = server::one().await;
     let etcd = Etcd::start(&etcd, &etcdctl);
-    the_same(&etcdctl, &server.address(), &etcd.address);
+    assert_same_output(&etcdctl, &server.address(), &etcd.address);
 }
 
 /// Runs all commands against both servers.
-fn the_same(etcdctl: &Path, ours: &str, theirs: &str) {
-    let (our_address, their_address) = (ours, theirs);
-    let mut wrong = Vec::new();
+fn assert_same_output(etcdctl: &Path, our_address: &str, their_address: &str) {
+    let mut differences = Vec::new();
     for Step { args, input } in steps() {
         let ours = without_ids(run(etcdctl, our_address, args, &input));
         let theirs = without_ids(run(etcdctl, their_address, args, &input));
         if ours != theirs {
             let shown = String::from_utf8_lossy(&input[..input.len().min(80)]).into_owned();
-            wrong.push(format!("{args:?} < {shown:?}\n ours:   {ours:?}\n theirs: {theirs:?}"));
+            differences
+                .push(format!("{args:?} < {shown:?}\n ours:   {ours:?}\n theirs: {theirs:?}"));
         }
     }
-    assert!(wrong.is_empty(), "{} differ:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(differences.is_empty(), "{} differ:\n{}", differences.len(), differences.join("\n"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -212,7 +212,7 @@ async fn watches_print_the_same_at_a_hub() {
     let hub = Hub::start().await;
     let _members = cluster(&hub).await;
     let etcd = Etcd::start(&etcd, &etcdctl);
-    see_the_same(&etcdctl, [hub.address(), etcd.address.clone()]);
+    assert_same_events(&etcdctl, [hub.address(), etcd.address.clone()]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -221,12 +221,12 @@ async fn watches_print_the_same_at_three_servers() {
     let (etcd, etcdctl) = programs();
     let servers = server::three().await;
     let etcd = Etcd::start(&etcd, &etcdctl);
-    see_the_same(&etcdctl, [servers[1].address(), etcd.address.clone()]);
+    assert_same_events(&etcdctl, [servers[1].address(), etcd.address.clone()]);
 }
 
 /// Runs all watches against both servers.
-fn see_the_same(etcdctl: &Path, both: [String; 2]) {
-    for address in &both {
+fn assert_same_events(etcdctl: &Path, addresses: [String; 2]) {
+    for address in &addresses {
         write_history(etcdctl, address);
     }
     let watches: [(&[&str], usize); 7] = [
@@ -239,7 +239,7 @@ fn see_the_same(etcdctl: &Path, both: [String; 2]) {
         (&["watch", "w2", "--rev", "5", "-w", "fields"], 11),
     ];
     for (args, count) in watches {
-        let [ours, theirs] = both.each_ref().map(|address| {
+        let [ours, theirs] = addresses.each_ref().map(|address| {
             let lines = lines(etcdctl, address, args, count);
             lines.iter().map(|line| without_ids_of_watch(line)).collect::<Vec<_>>()
         });
@@ -247,7 +247,7 @@ fn see_the_same(etcdctl: &Path, both: [String; 2]) {
         assert_eq!(ours, theirs, "{args:?}");
     }
     let empty = ["watch", "b", "a"];
-    let [ours, theirs] = both.each_ref().map(|address| run(etcdctl, address, &empty, b""));
+    let [ours, theirs] = addresses.each_ref().map(|address| run(etcdctl, address, &empty, b""));
     assert_eq!(ours, theirs);
     assert!(ours.err.contains("watcher range is empty"), "{ours:?}");
 }
@@ -289,9 +289,9 @@ async fn commands_on_leases_print_the_same() {
     let _members = cluster(&hub).await;
     let servers = server::three().await;
     let etcd = Etcd::start(&etcd, &etcdctl);
-    let theirs = of_leases(&etcdctl, &etcd.address);
+    let theirs = lease_outputs(&etcdctl, &etcd.address);
     for address in [hub.address(), servers[1].address()] {
-        let ours = of_leases(&etcdctl, &address);
+        let ours = lease_outputs(&etcdctl, &address);
         for ((args, ours), (_, theirs)) in ours.iter().zip(&theirs) {
             assert_eq!(ours, theirs, "{args:?}");
         }
@@ -299,9 +299,9 @@ async fn commands_on_leases_print_the_same() {
 }
 
 /// The outputs of commands about one lease, whose id is replaced by `ID`.
-fn of_leases(etcdctl: &Path, address: &str) -> Vec<(String, Printed)> {
+fn lease_outputs(etcdctl: &Path, address: &str) -> Vec<(String, Printed)> {
     let granted = run(etcdctl, address, &["lease", "grant", "500"], b"");
-    let id = granted.out.split(' ').nth(1).expect("lease ID granted").to_owned();
+    let id = granted.out.split(' ').nth(1).expect("the lease id").to_owned();
     let number = i64::from_str_radix(&id, 16).expect("a hexadecimal number").to_string();
     let steps = [
         "lease grant 1",
@@ -339,7 +339,7 @@ fn of_leases(etcdctl: &Path, address: &str) -> Vec<(String, Printed)> {
             }
         }
         if step.starts_with("lease grant") {
-            // For another lease, only the time is compared.
+            // This grants a new lease with a random id, so compare only the TTL.
             out = out.split(' ').skip(2).collect();
         }
         (step.to_owned(), Printed { code, out, err: err.replace(&id, "ID") })
@@ -377,7 +377,7 @@ async fn maintenance_commands_work() {
     );
 
     let next = (server::leader(&servers).await + 1) % 3;
-    let id = servers[next].status().await.expect("it answers").header.member_id;
+    let id = servers[next].status().await.expect("a status").header.member_id;
     let printed = run(&etcdctl, &all, &["move-leader", &format!("{id:x}")], b"");
     assert!(printed.out.starts_with("Leadership transferred from "), "{printed:?}");
     assert_eq!(server::leader(&servers).await, next);
@@ -410,7 +410,7 @@ async fn members_and_status_are_formatted_as_by_etcd() {
         list.out.lines().map(|line| line.split(", ").collect()).collect();
     rows.sort_by_key(|row| row[2].to_owned());
     for (row, member) in rows.iter().zip(&members) {
-        let id = member.report().expect("it runs").raft.expect("formed");
+        let id = member.report().expect("a report").raft.expect("the cluster has formed");
         assert_eq!(row[..3], [&id.to_string(), "started", &member.name], "{list:?}");
         assert_eq!(row.last(), Some(&"false"));
     }
@@ -422,11 +422,13 @@ async fn members_and_status_are_formatted_as_by_etcd() {
     let columns = |printed: &Printed| printed.out.split(", ").count();
     assert_eq!(columns(&ours), columns(&theirs), "{ours:?} {theirs:?}");
 
-    let table = ["endpoint", "status", "-w", "json"];
-    let printed = run(&etcdctl, &hub.address(), &table, b"");
+    let args = ["endpoint", "status", "-w", "json"];
+    let printed = run(&etcdctl, &hub.address(), &args, b"");
     let json: serde_json::Value = serde_json::from_str(&printed.out).expect("JSON");
     let leader = json[0]["Status"]["leader"].as_u64().expect("a leader");
-    let ids = members.iter().map(|m| m.report().expect("it runs").raft.expect("formed").0);
+    let ids = members
+        .iter()
+        .map(|m| m.report().expect("a report").raft.expect("the cluster has formed").0);
     assert!(ids.into_iter().any(|id| id == leader), "{printed:?}");
 }
 

@@ -1,4 +1,4 @@
-//! A server that follows a real etcd.
+//! `--follow`: a Kvorum server as a replica of a real etcd.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -9,7 +9,7 @@ use crate::backup::state;
 use crate::common::WAIT;
 use crate::common::etcd::{program, run};
 use crate::common::server::{self, Load, Server, all_there, get, put};
-use crate::from_etcd::{ask, run_by_etcd};
+use crate::from_etcd::{run_by_etcd, run_line};
 
 async fn etcd() -> Server {
     let mut etcd = run_by_etcd(server::members(&["default"]).remove(0));
@@ -18,81 +18,81 @@ async fn etcd() -> Server {
     etcd
 }
 
-/// A replica of this server, with these flags as well.
-fn replica(of: &Server, flags: &[&str]) -> Server {
-    server::members(&["default"]).remove(0).with(&["--follow", &of.address()]).with(flags)
+/// Configures a replica of `source`, with additional flags.
+fn replica(source: &Server, flags: &[&str]) -> Server {
+    server::members(&["default"]).remove(0).with(&["--follow", &source.address()]).with(flags)
 }
 
 async fn value(server: &Server, key: &str) -> String {
-    let answer = server.kv().range(get(key)).await.expect("it reads").into_inner();
+    let answer = server.kv().range(get(key)).await.expect("range").into_inner();
     answer.kvs.first().map_or_else(String::new, |pair| String::from_utf8_lossy(&pair.value).into())
 }
 
 /// Waits until both have the same history, leases and compact revision.
-async fn until_same(etcdctl: &Path, one: &Server, other: &Server) {
-    let since = Instant::now();
+async fn wait_until_equal(etcdctl: &Path, one: &Server, other: &Server) {
+    let started = Instant::now();
     loop {
         let states = [one, other].map(|server| state(etcdctl, &server.address()));
         if states[0] == states[1] {
             return;
         }
-        assert!(since.elapsed() < WAIT, "they differ: {states:?}\n{}", other.printed());
+        assert!(started.elapsed() < WAIT, "they differ: {states:?}\n{}", other.printed());
         sleep(Duration::from_millis(100)).await;
     }
 }
 
-/// Waits until a read succeeds. Before the server has all data it answers none.
-async fn until_whole(server: &Server) {
-    let since = Instant::now();
+/// Waits until a read succeeds. A replica rejects reads until it has loaded all data.
+async fn wait_until_loaded(server: &Server) {
+    let started = Instant::now();
     while let Err(error) = server.kv().range(get("a")).await {
-        assert!(since.elapsed() < WAIT, "{error}\n{}", server.printed());
+        assert!(started.elapsed() < WAIT, "{error}\n{}", server.printed());
         sleep(Duration::from_millis(20)).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
-async fn a_replica_has_the_history_of_etcd_and_takes_its_place() {
+async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
     let etcdctl = program("ETCDCTL", "etcdctl");
     let mut etcd = etcd().await;
-    let at_etcd = |line: &str| ask(&etcdctl, &etcd.address(), line);
+    let at_etcd = |line: &str| run_line(&etcdctl, &etcd.address(), line);
     for line in ["put a 1", "put b 1", "put a 2", "del b", "put c 1", "compact 4", "put b 2"] {
         at_etcd(line);
     }
     let lease = at_etcd("lease grant 9000");
-    let lease = lease.split(' ').nth(1).expect("its id").to_owned();
+    let lease = lease.split(' ').nth(1).expect("the lease id").to_owned();
     at_etcd(&format!("put leased x --lease={lease}"));
 
     let mut ours = replica(&etcd, &[]);
     ours.start();
     ours.ready().await;
-    until_whole(&ours).await;
-    until_same(&etcdctl, &etcd, &ours).await;
+    wait_until_loaded(&ours).await;
+    wait_until_equal(&etcdctl, &etcd, &ours).await;
 
-    // Reads see what was written before, wherever that was, and writes go to etcd.
+    // A read on either side sees an earlier write on the other. The replica forwards writes to etcd.
     for n in 0..20 {
-        let (here, there) = if n % 2 == 0 { (&ours, &etcd) } else { (&etcd, &ours) };
-        here.kv().put(put("turn", &n.to_string())).await.expect("it writes");
-        assert_eq!(value(there, "turn").await, n.to_string());
+        let (writer, reader) = if n % 2 == 0 { (&ours, &etcd) } else { (&etcd, &ours) };
+        writer.kv().put(put("turn", &n.to_string())).await.expect("put");
+        assert_eq!(value(reader, "turn").await, n.to_string());
     }
-    // The distance is measured once a second.
-    let since = Instant::now();
-    while !ask(&etcdctl, &ours.address(), "endpoint status").contains(" 0 revisions behind") {
-        assert!(since.elapsed() < WAIT, "{}", ours.printed());
+    // The replication lag is measured once a second.
+    let started = Instant::now();
+    while !run_line(&etcdctl, &ours.address(), "endpoint status").contains(" 0 revisions behind") {
+        assert!(started.elapsed() < WAIT, "{}", ours.printed());
         sleep(Duration::from_millis(50)).await;
     }
 
-    // The replica catches up although etcd has compacted while it was away.
+    // The replica catches up although etcd has compacted while the replica was down.
     ours.kill();
     for line in ["del a", "put c 2", "put c 3", "del turn", "put d 1", "put d 2"] {
         at_etcd(line);
     }
-    let last = etcd.kv().put(put("e", "1")).await.expect("it writes").into_inner().header.revision;
+    let last = etcd.kv().put(put("e", "1")).await.expect("put").into_inner().header.revision;
     at_etcd(&format!("compact {}", last - 1));
     ours.start();
     ours.ready().await;
-    until_whole(&ours).await;
-    until_same(&etcdctl, &etcd, &ours).await;
+    wait_until_loaded(&ours).await;
+    wait_until_equal(&etcdctl, &etcd, &ours).await;
     assert_eq!((value(&ours, "a").await, value(&ours, "d").await), (String::new(), "2".into()));
 
     // Nothing is lost while etcd is killed under load.
@@ -103,11 +103,11 @@ async fn a_replica_has_the_history_of_etcd_and_takes_its_place() {
         etcd.start();
     }
     load.more(200).await;
-    let (keys, revision) = (load.stop().await, value_revision(&ours).await);
+    let (keys, revision) = (load.stop().await, current_revision(&ours).await);
     all_there(&ours, &keys).await;
-    until_same(&etcdctl, &etcd, &ours).await;
+    wait_until_equal(&etcdctl, &etcd, &ours).await;
 
-    // The clients of the replica do not notice that etcd has gone.
+    // The replica takes over from etcd without its clients noticing.
     let mut watch = std::process::Command::new(&etcdctl);
     watch.args(["--endpoints", &ours.address(), "watch", "moved", "--rev", &revision.to_string()]);
     let watch = watch.stdout(std::process::Stdio::piped()).spawn().expect("etcdctl starts");
@@ -119,29 +119,29 @@ async fn a_replica_has_the_history_of_etcd_and_takes_its_place() {
         printed.code == Some(0) && printed.out.contains("takes writes from now on"),
         "{printed:?}"
     );
-    let refused = etcd.kv().put(put("late", "x")).await.expect_err("etcd takes no more");
+    let refused = etcd.kv().put(put("late", "x")).await.expect_err("etcd rejects writes");
     assert_eq!(refused.message(), "etcdserver: corrupt cluster");
     load.more(50).await;
-    // The old cluster still answers when the server starts again with the same flags.
+    // Restart with the same flags while the old cluster is still running.
     ours.kill();
     ours.start();
     load.more(50).await;
     etcd.kill();
     all_there(&ours, &load.stop().await).await;
-    ours.kv().put(put("moved", "yes")).await.expect("it writes");
+    ours.kv().put(put("moved", "yes")).await.expect("put");
     assert_eq!(crate::common::etcd::lines_of(watch, 3), ["PUT", "moved", "yes"]);
-    assert!(ask(&etcdctl, &ours.address(), "lease list").contains(&lease));
+    assert!(run_line(&etcdctl, &ours.address(), "lease list").contains(&lease));
 
-    // The flag may stay.
+    // A leftover `--follow` does no harm once etcd is gone.
     ours.kill();
     ours.start();
     ours.ready().await;
     assert_eq!(value(&ours, "moved").await, "yes");
-    ours.kv().put(put("moved", "again")).await.expect("it writes");
+    ours.kv().put(put("moved", "again")).await.expect("put");
 }
 
-async fn value_revision(server: &Server) -> i64 {
-    server.kv().range(get("a")).await.expect("it reads").into_inner().header.revision
+async fn current_revision(server: &Server) -> i64 {
+    server.kv().range(get("a")).await.expect("range").into_inner().header.revision
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -159,25 +159,25 @@ async fn a_replica_lets_etcd_check_logins() {
         "user grant-role root root",
         "auth enable",
     ] {
-        ask(&etcdctl, &etcd.address(), line);
+        run_line(&etcdctl, &etcd.address(), line);
     }
     let mut ours = replica(&etcd, &["--follow-user", "root:secret"]);
     ours.start();
     let as_ann = |args: &[&str]| {
         run(&etcdctl, &ours.address(), &[&["--user", "ann:secret"], args].concat(), b"")
     };
-    let since = Instant::now();
+    let started = Instant::now();
     while as_ann(&["get", "a"]).code != Some(0) {
-        assert!(since.elapsed() < WAIT, "{:?}\n{}", as_ann(&["get", "a"]), ours.printed());
+        assert!(started.elapsed() < WAIT, "{:?}\n{}", as_ann(&["get", "a"]), ours.printed());
     }
     for consistency in ["--consistency=l", "--consistency=s"] {
         assert_eq!(as_ann(&["get", "a", consistency]).out, "a\n1\n");
         assert!(as_ann(&["get", "b", consistency]).err.contains("permission denied"));
-        let nobody = run(&etcdctl, &ours.address(), &["get", "a", consistency], b"");
-        assert!(nobody.err.contains("user name is empty"), "{nobody:?}");
+        let anonymous = run(&etcdctl, &ours.address(), &["get", "a", consistency], b"");
+        assert!(anonymous.err.contains("user name is empty"), "{anonymous:?}");
     }
     assert!(as_ann(&["put", "a", "2"]).err.contains("permission denied"));
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("create a temp dir");
     let backup = dir.path().join("backup.db").display().to_string();
     let refused = as_ann(&["snapshot", "save", &backup]);
     assert!(refused.err.contains("permission denied"), "{refused:?}");
@@ -189,7 +189,7 @@ async fn a_replica_lets_etcd_check_logins() {
     let finish = [&root[..], &["follow", "finish"]].concat();
     let printed = run(Path::new(env!("CARGO_BIN_EXE_kvorum")), &ours.address(), &finish, b"");
     assert_eq!(printed.code, Some(0), "{printed:?}");
-    assert!(as_ann(&["get", "a"]).err.contains("permission denied"), "with its own password");
+    assert!(as_ann(&["get", "a"]).err.contains("permission denied"), "checked by the replica");
     let read = [&root[..], &["get", "a"]].concat();
     assert_eq!(run(&etcdctl, &ours.address(), &read, b"").out, "a\n1\n");
 }
@@ -199,19 +199,19 @@ async fn a_replica_lets_etcd_check_logins() {
 async fn a_replica_refuses_another_history() {
     let mut first = etcd().await;
     for n in 0..5 {
-        first.kv().put(put("a", &n.to_string())).await.expect("it writes");
+        first.kv().put(put("a", &n.to_string())).await.expect("put");
     }
     let mut ours = replica(&first, &[]);
     ours.start();
     ours.ready().await;
-    until_whole(&ours).await;
+    wait_until_loaded(&ours).await;
     ours.kill();
-    // Another cluster, of the same id, at the same address.
+    // Replace etcd with an empty cluster that has the same id and address.
     first.kill();
     let mut second = first.in_an_empty_directory();
     second.start();
     second.ready().await;
-    second.kv().put(put("a", "x")).await.expect("it writes");
+    second.kv().put(put("a", "x")).await.expect("put");
     ours.start();
     let (status, printed) = ours.ends();
     assert!(!status.success() && printed.contains("is not the one that was followed"), "{printed}");
@@ -222,39 +222,39 @@ async fn a_replica_refuses_another_history() {
 async fn a_replica_may_follow_only_some_keys() {
     let (etcdctl, mut etcd) = (program("ETCDCTL", "etcdctl"), etcd().await);
     for line in ["put a/1 x", "put b/1 x", "put a/2 x", "put b/2 x"] {
-        ask(&etcdctl, &etcd.address(), line);
+        run_line(&etcdctl, &etcd.address(), line);
     }
     let mut ours = replica(&etcd, &["--follow-prefix", "a/"]);
     ours.start();
     ours.ready().await;
-    until_whole(&ours).await;
-    let here = |line: &str| ask(&etcdctl, &ours.address(), line);
-    let there = |line: &str| ask(&etcdctl, &etcd.address(), line);
+    wait_until_loaded(&ours).await;
+    let at_replica = |line: &str| run_line(&etcdctl, &ours.address(), line);
+    let at_etcd = |line: &str| run_line(&etcdctl, &etcd.address(), line);
     for line in ["get a/ --prefix -w json", "get b/ --prefix", "get a --from-key"] {
-        let (ours, theirs) = (here(line), there(line));
-        // The header says who answers, and in which term.
+        let (ours, theirs) = (at_replica(line), at_etcd(line));
+        // The headers differ in member id and term.
         let without_ids =
-            |text: &str| text.split_once("\"kvs\"").map_or(text.into(), |it| it.1.to_owned());
+            |text: &str| text.split_once("\"kvs\"").map_or(text.into(), |parts| parts.1.to_owned());
         assert_eq!(without_ids(&ours), without_ids(&theirs), "{line}");
     }
-    // Changes of other keys are revisions here, too.
-    there("put b/3 x");
-    here("put b/4 x");
+    // Changes outside the prefix advance the replica's revision, too.
+    at_etcd("put b/3 x");
+    at_replica("put b/4 x");
     assert_eq!(value(&ours, "b/3").await, "x");
-    there("put a/3 x");
-    assert!(here("get a/3 -w fields").contains("\"ModRevision\" : 8"));
-    assert!(here("get a/ --prefix --consistency=s").ends_with("a/3\nx\n"));
+    at_etcd("put a/3 x");
+    assert!(at_replica("get a/3 -w fields").contains("\"ModRevision\" : 8"));
+    assert!(at_replica("get a/ --prefix --consistency=s").ends_with("a/3\nx\n"));
     let refused = run(&etcdctl, &ours.address(), &["watch", "b/"], b"");
     assert!(refused.err.contains("follows only the keys") || refused.out.contains("follows only"));
 
-    // Without etcd it starts, and reads what it has.
+    // While etcd is down, the replica starts and serves serializable reads.
     etcd.kill();
     ours.kill();
     ours.start();
     let read = ["get", "a/3", "--consistency=s", "--print-value-only"];
-    let since = Instant::now();
+    let started = Instant::now();
     while run(&etcdctl, &ours.address(), &read, b"").out != "x\n" {
-        assert!(since.elapsed() < WAIT, "{}", ours.printed());
+        assert!(started.elapsed() < WAIT, "{}", ours.printed());
     }
 }
 
@@ -263,14 +263,14 @@ async fn a_replica_may_follow_only_some_keys() {
 async fn a_replica_that_cannot_load_its_data_still_forwards_writes_and_shows_its_alarm() {
     let (etcdctl, etcd) = (program("ETCDCTL", "etcdctl"), etcd().await);
     for n in 0..8 {
-        etcd.kv().put(put(&format!("k{n}"), &"x".repeat(1 << 20))).await.expect("it writes");
+        etcd.kv().put(put(&format!("k{n}"), &"x".repeat(1 << 20))).await.expect("put");
     }
     let mut ours = replica(&etcd, &["--quota-backend-bytes=2000000"]);
     ours.start();
-    let since = Instant::now();
+    let started = Instant::now();
     while !run(&etcdctl, &ours.address(), &["alarm", "list"], b"").out.contains("NOSPACE") {
-        assert!(since.elapsed() < WAIT, "{}", ours.printed());
+        assert!(started.elapsed() < WAIT, "{}", ours.printed());
     }
-    ask(&etcdctl, &ours.address(), "put a 1");
+    run_line(&etcdctl, &ours.address(), "put a 1");
     assert_eq!(value(&etcd, "a").await, "1");
 }

@@ -29,7 +29,8 @@ const WRITES: &[&str] = &[
     "role delete gone",
 ];
 
-pub(crate) fn ask(etcdctl: &Path, address: &str, line: &str) -> String {
+/// Runs an etcdctl command line that must succeed, and returns its output.
+pub(crate) fn run_line(etcdctl: &Path, address: &str, line: &str) -> String {
     let args: Vec<&str> = line.split(' ').collect();
     let printed = run(etcdctl, address, &args, b"");
     assert_eq!(printed.code, Some(0), "{line}: {printed:?}");
@@ -37,21 +38,21 @@ pub(crate) fn ask(etcdctl: &Path, address: &str, line: &str) -> String {
 }
 
 /// All keys, history, leases, users and roles.
-fn all(etcdctl: &Path, address: &str) -> Vec<String> {
-    let questions =
+fn dump(etcdctl: &Path, address: &str) -> Vec<String> {
+    let commands =
         ["get --from-key a -w fields", "user list", "user get ann", "role list", "role get reader"];
-    let answers = questions.iter().map(|line| {
-        let answer = ask(etcdctl, address, line);
+    let answers = commands.iter().map(|line| {
+        let answer = run_line(etcdctl, address, line);
         // The header contains the member and its term.
-        let is_theirs = |line: &&str| !line.contains("ID\"") && !line.contains("RaftTerm");
-        answer.lines().filter(is_theirs).collect::<Vec<_>>().join("\n")
+        let is_comparable = |line: &&str| !line.contains("ID\"") && !line.contains("RaftTerm");
+        answer.lines().filter(is_comparable).collect::<Vec<_>>().join("\n")
     });
     answers.chain([state(etcdctl, address)]).collect()
 }
 
 fn copy(from: &Path, to: &Path) {
     let copied = Command::new("cp").arg("-a").args([from, to]).status();
-    assert!(copied.expect("there is a cp").success());
+    assert!(copied.expect("run cp").success());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -66,7 +67,7 @@ async fn a_server_continues_where_etcd_was_stopped() {
     continues_after(Etcd::stop).await;
 }
 
-async fn continues_after(end: fn(Etcd) -> tempfile::TempDir) {
+async fn continues_after(stop_etcd: fn(Etcd) -> tempfile::TempDir) {
     let (etcd, etcdctl) = (program("ETCD", "etcd"), program("ETCDCTL", "etcdctl"));
     let first = Etcd::start(&etcd, &etcdctl);
     let server = || server::members(&["default"]).remove(0);
@@ -75,35 +76,35 @@ async fn continues_after(end: fn(Etcd) -> tempfile::TempDir) {
     let (status, printed) = early.ends();
     assert!(!status.success() && printed.contains("stop the etcd that runs there"), "{printed}");
 
-    WRITES.iter().for_each(|line| drop(ask(&etcdctl, &first.address, line)));
+    WRITES.iter().for_each(|line| drop(run_line(&etcdctl, &first.address, line)));
     let url = format!("http://{}", first.address);
     let mut kv = KvClient::new(Channel::from_shared(url).expect("a URL").connect_lazy());
     let mut last = 0;
     for i in 0..100 {
-        let answer = kv.put(put(&format!("last{i}"), "x")).await.expect("it writes").into_inner();
+        let answer = kv.put(put(&format!("last{i}"), "x")).await.expect("put").into_inner();
         last = answer.header.revision;
     }
-    let dir = end(first);
-    let copied = tempfile::tempdir().expect("a directory");
+    let dir = stop_etcd(first);
+    let copied = tempfile::tempdir().expect("create a temp dir");
     copy(&dir.path().join("data"), copied.path());
-    let before = files(&dir.path().join("data/member"));
+    let before = checksums(&dir.path().join("data/member"));
 
     let mut ours = server().at(dir.path().join("data"));
     ours.start();
     ours.ready().await;
     assert!(ours.printed().contains("Do not start etcd here again"), "{}", ours.printed());
     let theirs = Etcd::start_in(copied, &etcd, &etcdctl);
-    let kept = all(&etcdctl, &ours.address());
-    assert_eq!(kept, all(&etcdctl, &theirs.address));
-    assert!(kept[0].contains(&format!("\"Revision\" : {last}")), "{}", kept[0]);
+    let restored = dump(&etcdctl, &ours.address());
+    assert_eq!(restored, dump(&etcdctl, &theirs.address));
+    assert!(restored[0].contains(&format!("\"Revision\" : {last}")), "{}", restored[0]);
 
     // From now on, the server uses its own files.
-    ask(&etcdctl, &ours.address(), "put new x");
+    run_line(&etcdctl, &ours.address(), "put new x");
     ours.kill();
     ours.start();
     ours.ready().await;
-    assert!(ask(&etcdctl, &ours.address(), "get new").contains('x'));
-    assert_eq!(files(&dir.path().join("data/member")), before, "etcd's files are as they were");
+    assert!(run_line(&etcdctl, &ours.address(), "get new").contains('x'));
+    assert_eq!(checksums(&dir.path().join("data/member")), before, "etcd's files are as they were");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -111,22 +112,19 @@ async fn continues_after(end: fn(Etcd) -> tempfile::TempDir) {
 async fn three_servers_keep_what_three_etcds_had_acknowledged() {
     let mut members: Vec<_> =
         server::members(&["a", "b", "c"]).into_iter().map(run_by_etcd).collect();
-    members.iter_mut().for_each(Server::start);
-    for member in &members {
-        member.ready().await;
-    }
+    server::start_all(&mut members).await;
     let load = Load::start(&members, 6);
     load.more(300).await;
     members.iter_mut().for_each(Server::kill);
     let keys = load.stop().await;
     assert_diff_reads(&members[0]);
 
-    let ours = |it: Server| it.run_by(env!("CARGO_BIN_EXE_kvorum"), Vec::new());
-    let mut members: Vec<_> = members.into_iter().map(ours).collect();
+    let run_by_kvorum = |member: Server| member.run_by(env!("CARGO_BIN_EXE_kvorum"), Vec::new());
+    let mut members: Vec<_> = members.into_iter().map(run_by_kvorum).collect();
     // A majority serves. The third member then catches up.
-    for places in [0..2, 2..3] {
-        members[places.clone()].iter_mut().for_each(Server::start);
-        for member in &members[places] {
+    for group in [0..2, 2..3] {
+        members[group.clone()].iter_mut().for_each(Server::start);
+        for member in &members[group] {
             member.ready().await;
             all_there(member, &keys).await;
         }
@@ -137,23 +135,23 @@ async fn three_servers_keep_what_three_etcds_had_acknowledged() {
 
 /// Checks that `diff` finds keys in the directory of a stopped member, and does not change it.
 fn assert_diff_reads(member: &Server) {
-    let (dir, before) = (member.data().display().to_string(), files(&member.data()));
+    let (dir, before) = (member.data().display().to_string(), checksums(&member.data()));
     let args = ["diff", "--data-dir", &dir, "--rev", "1"];
     let printed = run(env!("CARGO_BIN_EXE_kvorum").as_ref(), &member.address(), &args, b"");
     assert!(printed.out.starts_with("+ "), "{printed:?}");
-    assert_eq!(files(&member.data()), before);
+    assert_eq!(checksums(&member.data()), before);
 }
 
-/// The real etcd, with the ports and the directory of this server.
+/// Runs the real etcd in place of `kvorum`, with the ports and the directory of this server.
 pub(crate) fn run_by_etcd(server: Server) -> Server {
     let etcd = program("ETCD", "etcd").into_os_string();
     // The script removes the first arguments, which only `kvorum` needs.
     server.run_by("sh", vec!["-c".into(), "shift 3; exec \"$0\" \"$@\"".into(), etcd])
 }
 
-/// A hash of all names and contents.
-fn files(dir: &Path) -> String {
+/// The name and checksum of every file under `dir`.
+fn checksums(dir: &Path) -> String {
     let mut sums = Command::new("sh");
     sums.args(["-c", "find . -type f | sort | xargs cksum"]).current_dir(dir);
-    String::from_utf8(sums.output().expect("there is a shell").stdout).expect("text")
+    String::from_utf8(sums.output().expect("run the command").stdout).expect("text")
 }

@@ -20,9 +20,10 @@ impl Answer {
     /// The next line with JSON; `None` at the end of the answer.
     async fn next(&mut self) -> Option<Value> {
         loop {
-            let line = tokio::time::timeout(WAIT, self.lines.next_line()).await.expect("in time");
-            let line = line.expect("it is sent whole")?;
-            // The other lines contain the sizes of chunks.
+            let line =
+                tokio::time::timeout(WAIT, self.lines.next_line()).await.expect("no timeout");
+            let line = line.expect("receive")?;
+            // Skip the headers and the chunk sizes.
             if line.starts_with('{') {
                 return Some(serde_json::from_str(&line).expect("JSON"));
             }
@@ -31,14 +32,14 @@ impl Answer {
 }
 
 async fn request(address: &str, head: &str, body: &str) -> Answer {
-    let mut stream = TcpStream::connect(address).await.expect("it listens");
+    let mut stream = TcpStream::connect(address).await.expect("connect");
     let length = body.len();
     let request = format!(
         "{head}\r\nConnection: close\r\nHost: {address}\r\nContent-Length: {length}\r\n\r\n{body}"
     );
-    stream.write_all(request.as_bytes()).await.expect("it reads");
+    stream.write_all(request.as_bytes()).await.expect("write");
     let mut lines = BufReader::new(stream).lines();
-    let first = lines.next_line().await.expect("it answers").expect("a status");
+    let first = lines.next_line().await.expect("read a line").expect("a status");
     let status = first.split(' ').nth(1).and_then(|status| status.parse().ok());
     Answer { status: status.expect("a status"), lines }
 }
@@ -48,7 +49,7 @@ async fn post(address: &str, path: &str, body: &str) -> Answer {
 }
 
 /// The status and the single line of an answer.
-async fn ask(address: &str, path: &str, body: &str) -> (u16, Value) {
+async fn call(address: &str, path: &str, body: &str) -> (u16, Value) {
     let mut answer = post(address, path, body).await;
     let json = answer.next().await.expect("an answer");
     assert_eq!(answer.next().await, None, "one line");
@@ -157,8 +158,7 @@ const CALLS: &[(&str, &str)] = &[
     ("/v3/auth/disable", "{}"),
 ];
 
-/// Fields whose values depend on the member.
-const OWN: &[&str] = &[
+const MEMBER_SPECIFIC: &[&str] = &[
     "cluster_id",
     "member_id",
     "raft_term",
@@ -175,20 +175,20 @@ const OWN: &[&str] = &[
     "token",
 ];
 
-/// Removes the values that depend on the member.
-fn common_to_all(value: &mut Value) {
+/// Masks the values that depend on the member.
+fn normalize(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             for (name, value) in fields {
-                if OWN.contains(&name.as_str()) {
+                if MEMBER_SPECIFIC.contains(&name.as_str()) {
                     *value = Value::from("own");
                 } else {
-                    common_to_all(value);
+                    normalize(value);
                 }
             }
         }
-        Value::Array(values) => values.iter_mut().for_each(common_to_all),
-        // Go's protobuf randomly uses another kind of space in its errors.
+        Value::Array(values) => values.iter_mut().for_each(normalize),
+        // Go's protobuf library randomly uses non-breaking spaces in its errors.
         Value::String(text) => *text = text.replace('\u{a0}', " "),
         _ => {}
     }
@@ -232,7 +232,7 @@ async fn first_lines(address: &str, path: &str, body: &str, count: usize) -> Vec
     while lines.len() < count
         && let Some(mut line) = answer.next().await
     {
-        common_to_all(&mut line);
+        normalize(&mut line);
         lines.push(line);
     }
     lines
@@ -243,23 +243,23 @@ async fn first_messages(address: &str, path: &str, body: &str, count: usize) -> 
     let mut socket = socket(address, path).await;
     for request in serde_json::Deserializer::from_str(body).into_iter::<Value>() {
         let request = request.expect("JSON").to_string();
-        socket.send(Message::text(request)).await.expect("it is open");
+        socket.send(Message::text(request)).await.expect("send");
     }
     let mut messages = Vec::new();
     while messages.len() < count
         && let Some(mut message) = next(&mut socket).await
     {
-        common_to_all(&mut message);
+        normalize(&mut message);
         messages.push(message);
     }
     messages
 }
 
 /// The status and the CORS headers of an answer.
-async fn to_browsers(address: &str, head: &str) -> (u16, Vec<String>) {
+async fn cors_headers(address: &str, head: &str) -> (u16, Vec<String>) {
     let mut answer = request(address, head, r#"{"key":"Zm9v"}"#).await;
     let mut received = Vec::new();
-    while let Some(line) = answer.lines.next_line().await.expect("it is sent whole") {
+    while let Some(line) = answer.lines.next_line().await.expect("read a line") {
         let line = line.to_ascii_lowercase();
         if line.starts_with("access-control-") || line.starts_with("content-type") {
             received.push(line);
@@ -275,40 +275,40 @@ async fn every_grpc_call_has_a_path() {
     let address = server.address();
     let revision = |json: &Value| json["header"]["revision"].as_str().map(str::to_owned);
 
-    let (status, put) = ask(&address, "/v3/kv/put", r#"{"key":"Zm9v","value":"YmFy"}"#).await;
+    let (status, put) = call(&address, "/v3/kv/put", r#"{"key":"Zm9v","value":"YmFy"}"#).await;
     assert_eq!((status, revision(&put).as_deref()), (200, Some("2")), "{put}");
-    let (_, range) = ask(&address, "/v3/kv/range", r#"{"key":"Zm9v"}"#).await;
+    let (_, range) = call(&address, "/v3/kv/range", r#"{"key":"Zm9v"}"#).await;
     let pair = json!({
         "key": "Zm9v", "value": "YmFy", "create_revision": "2", "mod_revision": "2", "version": "1"
     });
     assert_eq!((&range["kvs"], &range["count"]), (&json!([pair]), &json!("1")));
     let txn = r#"{"compare":[{"target":"VERSION","key":"Zm9v","version":"1"}],
         "success":[{"request_put":{"key":"Zm9v"}}]}"#;
-    let (_, txn) = ask(&address, "/v3/kv/txn", txn).await;
+    let (_, txn) = call(&address, "/v3/kv/txn", txn).await;
     assert_eq!(txn["succeeded"], json!(true));
     assert_eq!(revision(&txn["responses"][0]["response_put"]).as_deref(), Some("3"), "{txn}");
-    let (_, delete) = ask(&address, "/v3/kv/deleterange", r#"{"key":"Zm9v"}"#).await;
+    let (_, delete) = call(&address, "/v3/kv/deleterange", r#"{"key":"Zm9v"}"#).await;
     assert_eq!(delete["deleted"], json!("1"));
-    let (status, _) = ask(&address, "/v3/kv/compaction", r#"{"revision":"3"}"#).await;
+    let (status, _) = call(&address, "/v3/kv/compaction", r#"{"revision":"3"}"#).await;
     assert_eq!(status, 200);
-    let old = ask(&address, "/v3/kv/range", r#"{"key":"Zm9v","revision":"2"}"#).await;
+    let old = call(&address, "/v3/kv/range", r#"{"key":"Zm9v","revision":"2"}"#).await;
     let message = "etcdserver: mvcc: required revision has been compacted";
     assert_eq!(old, (400, json!({ "code": 11, "message": message })));
 
-    let (_, members) = ask(&address, "/v3/cluster/member/list", "{}").await;
-    let id = members["members"][0]["ID"].as_str().expect("an id, as a text");
-    let (_, status) = ask(&address, "/v3/maintenance/status", "").await;
+    let (_, members) = call(&address, "/v3/cluster/member/list", "{}").await;
+    let id = members["members"][0]["ID"].as_str().expect("the id is a string");
+    let (_, status) = call(&address, "/v3/maintenance/status", "").await;
     assert_eq!(status["leader"], json!(id));
-    let (_, alarms) = ask(&address, "/v3/maintenance/alarm", "{}").await;
+    let (_, alarms) = call(&address, "/v3/maintenance/alarm", "{}").await;
     assert_eq!(alarms.get("alarms"), None, "{alarms}");
-    let (_, hash) = ask(&address, "/v3/maintenance/hashkv", "{}").await;
+    let (_, hash) = call(&address, "/v3/maintenance/hashkv", "{}").await;
     assert!(hash["hash"].is_u64(), "{hash}");
 
-    let promote = ask(&address, "/v3/cluster/member/promote", "{}").await;
+    let promote = call(&address, "/v3/cluster/member/promote", "{}").await;
     let message = "etcdserver: member not found";
     assert_eq!(promote, (404, json!({ "code": 5, "message": message })));
-    let nothing = ask(&address, "/v3/kv/nothing", "{}").await;
-    assert_eq!(nothing, (404, json!({ "code": 5, "message": "Not Found" })));
+    let not_found = call(&address, "/v3/kv/nothing", "{}").await;
+    assert_eq!(not_found, (404, json!({ "code": 5, "message": "Not Found" })));
     assert_eq!(request(&address, "GET /v3/kv/range HTTP/1.1", "").await.status, 501);
 }
 
@@ -316,12 +316,12 @@ async fn every_grpc_call_has_a_path() {
 async fn requests_have_limits() {
     let server = server::one().await;
     let put = |bytes: usize| format!(r#"{{"key":"Zm9v","value":"{}"}}"#, "A".repeat(bytes / 3 * 4));
-    let ask = async |bytes| ask(&server.address(), "/v3/kv/put", &put(bytes)).await;
+    let call = async |bytes| call(&server.address(), "/v3/kv/put", &put(bytes)).await;
     let message = "etcdserver: request is too large";
-    assert_eq!(ask(1600 * 1024).await, (400, json!({ "code": 3, "message": message })));
+    assert_eq!(call(1600 * 1024).await, (400, json!({ "code": 3, "message": message })));
     let message = "grpc: received message larger than max (2250010 vs. 2097152)";
-    assert_eq!(ask(2_250_000).await, (429, json!({ "code": 8, "message": message })));
-    let (status, too_large) = ask(4 * 1024 * 1024).await;
+    assert_eq!(call(2_250_000).await, (429, json!({ "code": 8, "message": message })));
+    let (status, too_large) = call(4 * 1024 * 1024).await;
     assert_eq!(status, 429, "{too_large}");
 }
 
@@ -336,13 +336,13 @@ async fn a_watch_is_answered_line_by_line() {
     assert_eq!(created["result"]["created"], json!(true));
     let second = watch.next().await.expect("an answer");
     assert_eq!(second["result"]["watch_id"], json!("1"));
-    ask(&address, "/v3/kv/put", r#"{"key":"Zm9v","value":"YmFy"}"#).await;
+    call(&address, "/v3/kv/put", r#"{"key":"Zm9v","value":"YmFy"}"#).await;
     let event = watch.next().await.expect("an answer");
     assert_eq!(event["result"]["events"][0]["kv"]["value"], json!("YmFy"), "{event}");
 
-    // An invalid request ends the stream with an error. If it is the first one, the error is also
-    // the status.
-    let (status, refused) = ask(&address, "/v3/watch", "nonsense").await;
+    // An invalid request ends the stream with an error. If it is the first request, the error also
+    // sets the HTTP status.
+    let (status, refused) = call(&address, "/v3/watch", "nonsense").await;
     assert_eq!((status, &refused["code"]), (400, &json!(3)), "{refused}");
     let mut watch = post(&address, "/v3/watch", &format!("{create}\nnonsense")).await;
     let mut last = watch.next().await;
@@ -350,19 +350,19 @@ async fn a_watch_is_answered_line_by_line() {
         last = Some(next);
     }
     let last = last.expect("an answer");
-    let problem = last.get("error").unwrap_or(&last);
-    assert_eq!(problem["code"], json!(3), "{last}");
+    let error = last.get("error").unwrap_or(&last);
+    assert_eq!(error["code"], json!(3), "{last}");
 }
 
 async fn socket(address: &str, path: &str) -> Socket {
     let url = format!("ws://{address}{path}");
-    tokio_tungstenite::connect_async(url).await.expect("it takes sockets").0
+    tokio_tungstenite::connect_async(url).await.expect("open the WebSocket").0
 }
 
 async fn next(socket: &mut Socket) -> Option<Value> {
     loop {
-        let next = tokio::time::timeout(WAIT, socket.next()).await.expect("in time");
-        match next?.expect("it is open") {
+        let next = tokio::time::timeout(WAIT, socket.next()).await.expect("no timeout");
+        match next?.expect("the connection is open") {
             Message::Text(text) => return Some(serde_json::from_str(&text).expect("JSON")),
             Message::Close(_) => return None,
             _ => {}
@@ -379,35 +379,35 @@ async fn errors_of_a_stream_are_part_of_it() {
         ("/v3/auth/user/grant", r#"{"user":"root","role":"root"}"#),
         ("/v3/auth/enable", "{}"),
     ] {
-        assert_eq!(ask(&address, path, body).await.0, 200, "{path}");
+        assert_eq!(call(&address, path, body).await.0, 200, "{path}");
     }
-    let problem = json!({ "code": 3, "message": "etcdserver: user name is empty" });
+    let error = json!({ "code": 3, "message": "etcdserver: user name is empty" });
     for (path, body) in [("/v3/maintenance/snapshot", "{}"), ("/v3/lease/keepalive", "{\"ID\":5}")]
     {
-        let answer = ask(&address, path, body).await;
-        assert_eq!(answer, (400, json!({ "error": problem })), "{path}");
+        let answer = call(&address, path, body).await;
+        assert_eq!(answer, (400, json!({ "error": error })), "{path}");
     }
-    assert_eq!(ask(&address, "/v3/kv/range", r#"{"key":"YQ=="}"#).await, (400, problem));
+    assert_eq!(call(&address, "/v3/kv/range", r#"{"key":"YQ=="}"#).await, (400, error));
 }
 
 #[tokio::test]
 async fn a_watch_by_websocket_takes_more_requests() {
     let server = server::one().await;
     let mut watch = socket(&server.address(), "/v3/watch").await;
-    let mut sender = async |text: &str| {
-        watch.send(Message::text(text)).await.expect("it is open");
+    let mut exchange = async |text: &str| {
+        watch.send(Message::text(text)).await.expect("send");
         next(&mut watch).await.expect("an answer")["result"].take()
     };
-    let created = sender(r#"{"create_request":{"key":"Zm9v"}}"#).await;
+    let created = exchange(r#"{"create_request":{"key":"Zm9v"}}"#).await;
     assert_eq!(created["created"], json!(true));
-    let progress = sender(r#"{"progress_request":{}}"#).await;
+    let progress = exchange(r#"{"progress_request":{}}"#).await;
     assert_eq!(progress["watch_id"], json!("-1"));
-    let canceled = sender(r#"{"cancel_request":{"watch_id":"0"}}"#).await;
+    let canceled = exchange(r#"{"cancel_request":{"watch_id":"0"}}"#).await;
     assert_eq!(canceled["canceled"], json!(true));
 
     // Any other call also works by WebSocket, and ends with its answer.
     let mut put = socket(&server.address(), "/v3/kv/put").await;
-    put.send(Message::text(r#"{"key":"Zm9v"}"#)).await.expect("it is open");
+    put.send(Message::text(r#"{"key":"Zm9v"}"#)).await.expect("send");
     let answer = next(&mut put).await.expect("an answer");
     assert_eq!(answer["header"]["revision"], json!("2"), "{answer}");
     assert_eq!(next(&mut put).await, None);
@@ -416,18 +416,18 @@ async fn a_watch_by_websocket_takes_more_requests() {
 #[tokio::test]
 async fn a_hub_has_the_gateway_and_refuses_other_sites() {
     let hub = Hub::start().await;
-    let (status, nobody) = ask(&hub.address(), "/v3/kv/put", r#"{"key":"Zm9v"}"#).await;
-    assert_eq!((status, &nobody["code"]), (503, &json!(14)), "{nobody}");
+    let (status, error) = call(&hub.address(), "/v3/kv/put", r#"{"key":"Zm9v"}"#).await;
+    assert_eq!((status, &error["code"]), (503, &json!(14)), "{error}");
     let head = "POST /v3/kv/put HTTP/1.1\r\nKvorum-Cluster: blue";
-    let nobody = request(&hub.address(), head, "{}").await.next().await.expect("an answer");
-    assert!(nobody["message"].as_str().expect("words").contains("blue"), "{nobody}");
+    let error = request(&hub.address(), head, "{}").await.next().await.expect("an answer");
+    assert!(error["message"].as_str().expect("a message").contains("blue"), "{error}");
 
     let head = "POST /v3/kv/put HTTP/1.1\r\nOrigin: http://evil.example";
     assert_eq!(request(&hub.address(), head, r#"{"key":"Zm9v"}"#).await.status, 403);
 }
 
 #[tokio::test]
-async fn a_site_named_by_cors_may_use_it() {
+async fn an_origin_listed_in_cors_is_allowed() {
     let server = server::members(&["default"]).remove(0);
     let mut server = server.with(&["--cors", "http://my.page,http://your.page"]);
     server.start();
@@ -437,7 +437,7 @@ async fn a_site_named_by_cors_may_use_it() {
         let mut answer = request(&server.address(), &head, r#"{"key":"Zm9v"}"#).await;
         assert_eq!(answer.status, 200, "{method}");
         let mut lines = Vec::new();
-        while let Some(line) = answer.lines.next_line().await.expect("it is sent whole") {
+        while let Some(line) = answer.lines.next_line().await.expect("read a line") {
             lines.push(line);
         }
         let allowed = "access-control-allow-origin: http://my.page";
@@ -446,54 +446,56 @@ async fn a_site_named_by_cors_may_use_it() {
 }
 
 #[tokio::test]
-#[ignore = "needs the real etcd, which `cargo xtask test` builds"]
+#[ignore = "needs the real etcd: cargo xtask test"]
 async fn calls_are_answered_as_by_etcd() {
     let etcd = Etcd::start(&program("ETCD", "etcd"), &program("ETCDCTL", "etcdctl"));
     let server = server::one().await;
-    let mut differ = Vec::new();
+    let mut differences = Vec::new();
     for (path, body) in CALLS {
-        let mut theirs = ask(&etcd.address, path, body).await;
-        let mut ours = ask(&server.address(), path, body).await;
-        common_to_all(&mut theirs.1);
-        common_to_all(&mut ours.1);
+        let mut theirs = call(&etcd.address, path, body).await;
+        let mut ours = call(&server.address(), path, body).await;
+        normalize(&mut theirs.1);
+        normalize(&mut ours.1);
         if ours != theirs {
-            differ.push(format!("{path} {body}\n  ours   {ours:?}\n  theirs {theirs:?}"));
+            differences.push(format!("{path} {body}\n  ours   {ours:?}\n  theirs {theirs:?}"));
         }
     }
-    assert!(differ.is_empty(), "{}", differ.join("\n"));
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
 }
 
 #[tokio::test]
-#[ignore = "needs the real etcd, which `cargo xtask test` builds"]
+#[ignore = "needs the real etcd: cargo xtask test"]
 async fn streams_are_answered_as_by_etcd() {
     let etcd = Etcd::start(&program("ETCD", "etcd"), &program("ETCDCTL", "etcdctl"));
     let server = server::one().await;
     let (theirs, ours) = (etcd.address.as_str(), server.address());
     for (path, body) in BEFORE_STREAMS {
         for address in [theirs, &ours] {
-            let (status, printed) = ask(address, path, body).await;
-            assert_eq!(status, 200, "{path} {body}: {printed}");
+            let (status, answer) = call(address, path, body).await;
+            assert_eq!(status, 200, "{path} {body}: {answer}");
         }
     }
-    let mut differ = Vec::new();
+    let mut differences = Vec::new();
     for (path, body, count) in STREAMS {
         let lines = first_lines(&ours, path, body, *count).await;
         let expected = first_lines(theirs, path, body, *count).await;
         let messages = first_messages(&ours, path, body, *count).await;
         let expected_messages = first_messages(theirs, path, body, *count).await;
-        for (by, ours, theirs) in
+        for (transport, ours, theirs) in
             [("lines", lines, expected), ("messages", messages, expected_messages)]
         {
             if ours != theirs {
-                differ.push(format!("{path} {body}, {by}\n  ours   {ours:?}\n  theirs {theirs:?}"));
+                differences.push(format!(
+                    "{path} {body}, {transport}\n  ours   {ours:?}\n  theirs {theirs:?}"
+                ));
             }
         }
     }
-    assert!(differ.is_empty(), "{}", differ.join("\n"));
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
 }
 
 #[tokio::test]
-#[ignore = "needs the real etcd, which `cargo xtask test` builds"]
+#[ignore = "needs the real etcd: cargo xtask test"]
 async fn browsers_get_the_same_headers_as_from_etcd() {
     let etcd = Etcd::start(&program("ETCD", "etcd"), &program("ETCDCTL", "etcdctl"));
     let server = server::members(&["default"]).remove(0);
@@ -501,7 +503,7 @@ async fn browsers_get_the_same_headers_as_from_etcd() {
     let mut server = server.with(&["--cors", "*"]);
     server.start();
     server.ready().await;
-    let mut differ = Vec::new();
+    let mut differences = Vec::new();
     for head in [
         "OPTIONS /v3/kv/put HTTP/1.1\r\nOrigin: http://my.page",
         "POST /v3/kv/put HTTP/1.1\r\nOrigin: http://my.page",
@@ -513,11 +515,11 @@ async fn browsers_get_the_same_headers_as_from_etcd() {
         "PUT /v3/kv/put HTTP/1.1",
         "DELETE /v3/watch HTTP/1.1",
     ] {
-        let ours = to_browsers(&server.address(), head).await;
-        let theirs = to_browsers(&etcd.address, head).await;
+        let ours = cors_headers(&server.address(), head).await;
+        let theirs = cors_headers(&etcd.address, head).await;
         if ours != theirs {
-            differ.push(format!("{head}\n  ours   {ours:?}\n  theirs {theirs:?}"));
+            differences.push(format!("{head}\n  ours   {ours:?}\n  theirs {theirs:?}"));
         }
     }
-    assert!(differ.is_empty(), "{}", differ.join("\n"));
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
 }

@@ -15,21 +15,21 @@ use crate::common::etcd::{Etcd, program, run};
 use crate::common::server::{get, put};
 use crate::scripts::Proxy;
 
-/// A watch stream, and how to send more requests on it.
+/// The request sender and the response stream of a watch.
 type Stream =
     (tokio::sync::mpsc::UnboundedSender<pb::WatchRequest>, tonic::Streaming<pb::WatchResponse>);
 
 async fn watch(channel: &Channel, create: pb::WatchCreateRequest) -> Stream {
-    let (sender, printed) = tokio::sync::mpsc::unbounded_channel();
-    sender.send(create.into()).expect("the other end is here");
-    let stream = UnboundedReceiverStream::new(printed);
-    let answers = WatchClient::new(channel.clone()).watch(stream).await.expect("it watches");
+    let (sender, receiver) = tokio::sync::mpsc::unbounded_channel();
+    sender.send(create.into()).expect("send");
+    let stream = UnboundedReceiverStream::new(receiver);
+    let answers = WatchClient::new(channel.clone()).watch(stream).await.expect("open the watch");
     (sender, answers.into_inner())
 }
 
 async fn next(stream: &mut Stream) -> pb::WatchResponse {
-    let answer = timeout(WAIT, stream.1.message()).await.expect("in time");
-    answer.expect("it goes on").expect("it is not over")
+    let answer = timeout(WAIT, stream.1.message()).await.expect("no timeout");
+    answer.expect("receive").expect("the stream is open")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -47,37 +47,37 @@ async fn a_proxy_shares_watches_and_caches_reads() {
     assert!(ctl(&["member", "list"]).out.contains("started"));
 
     let url = |address: &str| Channel::from_shared(format!("http://{address}")).expect("a URL");
-    let (through, direct) = (url(&address).connect_lazy(), url(&etcd.address).connect_lazy());
+    let (proxied, direct) = (url(&address).connect_lazy(), url(&etcd.address).connect_lazy());
     let create = || pb::WatchCreateRequest { key: "a".into(), ..<_>::default() };
     let mut streams = Vec::new();
     for _ in 0..20 {
-        let mut stream = watch(&through, create()).await;
+        let mut stream = watch(&proxied, create()).await;
         assert!(next(&mut stream).await.created);
         streams.push(stream);
     }
     let past = pb::WatchCreateRequest { start_revision: 2, ..create() };
-    let mut history = watch(&through, past).await;
+    let mut history = watch(&proxied, past).await;
     assert!(next(&mut history).await.created);
     assert_eq!(next(&mut history).await.events[0].kv.value, "1");
     let metrics = std::process::Command::new("curl")
         .args(["-s", &format!("http://{}/metrics", etcd.address)])
         .output()
-        .expect("there is a curl");
+        .expect("run the command");
     let metrics = String::from_utf8_lossy(&metrics.stdout).into_owned();
     let watches =
         metrics.lines().find(|line| line.starts_with("etcd_debugging_mvcc_watcher_total"));
     assert_eq!(watches, Some("etcd_debugging_mvcc_watcher_total 2"));
 
-    // A serializable read may be a little old, but not after a write through the proxy.
-    let (mut here, mut there) = (KvClient::new(through), KvClient::new(direct));
+    // A serializable read may come from the cache, which a write through the proxy invalidates.
+    let (mut via_proxy, mut at_etcd) = (KvClient::new(proxied), KvClient::new(direct));
     let read = || pb::RangeRequest { serializable: true, ..get("a") };
     let value =
         |answer: tonic::Response<pb::RangeResponse>| answer.into_inner().kvs[0].value.clone();
-    assert_eq!(value(here.range(read()).await.expect("it reads")), "1");
-    there.put(put("a", "2")).await.expect("it writes");
-    assert_eq!(value(here.range(get("a")).await.expect("it reads")), "2", "a linearizable one");
-    here.put(put("a", "3")).await.expect("it writes");
-    assert_eq!(value(here.range(read()).await.expect("it reads")), "3");
+    assert_eq!(value(via_proxy.range(read()).await.expect("range")), "1");
+    at_etcd.put(put("a", "2")).await.expect("put");
+    assert_eq!(value(via_proxy.range(get("a")).await.expect("range")), "2", "not cached");
+    via_proxy.put(put("a", "3")).await.expect("put");
+    assert_eq!(value(via_proxy.range(read()).await.expect("range")), "3");
     for stream in &mut streams {
         let mut values = Vec::new();
         while values.len() < 2 {
@@ -86,12 +86,12 @@ async fn a_proxy_shares_watches_and_caches_reads() {
         assert_eq!(values, ["2", "3"]);
     }
     let (sender, _) = &streams[0];
-    sender.send(pb::WatchRequest::Progress(pb::WatchProgressRequest {})).expect("it is open");
+    sender.send(pb::WatchRequest::Progress(pb::WatchProgressRequest {})).expect("send");
     let progress = next(&mut streams[0]).await;
     assert_eq!((progress.watch_id, progress.header.revision), (-1, 4));
-    // The others go on when one ends.
+    // Closing one stream does not affect the others that share its watch.
     drop(streams.remove(0));
     tokio::time::sleep(Duration::from_millis(20)).await;
-    here.put(put("a", "4")).await.expect("it writes");
+    via_proxy.put(put("a", "4")).await.expect("put");
     assert_eq!(next(&mut streams[0]).await.events[0].kv.value, "4");
 }

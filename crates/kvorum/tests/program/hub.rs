@@ -1,4 +1,4 @@
-//! Tests the hub as a process: its access rules, its files, its start and its end.
+//! The hub as a process: its access rules, its static files, its startup and its shutdown.
 
 use std::time::{Duration, Instant};
 
@@ -52,7 +52,7 @@ async fn the_page_redirects_to_its_canonical_address() {
 }
 
 #[tokio::test]
-async fn other_names_and_sites_are_refused() {
+async fn foreign_hosts_and_origins_are_refused() {
     let hub = Hub::start().await;
     let port = hub.port;
     let ours = hub.address();
@@ -87,9 +87,10 @@ async fn other_names_and_sites_are_refused() {
 #[tokio::test]
 async fn a_port_in_use_is_reported() {
     let hub = Hub::start().await;
-    let other = tempfile::tempdir().expect("a directory");
-    std::fs::create_dir(other.path().join("site")).expect("a directory");
-    std::fs::write(other.path().join("site/build.json"), "{\"build\":\"\"}").expect("writes");
+    let other = tempfile::tempdir().expect("create a temp dir");
+    std::fs::create_dir(other.path().join("site")).expect("create a directory");
+    std::fs::write(other.path().join("site/build.json"), "{\"build\":\"\"}")
+        .expect("write the file");
     let url = format!("http://{}", hub.address());
     let mut child = spawn(other.path(), &url, &other.path().join("data"));
     assert!(!wait_for_end(&mut child).success());
@@ -102,9 +103,10 @@ async fn a_port_in_use_is_reported() {
 #[tokio::test]
 async fn two_hubs_do_not_share_a_directory() {
     let hub = Hub::start().await;
-    let other = tempfile::tempdir().expect("a directory");
-    std::fs::create_dir(other.path().join("site")).expect("a directory");
-    std::fs::write(other.path().join("site/build.json"), "{\"build\":\"\"}").expect("writes");
+    let other = tempfile::tempdir().expect("create a temp dir");
+    std::fs::create_dir(other.path().join("site")).expect("create a directory");
+    std::fs::write(other.path().join("site/build.json"), "{\"build\":\"\"}")
+        .expect("write the file");
     let mut child = spawn(other.path(), "http://127.0.0.1:0", &hub.data());
     assert!(!wait_for_end(&mut child).success());
     let printed = printed(other.path());
@@ -113,12 +115,12 @@ async fn two_hubs_do_not_share_a_directory() {
 }
 
 #[tokio::test]
-async fn a_signal_stops_the_hub_in_order() {
+async fn sigterm_stops_the_hub_gracefully() {
     let mut hub = Hub::start().await;
     let mut socket = hub.socket().await;
-    let since = Instant::now();
-    let ending = std::thread::spawn(move || hub.terminate());
+    let started = Instant::now();
+    let stopping = std::thread::spawn(move || hub.terminate());
     assert_eq!(crate::common::closed(&mut socket).await, (1001, "the hub stops".into()));
-    assert!(ending.join().expect("no panic").success());
-    assert!(since.elapsed() < Duration::from_secs(3));
+    assert!(stopping.join().expect("no panic").success());
+    assert!(started.elapsed() < Duration::from_secs(3));
 }

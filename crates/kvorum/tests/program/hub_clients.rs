@@ -1,4 +1,4 @@
-//! etcd's clients at a hub.
+//! The errors that gRPC clients get from a hub that has no members.
 
 use std::time::{Duration, Instant};
 
@@ -7,21 +7,15 @@ use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::kv_client::KvClient;
 use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcdpb::etcdserverpb::watch_client::WatchClient;
-use tonic::transport::Channel;
 use tonic::{Code, Request};
 
 use crate::common::Hub;
 
-async fn channel(hub: &Hub) -> Channel {
-    let url = format!("http://{}", hub.address());
-    Channel::from_shared(url).expect("a URL").connect().await.expect("it listens")
-}
-
 #[tokio::test]
 async fn without_a_member_a_call_fails_at_once_with_advice() {
     let hub = Hub::start().await;
-    let channel = channel(&hub).await;
-    let since = Instant::now();
+    let channel = hub.channel().await;
+    let started = Instant::now();
     let put = pb::PutRequest { key: "k".into(), ..Default::default() };
     let error = KvClient::new(channel.clone()).put(put).await.expect_err("no member is connected");
     assert_eq!(error.code(), Code::Unavailable);
@@ -29,7 +23,10 @@ async fn without_a_member_a_call_fails_at_once_with_advice() {
 
     let mut other = Request::new(pb::StatusRequest {});
     other.metadata_mut().insert("kvorum-cluster", "blue".parse().expect("a name"));
-    let error = MaintenanceClient::new(channel.clone()).status(other).await.expect_err("nobody");
+    let error = MaintenanceClient::new(channel.clone())
+        .status(other)
+        .await
+        .expect_err("no member is connected");
     assert_eq!(error.code(), Code::Unavailable);
     assert!(error.message().contains("blue"), "{error}");
 
@@ -39,19 +36,21 @@ async fn without_a_member_a_call_fails_at_once_with_advice() {
         WatchClient::new(channel).watch(requests).await.expect("a stream").into_inner();
     let error = answers.message().await.expect_err("no member is connected");
     assert_eq!(error.code(), Code::Unavailable);
-    assert!(since.elapsed() < Duration::from_secs(2), "{:?}", since.elapsed());
+    assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
 }
 
 #[tokio::test]
 async fn unsupported_calls_are_named() {
     let hub = Hub::start().await;
-    let channel = channel(&hub).await;
+    let channel = hub.channel().await;
     let path = http::uri::PathAndQuery::from_static("/etcdserverpb.Other/Ask");
     let codec = tonic_prost::ProstCodec::<pb::HashRequest, pb::HashResponse>::default();
     let mut client = tonic::client::Grpc::new(channel);
-    client.ready().await.expect("it listens");
-    let error =
-        client.unary(Request::new(pb::HashRequest {}), path, codec).await.expect_err("not yet");
+    client.ready().await.expect("the channel is ready");
+    let error = client
+        .unary(Request::new(pb::HashRequest {}), path, codec)
+        .await
+        .expect_err("unknown method");
     assert_eq!(error.code(), Code::Unimplemented);
     assert!(error.message().contains("etcdserverpb.Other/Ask"), "{error}");
 }
@@ -61,7 +60,7 @@ async fn a_message_beyond_the_limit_gets_etcds_error() {
     let hub = Hub::start().await;
     let value = Bytes::from(vec![0; 2 * 1024 * 1024]);
     let put = pb::PutRequest { key: "k".into(), value, ..Default::default() };
-    let error = KvClient::new(channel(&hub).await).put(put).await.expect_err("too large");
+    let error = KvClient::new(hub.channel().await).put(put).await.expect_err("too large");
     assert_eq!(error.code(), Code::ResourceExhausted);
     let message = "grpc: received message larger than max (2097160 vs. 2097152)";
     assert_eq!(error.message(), message);

@@ -1,4 +1,5 @@
-//! Limits that flags can raise, and requests during a member's shutdown.
+//! Limits that flags can raise, and the requests that learners, restarted servers and stopping
+//! servers accept.
 
 use std::time::{Duration, Instant};
 
@@ -10,12 +11,12 @@ use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Status};
 
 use crate::common::WAIT;
-use crate::common::server::{Server, get, joiner, leader, members, one, put};
+use crate::common::server::{get, joiner, leader, members, one, put, start_all};
 
 const MIB: usize = 1024 * 1024;
 
 fn code_and_text<T: std::fmt::Debug>(answer: Result<T, Status>) -> (Code, String) {
-    let status = answer.expect_err("it is refused");
+    let status = answer.expect_err("the request is refused");
     (status.code(), status.message().to_owned())
 }
 
@@ -25,13 +26,10 @@ fn code_and_text<T: std::fmt::Debug>(answer: Result<T, Status>) -> (Code, String
 async fn a_value_of_ten_megabytes_works_everywhere() {
     let mut servers = members(&["a", "b", "c"]);
     let large = ["--max-request-bytes=10485760", "--max-txn-ops=1000", "--snapshot-count=1"];
-    let last = servers.pop().expect("there are three");
+    let last = servers.pop().expect("three servers");
     servers = servers.into_iter().map(|server| server.with(&large)).collect();
     servers.push(last);
-    servers.iter_mut().for_each(Server::start);
-    for server in &servers {
-        server.ready().await;
-    }
+    start_all(&mut servers).await;
     let follower = if leader(&servers).await == 0 { 1 } else { 0 };
     let mut kv = servers[follower].kv().max_decoding_message_size(usize::MAX);
 
@@ -39,18 +37,18 @@ async fn a_value_of_ten_megabytes_works_everywhere() {
     let requests = tokio_stream::iter([pb::WatchRequest::Create(create)]);
     let requests = tokio_stream::StreamExt::chain(requests, tokio_stream::pending());
     let mut watch = WatchClient::new(servers[2].channel()).max_decoding_message_size(usize::MAX);
-    let mut events = watch.watch(requests).await.expect("it watches").into_inner();
-    assert!(events.message().await.expect("answers").expect("a message").created);
+    let mut events = watch.watch(requests).await.expect("open the watch").into_inner();
+    assert!(events.message().await.expect("receive").expect("a message").created);
 
     let value = "v".repeat(10 * MIB - 100);
-    // It takes a moment until the cluster knows that all members accept such requests.
-    let since = Instant::now();
+    // Large requests are rejected until all members have announced that they support them.
+    let started = Instant::now();
     while let Err(status) = kv.put(put("k", &value)).await {
         assert_eq!(status.message(), "etcdserver: not capable");
-        assert!(since.elapsed() < WAIT, "it never gets capable");
+        assert!(started.elapsed() < WAIT, "the cluster never accepts the request");
         sleep(Duration::from_millis(50)).await;
     }
-    let received = timeout(WAIT, events.message()).await.expect("in time").expect("answers");
+    let received = timeout(WAIT, events.message()).await.expect("no timeout").expect("receive");
     assert_eq!(received.expect("a message").events[0].kv.value.len(), value.len());
 
     let too_large = (Code::InvalidArgument, "etcdserver: request is too large".to_owned());
@@ -64,15 +62,15 @@ async fn a_value_of_ten_megabytes_works_everywhere() {
     assert!(refused.1.ends_with("vs. 2097152)"), "{}", refused.1);
 
     // A member that misses many writes catches up by a snapshot.
-    let away = 2;
-    servers[away].kill();
+    let lagging = 2;
+    servers[lagging].kill();
     for n in 0..10 {
         kv.put(put(&format!("k{n}"), &value)).await.expect("two are a majority");
     }
-    servers[away].start();
-    servers[away].ready().await;
-    let mut reader = servers[away].kv().max_decoding_message_size(usize::MAX);
-    let read = reader.range(get("k9")).await.expect("it reads").into_inner();
+    servers[lagging].start();
+    servers[lagging].ready().await;
+    let mut reader = servers[lagging].kv().max_decoding_message_size(usize::MAX);
+    let read = reader.range(get("k9")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value.len(), value.len());
 }
 
@@ -85,10 +83,10 @@ async fn a_transaction_has_as_many_operations_as_the_flag_allows() {
         let puts = (0..count).map(|n| pb::RequestOp::Put(put(&n.to_string(), "x")));
         pb::TxnRequest { success: puts.collect(), ..<_>::default() }
     };
-    let since = Instant::now();
+    let started = Instant::now();
     while let Err(status) = server.kv().txn(txn(500)).await {
         assert_eq!(status.message(), "etcdserver: not capable");
-        assert!(since.elapsed() < WAIT, "it never gets capable");
+        assert!(started.elapsed() < WAIT, "the cluster never accepts the request");
         sleep(Duration::from_millis(50)).await;
     }
     let message = "etcdserver: too many operations in txn request".to_owned();
@@ -99,21 +97,21 @@ async fn a_transaction_has_as_many_operations_as_the_flag_allows() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_serves_the_same_requests_as_in_etcd() {
     let first = one().await;
-    first.kv().put(put("a", "1")).await.expect("puts");
+    first.kv().put(put("a", "1")).await.expect("put");
     let mut learner = joiner("b", &[&first]);
     let add = pb::MemberAddRequest {
         peer_urls: vec![learner.peer_url()],
         is_learner: true,
         ..<_>::default()
     };
-    ClusterClient::new(first.channel()).member_add(add).await.expect("it is added");
+    ClusterClient::new(first.channel()).member_add(add).await.expect("add the member");
     learner.start();
     learner.ready().await;
 
     let serializable = pb::RangeRequest { serializable: true, ..get("a") };
-    let since = Instant::now();
-    while learner.kv().range(serializable.clone()).await.expect("reads").into_inner().count == 0 {
-        assert!(since.elapsed() < WAIT, "it never gets the log");
+    let started = Instant::now();
+    while learner.kv().range(serializable.clone()).await.expect("range").into_inner().count == 0 {
+        assert!(started.elapsed() < WAIT, "the learner never catches up");
         sleep(Duration::from_millis(10)).await;
     }
     let message = "etcdserver: rpc not supported for learner".to_owned();
@@ -128,33 +126,33 @@ async fn a_learner_serves_the_same_requests_as_in_etcd() {
 
 /// With simple tokens, as in etcd, users have to log in again after a restart.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_ends_with_its_servers_run() {
+async fn a_token_is_invalid_after_a_restart() {
     let mut server = one().await;
     let mut auth = AuthClient::new(server.channel());
     let (name, password) = ("root".to_owned(), "pw".to_owned());
     let add =
         pb::AuthUserAddRequest { name: name.clone(), password: password.clone(), ..<_>::default() };
-    auth.user_add(add).await.expect("adds");
-    auth.role_add(pb::AuthRoleAddRequest { name: name.clone() }).await.expect("adds");
+    auth.user_add(add).await.expect("add the user");
+    auth.role_add(pb::AuthRoleAddRequest { name: name.clone() }).await.expect("add the role");
     let grant = pb::AuthUserGrantRoleRequest { user: name.clone(), role: name.clone() };
-    auth.user_grant_role(grant).await.expect("grants");
-    auth.auth_enable(pb::AuthEnableRequest {}).await.expect("enables");
+    auth.user_grant_role(grant).await.expect("grant the role");
+    auth.auth_enable(pb::AuthEnableRequest {}).await.expect("enable auth");
     let login = pb::AuthenticateRequest { name, password, ..<_>::default() };
-    let token = auth.authenticate(login).await.expect("logs in").into_inner().token;
+    let token = auth.authenticate(login).await.expect("log in").into_inner().token;
     let read = || {
         let mut request = Request::new(get("a"));
-        request.metadata_mut().insert("token", token.parse().expect("letters"));
+        request.metadata_mut().insert("token", token.parse().expect("an ASCII token"));
         request
     };
-    server.kv().range(read()).await.expect("it is good");
+    server.kv().range(read()).await.expect("the token is valid");
     server.terminate();
     server.start();
-    // The status also needs a login.
-    let since = Instant::now();
+    // `ready` cannot be used here, because its status request would need a login.
+    let started = Instant::now();
     let refused = loop {
         match server.kv().range(read()).await {
             Err(status) if status.code() == Code::Unavailable => {
-                assert!(since.elapsed() < WAIT, "it never starts: {status}");
+                assert!(started.elapsed() < WAIT, "the server does not start: {status}");
                 sleep(Duration::from_millis(20)).await;
             }
             answer => break code_and_text(answer),
@@ -167,33 +165,30 @@ async fn a_token_ends_with_its_servers_run() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stopping_server_finishes_its_puts() {
     let mut servers = members(&["a", "b", "c"]);
-    servers.iter_mut().for_each(Server::start);
-    for server in &servers {
-        server.ready().await;
-    }
-    for ends in ["a follower", "the leader"] {
+    start_all(&mut servers).await;
+    for role in ["a follower", "the leader"] {
         let leader = leader(&servers).await;
-        let at = if ends == "the leader" { leader } else { (leader + 1) % 3 };
-        let address = servers[at].address();
+        let index = if role == "the leader" { leader } else { (leader + 1) % 3 };
+        let address = servers[index].address();
         let callers: Vec<_> = (0..8).map(|_| tokio::spawn(puts(address.clone()))).collect();
         sleep(Duration::from_millis(300)).await;
-        let mut server = servers.remove(at);
+        let mut server = servers.remove(index);
         let server = tokio::task::spawn_blocking(move || {
             server.terminate();
             server
         });
-        servers.insert(at, server.await.expect("it ends"));
+        servers.insert(index, server.await.expect("join the task"));
         for caller in callers {
-            let (fine, failed) = caller.await.expect("no panic");
-            assert!(fine > 0 && failed.is_none(), "{ends}: {fine} puts, then {failed:?}");
+            let (succeeded, failed) = caller.await.expect("no panic");
+            assert!(succeeded > 0 && failed.is_none(), "{role}: {succeeded} puts, then {failed:?}");
         }
-        servers[at].start();
-        servers[at].ready().await;
+        servers[index].start();
+        servers[index].ready().await;
     }
 }
 
 /// Puts keys on one connection until it closes. Returns the number of successful puts, and the
-/// first other answer.
+/// first failed or truncated response.
 async fn puts(address: String) -> (usize, Option<String>) {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
@@ -202,30 +197,32 @@ async fn puts(address: String) -> (usize, Option<String>) {
     let request = format!(
         "POST /v3/kv/put HTTP/1.1\r\nHost: {address}\r\nContent-Length: {length}\r\n\r\n{body}"
     );
-    let mut stream = tokio::net::TcpStream::connect(&address).await.expect("it listens");
-    let mut fine = 0;
+    let mut stream = tokio::net::TcpStream::connect(&address).await.expect("connect");
+    let mut succeeded = 0;
     loop {
         if stream.write_all(request.as_bytes()).await.is_err() {
-            return (fine, None);
+            return (succeeded, None);
         }
         let mut answer = String::new();
-        while !is_whole(&answer) {
+        while !is_complete(&answer) {
             let mut part = [0; 4096];
             match stream.read(&mut part).await {
-                Ok(0) | Err(_) if answer.is_empty() => return (fine, None),
-                Ok(0) | Err(_) => return (fine, Some(format!("a part of an answer: {answer}"))),
+                Ok(0) | Err(_) if answer.is_empty() => return (succeeded, None),
+                Ok(0) | Err(_) => {
+                    return (succeeded, Some(format!("a part of an answer: {answer}")));
+                }
                 Ok(read) => answer += &String::from_utf8_lossy(&part[..read]),
             }
         }
         if !answer.starts_with("HTTP/1.1 200") {
-            return (fine, Some(answer));
+            return (succeeded, Some(answer));
         }
-        fine += 1;
+        succeeded += 1;
     }
 }
 
-/// Whether an answer in JSON is complete.
-fn is_whole(answer: &str) -> bool {
+/// Whether an HTTP response with a JSON body has been received completely.
+fn is_complete(answer: &str) -> bool {
     let is_chunked = answer.contains("transfer-encoding: chunked");
     answer.ends_with(if is_chunked { "\r\n0\r\n\r\n" } else { "}" })
 }

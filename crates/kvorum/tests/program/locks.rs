@@ -11,11 +11,11 @@ use etcdpb::v3lockpb::{LockRequest, UnlockRequest};
 use tokio::time::timeout;
 use tonic::transport::Channel;
 
+use crate::common::WAIT;
 use crate::common::server::{self, Server};
 
-const WAIT: Duration = Duration::from_secs(20);
-/// Long enough to see that a call waits.
-const MOMENT: Duration = Duration::from_millis(500);
+/// A call that has not returned after this time counts as blocked.
+const BLOCKED_FOR: Duration = Duration::from_millis(500);
 
 async fn grant(server: &Server, ttl: i64) -> i64 {
     let request = pb::LeaseGrantRequest { ttl, id: 0 };
@@ -37,25 +37,25 @@ async fn any_member_keeps_a_lease_alive() {
     let leader = server::leader(&servers).await;
     let lease = grant(&servers[leader], 2).await;
     let put = pb::PutRequest { key: "k".into(), lease, ..Default::default() };
-    servers[leader].kv().put(put).await.expect("it is put");
+    servers[leader].kv().put(put).await.expect("put");
     // A stream at a follower renews the lease for three times its TTL.
-    let (sender, printed) = tokio::sync::mpsc::channel(1);
-    let requests = tokio_stream::wrappers::ReceiverStream::new(printed);
+    let (sender, receiver) = tokio::sync::mpsc::channel(1);
+    let requests = tokio_stream::wrappers::ReceiverStream::new(receiver);
     let mut client = LeaseClient::new(servers[(leader + 1) % 3].channel());
     let answers = client.lease_keep_alive(requests);
     let (answers, sent) =
         tokio::join!(answers, sender.send(pb::LeaseKeepAliveRequest { id: lease }));
-    sent.expect("it listens");
+    sent.expect("send the keep-alive");
     let mut answers = answers.expect("a stream").into_inner();
     for _ in 0..6 {
-        let answer = answers.message().await.expect("it lives").expect("the stream goes on");
+        let answer = answers.message().await.expect("receive").expect("the stream is open");
         assert_eq!((answer.id, answer.ttl), (lease, 2));
         tokio::time::sleep(Duration::from_secs(1)).await;
-        sender.send(pb::LeaseKeepAliveRequest { id: lease }).await.expect("it listens");
+        sender.send(pb::LeaseKeepAliveRequest { id: lease }).await.expect("send");
     }
     // Without renewals the lease expires.
     let get = || pb::RangeRequest { key: "k".into(), ..Default::default() };
-    let count = async || servers[0].kv().range(get()).await.expect("it reads").into_inner().count;
+    let count = async || servers[0].kv().range(get()).await.expect("range").into_inner().count;
     assert_eq!(count().await, 1);
     timeout(WAIT, async {
         while count().await > 0 {
@@ -63,7 +63,7 @@ async fn any_member_keeps_a_lease_alive() {
         }
     })
     .await
-    .expect("the key goes with its lease");
+    .expect("the key expires with its lease");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -71,23 +71,23 @@ async fn a_lock_outlives_the_member_that_served_it() {
     let mut servers = server::three().await;
     let [first, second] = [grant(&servers[0], 60).await, grant(&servers[0], 60).await];
     let lock = |lease| LockRequest { name: "l".into(), lease };
-    let held = locks(&servers[0]).lock(lock(first)).await.expect("nobody has it").into_inner();
+    let held = locks(&servers[0]).lock(lock(first)).await.expect("lock").into_inner();
     assert_eq!(held.key, format!("l/{first:x}"));
     // The owner of a lock can take it again.
-    let again = locks(&servers[1]).lock(lock(first)).await.expect("it is ours").into_inner();
+    let again = locks(&servers[1]).lock(lock(first)).await.expect("lock").into_inner();
     assert_eq!(again.key, held.key);
 
     let mut client = locks(&servers[2]);
     let mut waiting = tokio::spawn(async move { client.lock(lock(second)).await });
-    assert!(timeout(MOMENT, &mut waiting).await.is_err(), "the lock is held");
+    assert!(timeout(BLOCKED_FOR, &mut waiting).await.is_err(), "the lock is held");
     servers[2].kill();
-    waiting.await.expect("no panic").expect_err("its member is gone");
+    waiting.await.expect("no panic").expect_err("the member was killed");
     let mut client = locks(&servers[1]);
     let mut waiting = tokio::spawn(async move { client.lock(lock(second)).await });
-    assert!(timeout(MOMENT, &mut waiting).await.is_err(), "the lock is still held");
-    locks(&servers[0]).unlock(UnlockRequest { key: held.key }).await.expect("it is ours");
-    let held = timeout(WAIT, waiting).await.expect("it is free").expect("no panic");
-    assert_eq!(held.expect("it is free").into_inner().key, format!("l/{second:x}"));
+    assert!(timeout(BLOCKED_FOR, &mut waiting).await.is_err(), "the lock is still held");
+    locks(&servers[0]).unlock(UnlockRequest { key: held.key }).await.expect("unlock");
+    let held = timeout(WAIT, waiting).await.expect("the lock is released").expect("no panic");
+    assert_eq!(held.expect("the lock is released").into_inner().key, format!("l/{second:x}"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -100,27 +100,27 @@ async fn after_a_leader_resigns_the_next_candidate_leads() {
         value: value.into(),
     };
     let name = || election::LeaderRequest { name: "e".into() };
-    let none = elections(&server).leader(name()).await.expect_err("nobody stands");
+    let none = elections(&server).leader(name()).await.expect_err("no candidate");
     assert_eq!(none.message(), "election: no leader");
-    let mut seen = elections(&server).observe(name()).await.expect("a stream").into_inner();
+    let mut observed = elections(&server).observe(name()).await.expect("a stream").into_inner();
     let mut next = async || {
-        let received = timeout(WAIT, seen.message()).await.expect("it is told in time");
-        let kv = received.expect("the stream goes on").expect("likewise").kv.expect("a leader");
+        let received = timeout(WAIT, observed.message()).await.expect("no timeout");
+        let kv = received.expect("the stream is open").expect("a response").kv.expect("a leader");
         String::from_utf8_lossy(&kv.value).into_owned()
     };
 
-    let leader = elections(&server).campaign(campaign(first, "one")).await.expect("it is elected");
+    let leader = elections(&server).campaign(campaign(first, "one")).await.expect("campaign");
     let leader = leader.into_inner().leader;
     assert_eq!(next().await, "one");
     let mut client = elections(&server);
     let mut waiting = tokio::spawn(async move { client.campaign(campaign(second, "two")).await });
-    assert!(timeout(MOMENT, &mut waiting).await.is_err(), "there is a leader");
+    assert!(timeout(BLOCKED_FOR, &mut waiting).await.is_err(), "there is a leader");
     let proclaim = election::ProclaimRequest { leader: leader.clone(), value: "uno".into() };
-    elections(&server).proclaim(proclaim.clone()).await.expect("it leads");
+    elections(&server).proclaim(proclaim.clone()).await.expect("proclaim");
     assert_eq!(next().await, "uno");
-    elections(&server).resign(election::ResignRequest { leader }).await.expect("it leads");
-    timeout(WAIT, waiting).await.expect("its turn").expect("no panic").expect("it is elected");
+    elections(&server).resign(election::ResignRequest { leader }).await.expect("resign");
+    timeout(WAIT, waiting).await.expect("no timeout").expect("no panic").expect("campaign");
     assert_eq!(next().await, "two");
-    let error = elections(&server).proclaim(proclaim).await.expect_err("it does not lead");
+    let error = elections(&server).proclaim(proclaim).await.expect_err("not the leader");
     assert_eq!(error.message(), "election: not leader");
 }

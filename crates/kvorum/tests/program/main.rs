@@ -1,5 +1,5 @@
-//! Runs the program as a user does, on free ports and with etcd's clients. All tests are in one
-//! program, because linking takes long.
+//! End-to-end tests that run the `kvorum` binary on free ports and use it with etcd's clients. They
+//! share one test binary, because linking is slow.
 
 #[path = "../common/mod.rs"]
 mod common;

@@ -12,7 +12,7 @@ use crate::common::Hub;
 use crate::common::members::cluster;
 use crate::common::server::{Server, get, leader, one, put, three};
 
-fn care(server: &Server) -> MaintenanceClient<Channel> {
+fn maintenance(server: &Server) -> MaintenanceClient<Channel> {
     MaintenanceClient::new(server.channel())
 }
 
@@ -20,30 +20,30 @@ fn care(server: &Server) -> MaintenanceClient<Channel> {
 async fn defragment_frees_disk_space() {
     let server = one().await;
     let (mut kv, value) = (server.kv(), "v".repeat(100_000));
-    care(&server).defragment(pb::DefragmentRequest {}).await.expect("there is no file yet");
+    maintenance(&server).defragment(pb::DefragmentRequest {}).await.expect("there is no file yet");
     for n in 0..200 {
-        kv.put(put(&format!("k{n:03}"), &value)).await.expect("puts");
+        kv.put(put(&format!("k{n:03}"), &value)).await.expect("put");
     }
     let delete = pb::DeleteRangeRequest { key: "k".into(), range_end: "l".into(), prev_kv: false };
-    let revision = kv.delete_range(delete).await.expect("deletes").into_inner().header.revision;
-    kv.compact(pb::CompactionRequest { revision, physical: true }).await.expect("compacts");
-    let before = server.status().await.expect("it answers").db_size;
-    care(&server).defragment(pb::DefragmentRequest {}).await.expect("it is done");
-    let after = server.status().await.expect("it answers").db_size;
+    let revision = kv.delete_range(delete).await.expect("delete").into_inner().header.revision;
+    kv.compact(pb::CompactionRequest { revision, physical: true }).await.expect("compact");
+    let before = server.status().await.expect("a status").db_size;
+    maintenance(&server).defragment(pb::DefragmentRequest {}).await.expect("defragment");
+    let after = server.status().await.expect("a status").db_size;
     assert!(before > 10_000_000 && after < before / 5, "{before} bytes, then {after}");
-    let read = kv.range(get("k000")).await.expect("reads").into_inner();
+    let read = kv.range(get("k000")).await.expect("range").into_inner();
     assert_eq!((read.count, read.header.revision), (0, revision));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_with_the_same_data_have_the_same_hash() {
     let servers = three().await;
-    let written = servers[0].kv().put(put("a", "1")).await.expect("puts").into_inner();
+    let written = servers[0].kv().put(put("a", "1")).await.expect("put").into_inner();
     let mut hashes = Vec::new();
     for server in &servers {
         // After a linearizable read, the member has applied the put.
-        server.kv().range(get("a")).await.expect("reads");
-        let hash = care(server).hash(pb::HashRequest {}).await.expect("hashes").into_inner();
+        server.kv().range(get("a")).await.expect("range");
+        let hash = maintenance(server).hash(pb::HashRequest {}).await.expect("hash").into_inner();
         assert_eq!(hash.header.revision, written.header.revision);
         hashes.push(hash.hash);
     }
@@ -55,28 +55,28 @@ async fn leadership_is_transferred_to_the_requested_member() {
     let servers = three().await;
     let old = leader(&servers).await;
     let next = (old + 1) % 3;
-    let target_id = servers[next].status().await.expect("it answers").header.member_id;
-    let ask = |server: &Server, target_id| {
-        let mut client = care(server);
+    let target_id = servers[next].status().await.expect("a status").header.member_id;
+    let move_leader = |server: &Server, target_id| {
+        let mut client = maintenance(server);
         async move { client.move_leader(pb::MoveLeaderRequest { target_id }).await }
     };
     let code_and_text = |error: Status| (error.code(), error.message().to_owned());
 
-    let error = ask(&servers[next], target_id).await.expect_err("it does not lead");
+    let error = move_leader(&servers[next], target_id).await.expect_err("not the leader");
     assert_eq!(code_and_text(error), (Code::FailedPrecondition, "etcdserver: not leader".into()));
-    let error = ask(&servers[old], 1).await.expect_err("it is not a member");
+    let error = move_leader(&servers[old], 1).await.expect_err("unknown member id");
     let message = "etcdserver: bad leader transferee";
     assert_eq!(code_and_text(error), (Code::FailedPrecondition, message.into()));
 
-    ask(&servers[old], target_id).await.expect("it hands over");
-    assert_eq!(servers[old].status().await.expect("it answers").leader, target_id);
+    move_leader(&servers[old], target_id).await.expect("transfer leadership");
+    assert_eq!(servers[old].status().await.expect("a status").leader, target_id);
     assert_eq!(leader(&servers).await, next);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_streams_a_range() {
     let server = one().await;
-    streams(&server.channel()).await;
+    check_range_streams(&server.channel()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -84,7 +84,7 @@ async fn a_hub_streams_a_range() {
     let hub = Hub::start().await;
     let _members = cluster(&hub).await;
     let url = format!("http://{}", hub.address());
-    streams(&Channel::from_shared(url).expect("a URL").connect_lazy()).await;
+    check_range_streams(&Channel::from_shared(url).expect("a URL").connect_lazy()).await;
 }
 
 /// Reads all parts of a range.
@@ -96,16 +96,16 @@ async fn parts(
     let mut stream = client.range_stream(request.clone()).await?.into_inner();
     let mut parts = Vec::new();
     while let Some(part) = stream.message().await? {
-        parts.push(part.range_response.expect("it holds one"));
+        parts.push(part.range_response.expect("a range response"));
     }
     Ok(parts)
 }
 
-async fn streams(channel: &Channel) {
+async fn check_range_streams(channel: &Channel) {
     let mut kv = KvClient::new(channel.clone()).max_decoding_message_size(usize::MAX);
     let value = "v".repeat(100_000);
     for n in 0..50 {
-        kv.put(put(&format!("k{n:02}"), &value)).await.expect("puts");
+        kv.put(put(&format!("k{n:02}"), &value)).await.expect("put");
     }
     let all = pb::RangeRequest { range_end: "l".into(), ..get("k") };
     let requests = [
@@ -119,9 +119,9 @@ async fn streams(channel: &Channel) {
         get("nothing"),
     ];
     for request in requests {
-        let whole = kv.range(request.clone()).await.expect("reads").into_inner();
-        let mut parts = parts(channel, &request).await.expect("streams");
-        let large = whole.kvs.iter().map(|kv| kv.value.len()).sum::<usize>() > 2_000_000;
+        let expected = kv.range(request.clone()).await.expect("range").into_inner();
+        let mut parts = parts(channel, &request).await.expect("read the stream");
+        let large = expected.kvs.iter().map(|kv| kv.value.len()).sum::<usize>() > 2_000_000;
         assert_eq!(parts.len() > 1, large, "{request:?}");
         let last = parts.pop().expect("there is always a last part");
         let mut kvs = Vec::new();
@@ -132,16 +132,16 @@ async fn streams(channel: &Channel) {
             assert_eq!((part.header, part.more, part.count), <_>::default());
         }
         kvs.extend(last.kvs);
-        assert_eq!(pb::RangeResponse { kvs, ..last }, whole, "{request:?}");
+        assert_eq!(pb::RangeResponse { kvs, ..last }, expected, "{request:?}");
     }
 
     // Writes during the stream are not part of it.
-    let mut stream = kv.range_stream(all.clone()).await.expect("streams").into_inner();
+    let mut stream = kv.range_stream(all.clone()).await.expect("open the stream").into_inner();
     let mut count = stream.message().await.expect("a part").map_or(0, |part| kvs_in(&part));
-    let last = kv.put(put("k49a", "new")).await.expect("puts").into_inner().header.revision;
+    let last = kv.put(put("k49a", "new")).await.expect("put").into_inner().header.revision;
     while let Some(part) = stream.message().await.expect("a part") {
         count += kvs_in(&part);
-        let header = part.range_response.expect("it holds one").header;
+        let header = part.range_response.expect("a range response").header;
         assert!(header.revision == 0 || header.revision == last - 1);
     }
     assert_eq!(count, 50);
@@ -162,7 +162,7 @@ async fn streams(channel: &Channel) {
         ),
     ];
     for (request, expected) in refused {
-        let error = parts(channel, &request).await.expect_err("it is refused");
+        let error = parts(channel, &request).await.expect_err("the request is refused");
         assert_eq!((error.code(), error.message()), expected);
     }
 }
@@ -177,13 +177,13 @@ async fn a_failed_transfer_of_leadership_is_reported() {
     let mut servers = three().await;
     let old = leader(&servers).await;
     let next = (old + 1) % 3;
-    let target_id = servers[next].status().await.expect("it answers").header.member_id;
+    let target_id = servers[next].status().await.expect("a status").header.member_id;
     servers[next].kill();
-    let since = Instant::now();
-    let asked = care(&servers[old]).move_leader(pb::MoveLeaderRequest { target_id }).await;
-    let error = asked.expect_err("it is down");
+    let started = Instant::now();
+    let result = maintenance(&servers[old]).move_leader(pb::MoveLeaderRequest { target_id }).await;
+    let error = result.expect_err("the target is down");
     let message = "etcdserver: request timed out, leader transfer took too long";
     assert_eq!((error.code(), error.message()), (Code::Unknown, message));
-    assert!(since.elapsed() < Duration::from_secs(4), "{:?}", since.elapsed());
-    servers[old].kv().put(put("a", "1")).await.expect("it leads on");
+    assert!(started.elapsed() < Duration::from_secs(4), "{:?}", started.elapsed());
+    servers[old].kv().put(put("a", "1")).await.expect("the old leader still serves");
 }

@@ -21,48 +21,48 @@ fn cluster(server: &Server) -> ClusterClient<Channel> {
 
 async fn list(server: &Server) -> Vec<pb::Member> {
     let request = pb::MemberListRequest { linearizable: true };
-    cluster(server).member_list(request).await.expect("lists").into_inner().members
+    cluster(server).member_list(request).await.expect("list members").into_inner().members
 }
 
-async fn add(at: &Server, new: &Server) -> Result<u64, Status> {
+async fn add(via: &Server, new: &Server) -> Result<u64, Status> {
     let peer_urls = vec![new.peer_url()];
     let request = pb::MemberAddRequest { peer_urls, ..<_>::default() };
-    let answer = cluster(at).member_add(request).await?.into_inner();
-    Ok(answer.member.expect("it is there").id)
+    let answer = cluster(via).member_add(request).await?.into_inner();
+    Ok(answer.member.expect("the new member").id)
 }
 
 /// Adds a member, once the leader has been connected to a majority for long enough.
-async fn add_when_healthy(at: &Server, new: &Server) -> u64 {
-    let since = Instant::now();
+async fn add_when_healthy(via: &Server, new: &Server) -> u64 {
+    let started = Instant::now();
     loop {
-        match add(at, new).await {
+        match add(via, new).await {
             Ok(id) => return id,
             Err(status) => assert_eq!(status.message(), "etcdserver: unhealthy cluster"),
         }
-        assert!(since.elapsed() < WAIT, "it never gets healthy");
+        assert!(started.elapsed() < WAIT, "the cluster stays unhealthy");
         sleep(Duration::from_millis(200)).await;
     }
 }
 
-async fn remove(at: &Server, id: u64) -> Result<(), Status> {
-    let since = Instant::now();
+async fn remove(via: &Server, id: u64) -> Result<(), Status> {
+    let started = Instant::now();
     loop {
-        match cluster(at).member_remove(pb::MemberRemoveRequest { id }).await {
+        match cluster(via).member_remove(pb::MemberRemoveRequest { id }).await {
             Err(status) if status.message() == "etcdserver: unhealthy cluster" => {}
             answer => return answer.map(drop),
         }
-        assert!(since.elapsed() < WAIT, "it never gets healthy");
+        assert!(started.elapsed() < WAIT, "the cluster stays unhealthy");
         sleep(Duration::from_millis(200)).await;
     }
 }
 
-/// Waits until all members have the same hash at one revision.
-async fn same_hash(servers: &[&Server]) {
+/// Asserts that all members have the same hash at the current revision, once they reach it.
+async fn assert_same_hash(servers: &[&Server]) {
     let mut kv = servers[0].kv();
-    let revision = kv.range(get("x")).await.expect("reads").into_inner().header.revision;
+    let revision = kv.range(get("x")).await.expect("range").into_inner().header.revision;
     let mut hashes = Vec::new();
     for server in servers {
-        let since = Instant::now();
+        let started = Instant::now();
         let request = pb::HashKvRequest { revision };
         loop {
             let mut client = MaintenanceClient::new(server.channel());
@@ -71,7 +71,7 @@ async fn same_hash(servers: &[&Server]) {
                     hashes.push(answer.into_inner().hash);
                     break;
                 }
-                Err(status) => assert!(since.elapsed() < WAIT, "{status}: {}", server.printed()),
+                Err(status) => assert!(started.elapsed() < WAIT, "{status}: {}", server.printed()),
             }
             sleep(Duration::from_millis(20)).await;
         }
@@ -88,26 +88,26 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
     load.more(100).await;
     let id = add_when_healthy(&first, &second).await;
     second.ready().await;
-    same_hash(&[&first, &second]).await;
+    assert_same_hash(&[&first, &second]).await;
     load.more(100).await;
 
     let mut third = joiner("c", &[&first, &second]);
     add_when_healthy(&second, &third).await;
     third.start();
     third.ready().await;
-    same_hash(&[&third, &first, &second]).await;
+    assert_same_hash(&[&third, &first, &second]).await;
     let members = list(&third).await;
     assert_eq!(members.len(), 3);
     assert!(members.iter().all(|m| !m.name.is_empty() && !m.is_learner), "{members:?}");
 
-    // Each member has a vote: the cluster works without any one of them, also after a restart.
+    // All three members vote, so the cluster survives the loss of one.
     load.more(100).await;
     second.kill();
     load.more(100).await;
     second.start();
     second.ready().await;
 
-    remove(&first, id).await.expect("it is removed");
+    remove(&first, id).await.expect("remove the member");
     let (status, printed) = second.ends();
     assert!(!status.success());
     assert!(printed.contains("permanently removed"), "{printed}");
@@ -116,15 +116,16 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
 
     // The first member is removed, even if it leads.
     let servers = [first, third];
-    let [first_id, third_id] = ["default", "c"]
-        .map(|name| members.iter().find(|member| member.name == name).expect("it is listed").id);
+    let [first_id, third_id] = ["default", "c"].map(|name| {
+        members.iter().find(|member| member.name == name).expect("the member is listed").id
+    });
     leader(&servers).await;
     let [mut first, third] = servers;
-    remove(&third, first_id).await.expect("it is removed");
+    remove(&third, first_id).await.expect("remove the member");
     first.ends();
-    third.kv().put(put("last", "one")).await.expect("puts");
+    third.kv().put(put("last", "one")).await.expect("put");
     all_there(&third, &keys).await;
-    let refused = remove(&third, third_id).await.expect_err("nobody would be left");
+    let refused = remove(&third, third_id).await.expect_err("the last member cannot be removed");
     let message = "etcdserver: re-configuration failed due to not enough started members";
     assert_eq!(refused.message(), message);
 }
@@ -132,25 +133,25 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_surviving_member_forms_a_new_cluster() {
     let mut servers = three().await;
-    servers[0].kv().put(put("a", "1")).await.expect("puts");
-    same_hash(&[&servers[0], &servers[2]]).await;
+    servers[0].kv().put(put("a", "1")).await.expect("put");
+    assert_same_hash(&[&servers[0], &servers[2]]).await;
     servers.iter_mut().for_each(Server::kill);
     let mut servers = servers.into_iter();
     let [Some(mut lost), _, Some(survivor)] = [servers.next(), servers.next(), servers.next()]
     else {
-        panic!("there are three")
+        panic!("three servers")
     };
     let mut survivor = survivor.with(&["--force-new-cluster"]);
     survivor.start();
     survivor.ready().await;
-    let read = survivor.kv().range(get("a")).await.expect("reads").into_inner();
+    let read = survivor.kv().range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, "1");
-    let since = Instant::now();
+    let started = Instant::now();
     while list(&survivor).await.len() > 1 {
-        assert!(since.elapsed() < WAIT, "{}", survivor.printed());
+        assert!(started.elapsed() < WAIT, "{}", survivor.printed());
         sleep(Duration::from_millis(20)).await;
     }
-    // A removed member that returns is told so.
+    // A removed member that restarts exits with an error.
     lost.start();
     let (_, printed) = lost.ends();
     assert!(printed.contains("permanently removed"), "{printed}");
@@ -160,28 +161,28 @@ async fn a_surviving_member_forms_a_new_cluster() {
 async fn initial_members_find_each_other_by_discovery() {
     let registry = one().await;
     let size = "/_etcd/registry/t/_config/size";
-    let mut found =
+    let mut servers =
         ["a", "b", "c"].map(|name| members(&[name]).remove(0).that_finds(&registry, "t"));
-    found[0].start();
-    let (status, printed) = found[0].ends();
+    servers[0].start();
+    let (status, printed) = servers[0].ends();
     assert!(!status.success() && printed.contains("discovery: size key not found"), "{printed}");
-    registry.kv().put(put(size, "2")).await.expect("puts");
-    found[0].start();
-    found[1].start();
-    found[0].ready().await;
-    found[1].ready().await;
-    found[0].kv().put(put("a", "1")).await.expect("puts");
-    found[2].start();
-    let (status, printed) = found[2].ends();
+    registry.kv().put(put(size, "2")).await.expect("put");
+    servers[0].start();
+    servers[1].start();
+    servers[0].ready().await;
+    servers[1].ready().await;
+    servers[0].kv().put(put("a", "1")).await.expect("put");
+    servers[2].start();
+    let (status, printed) = servers[2].ends();
     assert!(!status.success() && printed.contains("discovery: cluster is full"), "{printed}");
     // After its first start, a member does not need the discovery service.
     drop(registry);
-    for member in &mut found[..2] {
+    for member in &mut servers[..2] {
         member.kill();
         member.start();
     }
-    found[1].ready().await;
-    assert_eq!(found[1].kv().range(get("a")).await.expect("reads").into_inner().count, 1);
+    servers[1].ready().await;
+    assert_eq!(servers[1].kv().range(get("a")).await.expect("range").into_inner().count, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -190,14 +191,14 @@ async fn servers_that_joined_by_invitation_outlive_their_inviter() {
     let program = env!("CARGO_BIN_EXE_kvorum");
     let url = format!("http://{}", first.address());
     let invite = ["ctl", "--endpoints", &url, "member", "invite", "--uses=2"];
-    let link = Command::new(program).args(invite).output().expect("it runs").stdout;
-    let link = format!("--join={}", String::from_utf8(link).expect("a text").trim());
+    let link = Command::new(program).args(invite).output().expect("run the command").stdout;
+    let link = format!("--join={}", String::from_utf8(link).expect("UTF-8").trim());
     let mut guests = [guest("b", &link), guest("c", &link)];
     guests.iter_mut().for_each(Server::start);
-    let since = Instant::now();
+    let started = Instant::now();
     for guest in &guests {
         while guest.status().await.is_none_or(|status| status.leader == 0 || status.is_learner) {
-            assert!(since.elapsed() < WAIT, "it has no vote: {}", guest.printed());
+            assert!(started.elapsed() < WAIT, "the guest is not promoted: {}", guest.printed());
             sleep(Duration::from_millis(50)).await;
         }
     }
@@ -211,12 +212,12 @@ async fn servers_that_joined_by_invitation_outlive_their_inviter() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_restarts_with_another_name_and_address() {
     let mut servers = three().await;
-    servers[0].kv().put(put("a", "1")).await.expect("puts");
+    servers[0].kv().put(put("a", "1")).await.expect("put");
     assert!(servers[1].terminate().success());
     let mut moved = members(&["other"]).remove(0).in_directory(&servers[1]);
     moved.start();
     moved.ready().await;
-    let read = moved.kv().range(get("a")).await.expect("reads").into_inner();
+    let read = moved.kv().range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, b"1"[..]);
     // The member counts for the majority.
     assert!(servers[2].terminate().success());
@@ -226,6 +227,6 @@ async fn a_member_restarts_with_another_name_and_address() {
         let names = list(server).await.into_iter().map(|member| member.name);
         let mut names: Vec<String> = names.collect();
         names.sort();
-        assert_eq!(names, ["a", "c", "other"], "people see its new name");
+        assert_eq!(names, ["a", "c", "other"], "the new name is listed");
     }
 }

@@ -1,4 +1,4 @@
-//! The peer port for clients that are not members, and the page of a server.
+//! How a server treats non-members at its peer port and at its relay, and the web page it serves.
 
 use std::time::Duration;
 
@@ -16,18 +16,18 @@ use crate::common::{Socket, closed, receive, send};
 
 async fn peer_socket(server: &Server) -> Socket {
     let url = format!("ws://127.0.0.1:{}/peer", server.peer);
-    let (mut socket, _) = connect_async(url).await.expect("it listens");
+    let (mut socket, _) = connect_async(url).await.expect("open the WebSocket");
     let first = receive(&mut socket).await;
-    let Ok(Frame::Present(presence)) = Frame::decode(&first) else { panic!("it says who it is") };
-    assert_eq!(presence.name, server.name);
+    let Ok(Frame::Present(identity)) = Frame::decode(&first) else { panic!("not an identity") };
+    assert_eq!(identity.name, server.name);
     socket
 }
 
 fn stranger(name: &str, nonce: u64) -> Vec<u8> {
     let formed = Some((ClusterId(7), RaftId(8)));
     let boot = Boot { counter: 1, nonce };
-    let presence = MemberIdentity { name: name.into(), incarnation: Incarnation(9), boot, formed };
-    Frame::Present(presence).encode()
+    let identity = MemberIdentity { name: name.into(), incarnation: Incarnation(9), boot, formed };
+    Frame::Present(identity).encode()
 }
 
 /// The code and reason of a refusal, which the last frame and the close must both contain.
@@ -45,7 +45,7 @@ async fn refusal(socket: &mut Socket) -> (u16, String) {
 async fn a_bad_frame_closes_only_its_link() {
     let servers = three().await;
     let target = &servers[leader(&servers).await];
-    let report = Frame::Rebound { reason: String::new() }.encode();
+    let relay_frame = Frame::Rebound { reason: String::new() }.encode();
     let mut too_large = vec![0; FRAME_BYTES + 1];
     too_large[0] = api::frame::VERSION;
     let route = api::frame::Route::Names { from: "b".into(), to: "a".into() };
@@ -53,7 +53,7 @@ async fn a_bad_frame_closes_only_its_link() {
     let cases = [
         ([&[api::frame::VERSION], b"garbage".as_slice()].concat(), CloseCode::Malformed),
         (Vec::new(), CloseCode::Malformed),
-        (report, CloseCode::Malformed),
+        (relay_frame, CloseCode::Malformed),
         (bad_body, CloseCode::Malformed),
         (too_large, CloseCode::TooLarge),
         (vec![9, 0, 0], CloseCode::Reload),
@@ -71,16 +71,15 @@ async fn a_bad_frame_closes_only_its_link() {
     text.send(Message::text("hello")).await.expect("the socket is open");
     assert_eq!(refusal(&mut text).await.0, CloseCode::Malformed as u16);
 
-    let term = target.status().await.expect("it answers").raft_term;
-    assert_eq!(term, 1, "nobody stood for election");
-    target.kv().put(put("a", "1")).await.expect("the cluster goes on");
+    let term = target.status().await.expect("a status").raft_term;
+    assert_eq!(term, 1, "no election took place");
+    target.kv().put(put("a", "1")).await.expect("the cluster still serves");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_two_links_of_one_run_the_newer_is_used() {
+async fn a_newer_link_of_the_same_boot_replaces_the_older() {
     let servers = three().await;
-    // A client that claims a member's name without a proof gets no vote, and does not disconnect
-    // the member.
+    // A client that merely claims a member's name gets no vote, and does not disconnect the member.
     let mut older = peer_socket(&servers[0]).await;
     send(&mut older, stranger("b", 1)).await;
     let mut newer = peer_socket(&servers[0]).await;
@@ -88,8 +87,8 @@ async fn of_two_links_of_one_run_the_newer_is_used() {
     assert_eq!(closed(&mut older).await.0, CloseCode::Replaced as u16);
     drop(newer);
     tokio::time::sleep(Duration::from_millis(300)).await;
-    servers[0].kv().put(put("a", "1")).await.expect("the cluster goes on");
-    assert_eq!(servers[0].status().await.expect("it answers").raft_term, 1);
+    servers[0].kv().put(put("a", "1")).await.expect("the cluster still serves");
+    assert_eq!(servers[0].status().await.expect("a status").raft_term, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -116,45 +115,46 @@ async fn the_peer_port_refuses_web_sites() {
     }
 }
 
-fn attach(who: ClientKind) -> Vec<u8> {
-    Frame::Register(Register { cluster: "default".into(), build: String::new(), who }).encode()
+fn register(kind: ClientKind) -> Vec<u8> {
+    Frame::Register(Register { cluster: "default".into(), build: String::new(), who: kind })
+        .encode()
 }
 
 async fn relay_socket(server: &Server) -> Socket {
     let url = format!("ws://{}/relay", server.address());
-    connect_async(url).await.expect("it listens").0
+    connect_async(url).await.expect("open the WebSocket").0
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_console_sees_the_member_and_no_page_hosts_one() {
+async fn a_servers_relay_admits_consoles_but_no_uninvited_members() {
     let server = one().await;
     let mut console = relay_socket(&server).await;
-    send(&mut console, attach(ClientKind::Console)).await;
-    let (mut present, mut leads) = (false, false);
-    while !(present && leads) {
+    send(&mut console, register(ClientKind::Console)).await;
+    let (mut present, mut is_leader) = (false, false);
+    while !(present && is_leader) {
         let bytes = receive(&mut console).await;
         match Frame::decode(&bytes).expect("a frame") {
-            Frame::Present(presence) => present = presence.name == "default",
-            Frame::Report(report) => leads = report.role == Role::Leader,
+            Frame::Present(identity) => present = identity.name == "default",
+            Frame::Report(report) => is_leader = report.role == Role::Leader,
             _ => {}
         }
     }
     let mut page = relay_socket(&server).await;
     let boot = Boot { counter: 1, nonce: 1 };
     let incarnation = Incarnation(1);
-    let presence = MemberIdentity { name: "1".into(), incarnation, boot, formed: None };
-    send(&mut page, attach(ClientKind::Member(presence))).await;
+    let identity = MemberIdentity { name: "1".into(), incarnation, boot, formed: None };
+    send(&mut page, register(ClientKind::Member(identity))).await;
     let (code, reason) = refusal(&mut page).await;
     assert_eq!(code, CloseCode::Uninvited as u16);
     assert!(reason.contains("invited nobody"), "{reason}");
-    server.kv().put(put("a", "1")).await.expect("puts");
+    server.kv().put(put("a", "1")).await.expect("put");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_page_is_told_that_it_hosts_no_member() {
-    let site = tempfile::tempdir().expect("a directory");
-    std::fs::write(site.path().join("index.html"), "<!doctype html>").expect("writes");
-    std::fs::write(site.path().join("build.json"), "{\"build\":\"b1\"}").expect("writes");
+async fn a_server_disables_members_in_its_page() {
+    let site = tempfile::tempdir().expect("create a temp dir");
+    std::fs::write(site.path().join("index.html"), "<!doctype html>").expect("write the file");
+    std::fs::write(site.path().join("build.json"), "{\"build\":\"b1\"}").expect("write the file");
     let flag = site.path().display().to_string();
     let mut server =
         crate::common::server::members(&["default"]).remove(0).with(&["--site", &flag]);

@@ -17,7 +17,7 @@ use crate::common::etcd::{Etcd, program};
 use crate::common::server::{Server, free_port, get, members, put, three};
 
 /// The metrics that etcd's dashboards and alerts use, as far as they apply to a single member.
-const ON_DASHBOARDS: &[&str] = &[
+const DASHBOARD_METRICS: &[&str] = &[
     "etcd_debugging_lease_granted_total",
     "etcd_debugging_mvcc_keys_total",
     "etcd_debugging_mvcc_watch_stream_total",
@@ -59,21 +59,21 @@ const ON_DASHBOARDS: &[&str] = &[
 ];
 
 /// The complete response to an HTTP/1 request.
-async fn ask(address: &str, head: &str, body: &[u8]) -> Vec<u8> {
-    let mut stream = TcpStream::connect(address).await.expect("it listens");
+async fn request(address: &str, head: &str, body: &[u8]) -> Vec<u8> {
+    let mut stream = TcpStream::connect(address).await.expect("connect");
     let length = body.len();
     let head = format!(
         "{head}\r\nHost: {address}\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n"
     );
-    stream.write_all(&[head.as_bytes(), body].concat()).await.expect("it reads");
+    stream.write_all(&[head.as_bytes(), body].concat()).await.expect("write");
     let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).await.expect("it answers");
+    stream.read_to_end(&mut answer).await.expect("read the response");
     answer
 }
 
 async fn page(address: &str, path: &str) -> String {
     // With HTTP/1.0 the response is not divided into chunks.
-    let answer = ask(address, &format!("GET {path} HTTP/1.0"), b"").await;
+    let answer = request(address, &format!("GET {path} HTTP/1.0"), b"").await;
     String::from_utf8_lossy(&answer).into_owned()
 }
 
@@ -81,8 +81,7 @@ fn names(page: &str) -> Vec<&str> {
     page.lines().map(|line| line.split(['{', ' ']).next().unwrap_or_default()).collect()
 }
 
-async fn ready(server: Server) -> Server {
-    let mut server = server;
+async fn ready(mut server: Server) -> Server {
     server.start();
     server.ready().await;
     server
@@ -119,23 +118,28 @@ async fn metrics_and_health_may_have_their_own_port() {
 async fn health_checks_work_by_grpc_and_http() {
     let server = ready(members(&["default"]).remove(0)).await;
     let mut health = HealthClient::new(server.channel());
-    let since = Instant::now();
+    let started = Instant::now();
     // The health service is updated in the background once a put succeeds.
-    while health.check(HealthCheckRequest::default()).await.expect("answers").into_inner().status()
+    while health
+        .check(HealthCheckRequest::default())
+        .await
+        .expect("health check")
+        .into_inner()
+        .status()
         != ServingStatus::Serving
     {
-        assert!(since.elapsed() < WAIT, "it never serves");
+        assert!(started.elapsed() < WAIT, "the status never becomes SERVING");
         sleep(Duration::from_millis(10)).await;
     }
 
-    server.kv().put(put("a", "from gRPC")).await.expect("puts");
+    server.kv().put(put("a", "from gRPC")).await.expect("put");
     let message = get("a").encode_to_vec();
-    let length = u32::try_from(message.len()).expect("short").to_be_bytes();
+    let length = u32::try_from(message.len()).expect("the length fits in u32").to_be_bytes();
     let head = "POST /etcdserverpb.KV/Range HTTP/1.1\r\nContent-Type: application/grpc-web+proto";
-    let answer = ask(&server.address(), head, &[&[0], &length[..], &message].concat()).await;
+    let answer = request(&server.address(), head, &[&[0], &length[..], &message].concat()).await;
     let text = String::from_utf8_lossy(&answer);
     assert!(text.contains("application/grpc-web+proto") && text.contains("from gRPC"), "{text}");
-    assert!(text.contains("grpc-status:0"), "its trailers are in the body: {text}");
+    assert!(text.contains("grpc-status:0"), "the trailers are in the body: {text}");
 }
 
 /// The value of a series in the metrics.
@@ -151,13 +155,13 @@ async fn metrics_for_alerts_exist_from_the_start() {
     let server = ready(server).await;
     let page = page(&server.address(), "/metrics").await;
     let names = names(&page);
-    for name in ON_DASHBOARDS {
+    for name in DASHBOARD_METRICS {
         assert!(names.contains(name), "{name} is missing");
     }
     let put = |name: &str, code: &str| {
         let code = if code.is_empty() { String::new() } else { format!("grpc_code=\"{code}\",") };
-        let of = "grpc_method=\"Put\",grpc_service=\"etcdserverpb.KV\",grpc_type=\"unary\"";
-        format!("{name}{{{code}{of}}}")
+        let labels = "grpc_method=\"Put\",grpc_service=\"etcdserverpb.KV\",grpc_type=\"unary\"";
+        format!("{name}{{{code}{labels}}}")
     };
     for series in [
         put("grpc_server_handled_total", "Unavailable"),
@@ -168,24 +172,24 @@ async fn metrics_for_alerts_exist_from_the_start() {
         assert_eq!(value(&page, &series), 0.0, "{series}");
     }
     let (size, quota) = ("etcd_mvcc_db_total_size_in_bytes", "etcd_server_quota_backend_bytes");
-    assert!(value(&page, size) / value(&page, quota) < 0.01, "no quota is never reached");
+    assert!(value(&page, size) / value(&page, quota) < 0.01, "a disabled quota looks huge");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn client_calls_are_counted() {
     let server = ready(members(&["default"]).remove(0)).await;
     for key in ["a", "b", "c"] {
-        server.kv().put(put(key, "x")).await.expect("puts");
+        server.kv().put(put(key, "x")).await.expect("put");
     }
     server
         .kv()
         .delete_range(pb::DeleteRangeRequest { key: "a".into(), ..<_>::default() })
         .await
-        .expect("deletes");
+        .expect("delete");
     let mut maintenance = pb::maintenance_client::MaintenanceClient::new(server.channel());
     let mut snapshot =
         maintenance.snapshot(pb::SnapshotRequest {}).await.expect("a stream").into_inner();
-    while snapshot.message().await.expect("it is sent whole").is_some() {}
+    while snapshot.message().await.expect("receive").is_some() {}
     let create = || {
         let watch = pb::WatchCreateRequest { key: "a".into(), ..<_>::default() };
         pb::WatchRequest::Create(watch)
@@ -193,8 +197,8 @@ async fn client_calls_are_counted() {
     let mut client = pb::watch_client::WatchClient::new(server.channel());
     let requests = tokio_stream::iter([create(), create()]);
     let mut stream = client.watch(requests).await.expect("a stream").into_inner();
-    stream.message().await.expect("it is created");
-    stream.message().await.expect("it is created");
+    stream.message().await.expect("receive");
+    stream.message().await.expect("receive");
 
     let page = page(&server.address(), "/metrics").await;
     let watch =
@@ -213,47 +217,49 @@ async fn client_calls_are_counted() {
 #[tokio::test(flavor = "multi_thread")]
 async fn traffic_to_peers_is_counted_by_their_ids() {
     let mut servers = three().await;
-    let id = servers[2].status().await.expect("it answers").header.member_id;
-    let of = |name: &str, label: &str| format!("etcd_network_{name}{{{label}=\"{id:x}\"}}");
+    let id = servers[2].status().await.expect("a status").header.member_id;
+    let series = |name: &str, label: &str| format!("etcd_network_{name}{{{label}=\"{id:x}\"}}");
     let address = servers[0].address();
-    let since = Instant::now();
-    let (pings, failures) =
-        (of("peer_round_trip_time_seconds_count", "To"), of("peer_sent_failures_total", "To"));
+    let started = Instant::now();
+    let (pings, failures) = (
+        series("peer_round_trip_time_seconds_count", "To"),
+        series("peer_sent_failures_total", "To"),
+    );
     let before = loop {
         let page = page(&address, "/metrics").await;
         if value(&page, &pings) > 0.0 {
-            assert!(value(&page, &of("peer_sent_bytes_total", "To")) > 0.0);
-            assert!(value(&page, &of("peer_received_bytes_total", "From")) > 0.0);
+            assert!(value(&page, &series("peer_sent_bytes_total", "To")) > 0.0);
+            assert!(value(&page, &series("peer_received_bytes_total", "From")) > 0.0);
             break value(&page, &failures);
         }
-        assert!(since.elapsed() < WAIT, "nobody pings: {page}");
+        assert!(started.elapsed() < WAIT, "no ping is recorded: {page}");
         sleep(Duration::from_millis(100)).await;
     };
     servers[2].kill();
     while value(&page(&address, "/metrics").await, &failures) <= before {
-        assert!(since.elapsed() < WAIT, "the dead socket is not detected");
+        assert!(started.elapsed() < WAIT, "the dead socket is not detected");
         sleep(Duration::from_millis(100)).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the real etcd: `cargo xtask test` brings it"]
+#[ignore = "needs the real etcd: cargo xtask test"]
 async fn metrics_have_the_names_that_dashboards_use() {
     let ctl = program("ETCDCTL", "etcdctl");
     let real = Etcd::start(&program("ETCD", "etcd"), Path::new(&ctl));
     let server = ready(members(&["default"]).remove(0)).await;
-    server.kv().put(put("a", "b")).await.expect("puts");
+    server.kv().put(put("a", "b")).await.expect("put");
     let watch = pb::WatchCreateRequest { key: "a".into(), ..<_>::default() };
     let requests = tokio_stream::iter([pb::WatchRequest::Create(watch)]);
     let mut client = pb::watch_client::WatchClient::new(server.channel());
     let mut stream = client.watch(requests).await.expect("a stream").into_inner();
-    stream.message().await.expect("it is created");
+    stream.message().await.expect("receive");
     drop(stream);
 
     let (ours, theirs) =
         (page(&server.address(), "/metrics").await, page(&real.address, "/metrics").await);
     let (our_names, their_names) = (names(&ours), names(&theirs));
-    for name in ON_DASHBOARDS {
+    for name in DASHBOARD_METRICS {
         assert!(their_names.contains(name), "etcd has no {name}");
         assert!(our_names.contains(name), "{name} is missing");
     }

@@ -1,4 +1,4 @@
-//! Members and consoles at a running hub.
+//! The hub's relay, tested with raw frames from simulated members and consoles.
 
 use std::time::{Duration, Instant};
 
@@ -16,19 +16,19 @@ fn member(name: &str, incarnation: u128, cluster: Option<u64>) -> MemberIdentity
     MemberIdentity { name: name.into(), incarnation: Incarnation(incarnation), boot, formed }
 }
 
-fn attach(who: ClientKind) -> Vec<u8> {
-    let build = if who == ClientKind::Console { "" } else { "b1" };
-    Frame::Register(Register { cluster: "default".into(), build: build.into(), who }).encode()
+fn register(kind: ClientKind) -> Vec<u8> {
+    let build = if kind == ClientKind::Console { "" } else { "b1" };
+    Frame::Register(Register { cluster: "default".into(), build: build.into(), who: kind }).encode()
 }
 
 /// Registers at the relay. Returns the socket and the relay's answer.
-async fn attached(hub: &Hub, who: ClientKind) -> (Socket, Attached) {
+async fn attached(hub: &Hub, kind: ClientKind) -> (Socket, Attached) {
     let mut socket = hub.socket().await;
-    send(&mut socket, attach(who)).await;
+    send(&mut socket, register(kind)).await;
     let bytes = receive(&mut socket).await;
     match Frame::decode(&bytes) {
         Ok(Frame::Attached(attached)) => (socket, attached),
-        other => panic!("not let in: {other:?}"),
+        other => panic!("not admitted: {other:?}"),
     }
 }
 
@@ -52,21 +52,21 @@ async fn a_bad_frame_closes_only_its_connection() {
     assert!(matches!(Frame::decode(&receive(&mut two).await), Ok(Frame::Present(_))));
     assert!(matches!(Frame::decode(&receive(&mut one).await), Ok(Frame::Present(_))));
 
-    let mut peer_first = Frame::Peer {
+    let mut unregistered = Frame::Peer {
         route: api::frame::Route::Names { from: "3".into(), to: "1".into() },
         body: b"hello",
     }
     .encode();
     let mut too_large = vec![0; FRAME_BYTES + 1];
     too_large[0] = api::frame::VERSION;
-    let of_version_9 = vec![9, 0, 0];
-    peer_first.push(0);
+    let unknown_version = vec![9, 0, 0];
+    unregistered.push(0);
     let cases = [
         ([&[api::frame::VERSION], b"garbage".as_slice()].concat(), CloseCode::Malformed),
         (Vec::new(), CloseCode::Malformed),
-        (peer_first, CloseCode::Malformed),
+        (unregistered, CloseCode::Malformed),
         (too_large, CloseCode::TooLarge),
-        (of_version_9, CloseCode::Reload),
+        (unknown_version, CloseCode::Reload),
     ];
     for (bytes, code) in cases {
         let len = bytes.len();
@@ -103,7 +103,7 @@ async fn the_largest_frame_passes() {
 }
 
 #[tokio::test]
-async fn a_binding_survives_a_killed_hub() {
+async fn a_names_binding_to_its_cluster_survives_a_killed_hub() {
     let mut hub = Hub::start().await;
     let (_, received) = attached(&hub, ClientKind::Console).await;
     assert_eq!(received.bound, None);
@@ -112,18 +112,21 @@ async fn a_binding_survives_a_killed_hub() {
 
     // The binding was durable before the relay confirmed it.
     hub.kill_and_restart().await;
-    assert!(one.send(Message::Ping(Vec::new().into())).await.is_err() || closed_hard(one).await);
+    if one.send(Message::Ping(Vec::new().into())).await.is_ok() {
+        // Wait until the old connection is gone.
+        while let Some(Ok(_)) = one.next().await {}
+    }
     let (_, received) = attached(&hub, ClientKind::Console).await;
     assert_eq!(received.bound, Some(ClusterId(0xabc)));
     let mut foreign = hub.socket().await;
-    send(&mut foreign, attach(ClientKind::Member(member("1", 9, Some(0xdef))))).await;
+    send(&mut foreign, register(ClientKind::Member(member("1", 9, Some(0xdef))))).await;
     assert_eq!(refusal(&mut foreign).await.0, CloseCode::Foreign as u16);
 }
 
-/// The answer to a console that connects with this query and asks to release the name.
-async fn rebound(hub: &Hub, query: &str, hosted: &MemberIdentity) -> Result<(), String> {
+/// Asks the relay to unbind the cluster's name, as a console that connects with this URL query.
+async fn rebind(hub: &Hub, query: &str, hosted: &MemberIdentity) -> Result<(), String> {
     let mut console = hub.socket_at(query).await;
-    send(&mut console, attach(ClientKind::Console)).await;
+    send(&mut console, register(ClientKind::Console)).await;
     let hosted = vec![(hosted.name.clone(), hosted.boot)];
     send(&mut console, Frame::Rebind { hosted }.encode()).await;
     loop {
@@ -138,21 +141,22 @@ async fn a_page_can_rebind_only_a_cluster_that_it_hosts() {
     let hub = Hub::start().await;
     let one = member("1", 1, Some(0xabc));
     let mut socket = hub.socket_at("?page=1f").await;
-    send(&mut socket, attach(ClientKind::Member(one.clone()))).await;
+    send(&mut socket, register(ClientKind::Member(one.clone()))).await;
     assert!(matches!(Frame::decode(&receive(&mut socket).await), Ok(Frame::Attached(_))));
     for stranger in ["", "?page=", "?page=2f"] {
-        let refused = rebound(&hub, stranger, &one).await.expect_err("it is not theirs");
+        let refused =
+            rebind(&hub, stranger, &one).await.expect_err("another page hosts the member");
         assert!(refused.contains("runs elsewhere"), "{refused}");
     }
-    assert_eq!(rebound(&hub, "?page=1f", &one).await, Ok(()));
+    assert_eq!(rebind(&hub, "?page=1f", &one).await, Ok(()));
     assert_eq!(closed(&mut socket).await.0, CloseCode::Rebound as u16);
 }
 
 /// Waits until the relay reports that this member is gone.
-async fn gone(socket: &mut Socket, name: &str) {
+async fn wait_until_gone(socket: &mut Socket, name: &str) {
     loop {
-        if let Ok(Frame::Gone(presence)) = Frame::decode(&receive(socket).await) {
-            assert_eq!(presence.name, name);
+        if let Ok(Frame::Gone(identity)) = Frame::decode(&receive(socket).await) {
+            assert_eq!(identity.name, name);
             return;
         }
     }
@@ -164,10 +168,10 @@ async fn a_dead_socket_is_detected() {
     let (mut one, _) = attached(&hub, ClientKind::Member(member("1", 1, None))).await;
     // The socket stays open, but nobody reads it or answers the hub's pings.
     let (_two, _) = attached(&hub, ClientKind::Member(member("2", 2, None))).await;
-    let since = Instant::now();
-    gone(&mut one, "2").await;
-    let took = since.elapsed();
-    assert!(took > Duration::from_secs(5) && took < Duration::from_secs(12), "{took:?}");
+    let started = Instant::now();
+    wait_until_gone(&mut one, "2").await;
+    let elapsed = started.elapsed();
+    assert!(elapsed > Duration::from_secs(5) && elapsed < Duration::from_secs(12), "{elapsed:?}");
 }
 
 #[tokio::test]
@@ -179,17 +183,17 @@ async fn a_socket_that_reads_too_slowly_is_closed() {
     let frame = Frame::Peer { route, body: &vec![7; FRAME_BYTES - 64] }.encode();
     let (mut sink, mut stream) = one.split();
     let sending = tokio::spawn(async move {
-        // The queue of the hub has this size. The system buffers some more.
+        // Enough to fill the hub's queue, plus a margin for the kernel's socket buffers.
         for _ in 0..LINK_QUEUE_BYTES / frame.len() + 8 {
-            sink.send(Message::binary(frame.clone())).await.expect("one is not slow");
+            sink.send(Message::binary(frame.clone())).await.expect("member 1 stays connected");
         }
     });
     loop {
-        let message = stream.next().await.expect("one stays").expect("a message");
+        let message = stream.next().await.expect("member 1 stays connected").expect("a message");
         if let Message::Binary(bytes) = message
-            && let Ok(Frame::Gone(presence)) = Frame::decode(&bytes)
+            && let Ok(Frame::Gone(identity)) = Frame::decode(&bytes)
         {
-            assert_eq!(presence.name, "2");
+            assert_eq!(identity.name, "2");
             break;
         }
     }
@@ -206,21 +210,12 @@ async fn a_message_that_is_too_large_is_refused() {
         let _ = sink.send(Message::binary(vec![0; 16 * FRAME_BYTES])).await;
     });
     let close = loop {
-        let message = stream.next().await.expect("a close comes first").expect("a message");
+        let message =
+            stream.next().await.expect("a close frame before the end").expect("a message");
         if let Message::Close(close) = message {
             break close.expect("a reason");
         }
     };
     assert_eq!(u16::from(close.code), CloseCode::TooLarge as u16);
     sending.await.expect("no panic");
-}
-
-/// Whether the connection ended without a close.
-async fn closed_hard(mut socket: Socket) -> bool {
-    loop {
-        match socket.next().await {
-            None | Some(Err(_)) => return true,
-            Some(Ok(_)) => {}
-        }
-    }
 }

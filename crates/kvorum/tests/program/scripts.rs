@@ -14,10 +14,10 @@ const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 /// Runs a command with this standard input.
 fn piped(command: &mut Command, input: &str) -> Output {
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn().expect("it starts");
+    let mut child = command.spawn().expect("spawn the process");
     // The write fails if the command has ended without reading; its output says why.
-    let _ = child.stdin.take().expect("it is piped").write_all(input.as_bytes());
-    child.wait_with_output().expect("it ends")
+    let _ = child.stdin.take().expect("the stream is piped").write_all(input.as_bytes());
+    child.wait_with_output().expect("wait for the process")
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -34,8 +34,8 @@ async fn a_password_can_come_from_a_pipe() {
     let (code, out, err) = ctl(&["user", "add", "root"], "pw\npx\n");
     assert_eq!((code, err.as_str()), (Some(128), "Error: given passwords are different"), "{out}");
     let (code, out, err) = ctl(&["user", "add", "root"], "pw\r\npw\r\n");
-    let asked = "Password of root: \nType password of root again for confirmation: \n";
-    assert_eq!((code, out), (Some(0), format!("{asked}User root created\n")), "{err}");
+    let prompts = "Password of root: \nType password of root again for confirmation: \n";
+    assert_eq!((code, out), (Some(0), format!("{prompts}User root created\n")), "{err}");
     assert_eq!(ctl(&["auth", "enable"], "").0, Some(0));
     let put = ctl(&["--user", "root", "put", "a", "b"], "pw\n");
     assert_eq!((put.0, put.1.as_str()), (Some(0), "Password: \nOK\n"), "{}", put.2);
@@ -67,13 +67,13 @@ fn an_unknown_command_is_reported() {
     assert_eq!(unknown.code, Some(1), "{unknown:?}");
     assert!(unknown.err.contains("unknown command \"foo\" for \"etcdctl\""), "{unknown:?}");
     // For an unknown command of a group, etcdctl shows the help and succeeds.
-    let of_group = ctl(&["user", "remove", "x"]);
-    assert_eq!(of_group.code, Some(0));
-    assert!(of_group.out.contains("revoke-role"), "{of_group:?}");
-    assert!(of_group.err.contains("unknown command \"remove\" for \"etcdctl user\""));
-    let nowhere = run(KVORUM.as_ref(), ",", &["get", "a"], b"");
+    let in_group = ctl(&["user", "remove", "x"]);
+    assert_eq!(in_group.code, Some(0));
+    assert!(in_group.out.contains("revoke-role"), "{in_group:?}");
+    assert!(in_group.err.contains("unknown command \"remove\" for \"etcdctl user\""));
+    let no_endpoints = run(KVORUM.as_ref(), ",", &["get", "a"], b"");
     let message = "Error: etcdclient: no available endpoints";
-    assert_eq!((nowhere.code, nowhere.err.as_str()), (Some(2), message));
+    assert_eq!((no_endpoints.code, no_endpoints.err.as_str()), (Some(2), message));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -110,7 +110,7 @@ async fn diff_shows_what_has_changed() {
     assert_eq!(ctl(&["diff", "--data-dir", &dir, "--rev", "1"]), (Some(1), added.into()));
 }
 
-/// A process that is killed at the end of the test.
+/// A running gRPC proxy. Dropping it kills the process.
 pub(crate) struct Proxy(Child);
 
 impl Drop for Proxy {
@@ -128,7 +128,7 @@ impl Proxy {
         let mut command = Command::new(etcd);
         command.args(["grpc-proxy", "start", "--endpoints", member, "--listen-addr", &address]);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        (Self(command.spawn().expect("it starts")), address)
+        (Self(command.spawn().expect("spawn the process")), address)
     }
 }
 
@@ -139,14 +139,16 @@ async fn a_lease_is_kept_alive_through_a_proxy() {
     let (ours, theirs) = (one().await, Etcd::start(&etcd, &etcdctl));
     let programs = [&*etcd, KVORUM.as_ref()];
     let members = [ours.address(), theirs.address.clone()];
-    for (program, member) in programs.iter().flat_map(|it| members.iter().map(move |to| (it, to))) {
+    for (program, member) in
+        programs.iter().flat_map(|program| members.iter().map(move |member| (program, member)))
+    {
         let (_proxy, address) = Proxy::start(program, member);
         let ctl = |args: &[&str]| run(KVORUM.as_ref(), &address, args, b"");
         let granted = ctl(&["lease", "grant", "500"]);
-        let id = granted.out.split(' ').nth(1).expect("lease ID granted").to_owned();
-        let kept = ctl(&["lease", "keep-alive", "--once", &id]);
+        let id = granted.out.split(' ').nth(1).expect("the lease id").to_owned();
+        let renewed = ctl(&["lease", "keep-alive", "--once", &id]);
         let message = format!("lease {id} keepalived with TTL(500)\n");
-        assert_eq!((kept.code, kept.out), (Some(0), message), "{}", kept.err);
+        assert_eq!((renewed.code, renewed.out), (Some(0), message), "{}", renewed.err);
         let none = ctl(&["lease", "keep-alive", "--once", "1234"]);
         assert!(none.err.contains("requested lease not found"), "{none:?}");
     }

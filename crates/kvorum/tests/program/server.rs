@@ -1,7 +1,6 @@
 //! Runs `kvorum server`, kills it and restarts it.
 
 use std::fs;
-use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -10,22 +9,24 @@ use etcdpb::etcdserverpb::cluster_client::ClusterClient;
 use tonic::Code;
 
 use crate::common::WAIT;
-use crate::common::server::{Load, Server, all_there, get, leader, members, one, put, three};
+use crate::common::server::{
+    Load, Server, all_there, copy_dir, get, leader, members, one, put, three,
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_writes_of_one_member_survive_a_kill() {
     let mut server = one().await;
     let mut kv = server.kv();
     for n in 0..20 {
-        kv.put(put(&format!("k{n}"), &n.to_string())).await.expect("puts");
+        kv.put(put(&format!("k{n}"), &n.to_string())).await.expect("put");
     }
-    let id = kv.range(get("k0")).await.expect("reads").into_inner().header;
+    let id = kv.range(get("k0")).await.expect("range").into_inner().header;
     server.kill();
     server.start();
     server.ready().await;
     let mut kv = server.kv();
     for n in 0..20 {
-        let read = kv.range(get(&format!("k{n}"))).await.expect("reads").into_inner();
+        let read = kv.range(get(&format!("k{n}"))).await.expect("range").into_inner();
         assert_eq!(read.kvs[0].value, n.to_string());
         let header = read.header;
         assert_eq!((header.cluster_id, header.member_id), (id.cluster_id, id.member_id));
@@ -39,10 +40,10 @@ async fn writes_share_syncs() {
     let mut kv = server.kv();
     let before = server.syncs().await;
     for n in 0..50 {
-        kv.put(put("one", &n.to_string())).await.expect("puts");
+        kv.put(put("one", &n.to_string())).await.expect("put");
     }
-    let alone = server.syncs().await - before;
-    assert!((50..=55).contains(&alone), "one caller waits for one sync a put: {alone} for 50");
+    let sequential = server.syncs().await - before;
+    assert!((50..=55).contains(&sequential), "{sequential} syncs for 50 sequential puts");
 
     let load = Load::start(std::slice::from_ref(&server), 100);
     load.more(1000).await;
@@ -73,21 +74,21 @@ async fn a_leader_killed_under_load_is_replaced_and_catches_up() {
     for server in &servers {
         all_there(server, &keys).await;
     }
-    caught_up(&servers).await;
+    wait_until_caught_up(&servers).await;
 }
 
 /// Waits until all members have applied the same entries.
-async fn caught_up(servers: &[Server]) {
-    let since = Instant::now();
+async fn wait_until_caught_up(servers: &[Server]) {
+    let started = Instant::now();
     loop {
         let mut applied = Vec::new();
         for server in servers {
-            applied.push(server.status().await.expect("it answers").raft_applied_index);
+            applied.push(server.status().await.expect("a status").raft_applied_index);
         }
         if applied.iter().all(|index| *index == applied[0]) {
             return;
         }
-        assert!(since.elapsed() < WAIT, "{applied:?}");
+        assert!(started.elapsed() < WAIT, "{applied:?}");
     }
 }
 
@@ -96,12 +97,12 @@ async fn a_stopping_leader_transfers_leadership() {
     let mut servers = three().await;
     let load = Load::start(&servers, 4);
     load.more(100).await;
-    let leaves = leader(&servers).await;
-    let since = Instant::now();
-    assert_eq!(servers[leaves].terminate().code(), Some(0));
-    assert!(since.elapsed() < Duration::from_secs(5), "{:?}", since.elapsed());
+    let old_leader = leader(&servers).await;
+    let started = Instant::now();
+    assert_eq!(servers[old_leader].terminate().code(), Some(0));
+    assert!(started.elapsed() < Duration::from_secs(5), "{:?}", started.elapsed());
     let next = leader(&servers).await;
-    assert_ne!(next, leaves);
+    assert_ne!(next, old_leader);
     load.more(100).await;
     let keys = load.stop().await;
     all_there(&servers[next], &keys).await;
@@ -113,43 +114,44 @@ async fn a_stopping_leader_transfers_leadership() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wiped_directory_is_refused() {
     let mut servers = three().await;
-    servers[0].kv().put(put("a", "1")).await.expect("puts");
+    servers[0].kv().put(put("a", "1")).await.expect("put");
     servers[2].kill();
-    fs::remove_dir_all(servers[2].data()).expect("is there");
-    is_refused(&mut servers[2], "what was stored here is gone").await;
-    servers[1].kv().put(put("a", "2")).await.expect("the others go on");
+    fs::remove_dir_all(servers[2].data()).expect("remove the directory");
+    assert_refused_by_peers(&mut servers[2], "what was stored here is gone").await;
+    servers[1].kv().put(put("a", "2")).await.expect("the other members still serve");
 }
 
-/// The advice for a copied directory.
-const OLDER: &str =
+/// The error for a copied or rolled-back directory.
+const STALE_DIRECTORY: &str =
     "its directory is a copy or an older state of one that has run since; use that one";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copied_directory_is_refused() {
-    copied(0).await;
+    check_copy_is_refused(0).await;
 }
 
-/// Of two members, the first by name dials, and it reaches the original.
+/// Between two members, the one whose name sorts first dials. So peers dial the original of `c`,
+/// and never its copy.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copied_directory_is_refused_even_if_nobody_dials_it() {
-    copied(2).await;
+    check_copy_is_refused(2).await;
 }
 
-async fn copied(which: usize) {
+async fn check_copy_is_refused(original: usize) {
     let mut servers = three().await;
-    servers[1].kv().put(put("a", "1")).await.expect("puts");
-    servers[which].kill();
-    let mut twin = servers[which].twin();
-    copy(&servers[which].data(), &twin.data());
-    servers[which].start();
-    servers[which].ready().await;
-    is_refused(&mut twin, OLDER).await;
+    servers[1].kv().put(put("a", "1")).await.expect("put");
+    servers[original].kill();
+    let mut twin = servers[original].twin();
+    copy_dir(&servers[original].data(), &twin.data());
+    servers[original].start();
+    servers[original].ready().await;
+    assert_refused_by_peers(&mut twin, STALE_DIRECTORY).await;
     // The original is not affected. While it is down, the copy still does not count as the member.
-    servers[which].kv().put(put("a", "2")).await.expect("it serves");
-    servers[which].kill();
+    servers[original].kv().put(put("a", "2")).await.expect("put");
+    servers[original].kill();
     twin.kill();
-    is_refused(&mut twin, OLDER).await;
-    servers[2 - which].kill();
+    assert_refused_by_peers(&mut twin, STALE_DIRECTORY).await;
+    servers[2 - original].kill();
     let read = servers[1].kv().range(get("a")).await.expect_err("one of three is not a majority");
     assert_eq!(read.code(), Code::Unavailable, "{read}");
 }
@@ -157,51 +159,42 @@ async fn copied(which: usize) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rolled_back_directory_is_refused() {
     let mut servers = three().await;
-    let older = tempfile::tempdir().expect("a directory");
+    let older = tempfile::tempdir().expect("create a temp dir");
     servers[2].kill();
-    copy(&servers[2].data(), older.path());
+    copy_dir(&servers[2].data(), older.path());
     servers[2].start();
     servers[2].ready().await;
-    servers[2].kv().put(put("a", "1")).await.expect("it acknowledges");
+    servers[2].kv().put(put("a", "1")).await.expect("put");
     servers[2].kill();
 
     let newer = servers[2].data().with_extension("newer");
-    fs::rename(servers[2].data(), &newer).expect("moves");
-    copy(older.path(), &servers[2].data());
-    is_refused(&mut servers[2], OLDER).await;
-    servers[1].kv().put(put("b", "1")).await.expect("the others go on");
+    fs::rename(servers[2].data(), &newer).expect("rename");
+    copy_dir(older.path(), &servers[2].data());
+    assert_refused_by_peers(&mut servers[2], STALE_DIRECTORY).await;
+    servers[1].kv().put(put("b", "1")).await.expect("the other members still serve");
 
     // As the message says, the directory with the latest run is the right one.
     servers[2].kill();
-    fs::remove_dir_all(servers[2].data()).expect("is there");
-    fs::rename(&newer, servers[2].data()).expect("moves");
+    fs::remove_dir_all(servers[2].data()).expect("remove the directory");
+    fs::rename(&newer, servers[2].data()).expect("rename");
     servers[2].start();
     servers[2].ready().await;
-    let read = servers[2].kv().range(get("a")).await.expect("reads").into_inner();
+    let read = servers[2].kv().range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, "1");
 }
 
-/// Copies the files of a directory.
-fn copy(from: &Path, to: &Path) {
-    fs::create_dir_all(to).expect("makes it");
-    for entry in fs::read_dir(from).expect("is there") {
-        let path = entry.expect("reads").path();
-        fs::copy(&path, to.join(path.file_name().expect("a file's"))).expect("copies");
-    }
-}
-
-/// Starts a member that must be refused: it runs, logs `message`, and does not serve.
-async fn is_refused(server: &mut Server, message: &str) {
+/// Starts a member that its peers must refuse: it keeps running, logs `message`, and never serves.
+async fn assert_refused_by_peers(server: &mut Server, message: &str) {
     let before = server.printed().len();
     server.start();
-    let since = Instant::now();
+    let started = Instant::now();
     let error = loop {
-        let error = server.kv().range(get("a")).await.expect_err("it may not serve");
+        let error = server.kv().range(get("a")).await.expect_err("a refused member does not serve");
         assert_eq!(error.code(), Code::Unavailable, "{error}");
         if error.message().contains("refused") {
             break error;
         }
-        assert!(since.elapsed() < WAIT, "{error}: {}", server.printed());
+        assert!(started.elapsed() < WAIT, "{error}: {}", server.printed());
         tokio::time::sleep(Duration::from_millis(20)).await;
     };
     assert!(error.message().contains(message), "{error}");
@@ -215,19 +208,20 @@ async fn a_forming_member_reports_whom_it_waits_for() {
     let mut servers = members(&["a", "b", "c"]);
     servers[0].start();
     servers[1].start();
-    let since = Instant::now();
+    let started = Instant::now();
     loop {
-        let error = servers[0].kv().put(put("a", "1")).await.expect_err("nobody serves yet");
+        let error =
+            servers[0].kv().put(put("a", "1")).await.expect_err("the cluster has not formed");
         assert_eq!(error.code(), Code::Unavailable);
         if error.message().contains("waiting for member c") {
             break;
         }
-        assert!(since.elapsed() < WAIT, "{error}");
+        assert!(started.elapsed() < WAIT, "{error}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     servers[2].start();
     servers[0].ready().await;
-    servers[0].kv().put(put("a", "1")).await.expect("puts");
+    servers[0].kv().put(put("a", "1")).await.expect("put");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -235,9 +229,10 @@ async fn members_are_listed_with_their_urls() {
     let servers = three().await;
     let mut client = ClusterClient::new(servers[1].channel());
     let request = pb::MemberListRequest { linearizable: true };
-    let list = client.member_list(request).await.expect("lists").into_inner().members;
+    let list = client.member_list(request).await.expect("list members").into_inner().members;
     for server in &servers {
-        let member = list.iter().find(|member| member.name == server.name).expect("is listed");
+        let member =
+            list.iter().find(|member| member.name == server.name).expect("the member is listed");
         assert_eq!(member.peer_urls, [format!("http://127.0.0.1:{}", server.peer)]);
         if server.name == "b" {
             assert_eq!(member.client_urls, [format!("http://{}", server.address())]);
@@ -255,17 +250,17 @@ async fn a_member_with_an_unexpected_name_is_reported() {
     known[0].start();
     other[1].start();
     let message = "member \"x\" is none of the initial members of member \"a\"";
-    let since = Instant::now();
+    let started = Instant::now();
     while !known[0].printed().contains(message) {
         let printed = [known[0].printed(), other[1].printed()];
-        assert!(since.elapsed() < WAIT, "{printed:?}");
+        assert!(started.elapsed() < WAIT, "{printed:?}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     assert!(known[0].printed().contains("WARN"), "{}", known[0].printed());
 }
 
-/// Starts a member that must refuse its directory.
-fn refused(server: &mut Server) -> String {
+/// Starts a member that must exit with an error. Returns its log.
+fn assert_start_fails(server: &mut Server) -> String {
     server.start();
     let (status, printed) = server.ends();
     assert_eq!(status.code(), Some(1), "{printed}");
@@ -275,10 +270,10 @@ fn refused(server: &mut Server) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_directory_of_another_member_is_refused() {
     let mut server = one().await;
-    server.kv().put(put("a", "1")).await.expect("puts");
+    server.kv().put(put("a", "1")).await.expect("put");
     let data = server.data().display().to_string();
     let mut second = members(&["default"]).remove(0).in_directory(&server);
-    let printed = refused(&mut second);
+    let printed = assert_start_fails(&mut second);
     assert!(
         printed.contains("is in use by another process") && printed.contains(&data),
         "{printed}"
@@ -286,45 +281,45 @@ async fn a_directory_of_another_member_is_refused() {
 
     server.kill();
     let path = server.data().join("log-00000001");
-    let good = fs::read(&path).expect("is there");
+    let good = fs::read(&path).expect("read the file");
     let mut damaged = good.clone();
-    // The damage is in the first batch. Later ones prove that it was synced.
+    // Damage the first batch. Later batches prove that it was synced, so this is not a torn write.
     damaged[40 + 50] ^= 1;
-    fs::write(&path, &damaged).expect("writes");
-    let printed = refused(&mut server);
+    fs::write(&path, &damaged).expect("write the file");
+    let printed = assert_start_fails(&mut server);
     assert!(printed.contains("damaged") && printed.contains("replace this member"), "{printed}");
-    assert_eq!(fs::read(&path).expect("is there"), damaged, "nothing is overwritten");
+    assert_eq!(fs::read(&path).expect("read the file"), damaged, "nothing is overwritten");
 
-    fs::write(&path, b"something else, by somebody else, which is longer").expect("writes");
-    let printed = refused(&mut server);
+    fs::write(&path, b"something else, by somebody else, which is longer").expect("write the file");
+    let printed = assert_start_fails(&mut server);
     assert!(printed.contains("not a Kvorum log"), "{printed}");
 
-    fs::write(&path, &good).expect("writes");
+    fs::write(&path, &good).expect("write the file");
     server.start();
     server.ready().await;
-    let read = server.kv().range(get("a")).await.expect("reads").into_inner();
+    let read = server.kv().range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, "1");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_directories_are_refused() {
     let mut etcd = members(&["a"]).remove(0);
-    fs::create_dir_all(etcd.data().join("member/wal")).expect("makes");
-    let printed = refused(&mut etcd);
+    fs::create_dir_all(etcd.data().join("member/wal")).expect("create a directory");
+    let printed = assert_start_fails(&mut etcd);
     assert!(printed.contains("the data of etcd are not whole"), "{printed}");
 
     let mut file = members(&["a"]).remove(0);
-    fs::write(file.data(), "").expect("writes");
-    let printed = refused(&mut file);
+    fs::write(file.data(), "").expect("write the file");
+    let printed = assert_start_fails(&mut file);
     assert!(printed.contains("cannot make the data directory"), "{printed}");
 
     let mut server = one().await;
     let mut other = members(&["a"]).remove(0);
     other.client = server.client;
-    let printed = refused(&mut other);
+    let printed = assert_start_fails(&mut other);
     assert!(printed.contains("is in use") && printed.contains("--listen-client-urls"), "{printed}");
     let mut other = members(&["a"]).remove(0).with(&["--election-timeout", "100"]);
-    let printed = refused(&mut other);
+    let printed = assert_start_fails(&mut other);
     assert!(printed.contains("should be at least as 5 times as"), "{printed}");
     server.kill();
 }
@@ -332,7 +327,7 @@ async fn invalid_directories_are_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_cannot_be_written_stops_the_member() {
     let mut server = members(&["default"]).remove(0);
-    // There is space for the log's reserve at the start, but not for twice as much.
+    // The file size limit admits the space that the log preallocates at startup, but not twice that.
     server.file_blocks = Some(12_000);
     server.start();
     server.ready().await;
@@ -341,7 +336,7 @@ async fn a_log_that_cannot_be_written_stops_the_member() {
     let mut acknowledged = 0;
     while kv.put(put(&format!("k{acknowledged:03}"), &value)).await.is_ok() {
         acknowledged += 1;
-        assert!(acknowledged < 100, "the limit is not there");
+        assert!(acknowledged < 100, "the file size limit has no effect");
     }
     let (status, printed) = server.ends();
     assert_eq!(status.code(), Some(1), "{printed}");
@@ -355,7 +350,7 @@ async fn a_log_that_cannot_be_written_stops_the_member() {
     server.ready().await;
     let mut kv = server.kv();
     let request = pb::RangeRequest { range_end: "l".into(), count_only: true, ..get("k") };
-    let count = kv.range(request).await.expect("reads").into_inner().count;
+    let count = kv.range(request).await.expect("range").into_inner().count;
     assert!(acknowledged > 5 && count >= acknowledged, "{count} of {acknowledged}");
 }
 
@@ -368,7 +363,7 @@ async fn every_member_reports_the_addresses_of_all() {
     for server in &servers {
         let request = pb::MemberListRequest { linearizable: false };
         let mut client = ClusterClient::new(server.channel());
-        let list = client.member_list(request).await.expect("lists").into_inner();
+        let list = client.member_list(request).await.expect("list members").into_inner();
         let mut urls: Vec<String> = list.members.into_iter().flat_map(|m| m.client_urls).collect();
         urls.sort_unstable();
         assert_eq!(urls, expected);
@@ -384,9 +379,9 @@ async fn the_benchmark_sends_the_requests_of_kubernetes() {
         .args(["bench", "kubernetes", &endpoint])
         .args(load)
         .output()
-        .expect("it runs");
+        .expect("run the command");
     assert!(bench.status.success(), "{}", String::from_utf8_lossy(&bench.stderr));
-    let printed: serde_json::Value = serde_json::from_slice(&bench.stdout).expect("it is JSON");
+    let printed: serde_json::Value = serde_json::from_slice(&bench.stdout).expect("valid JSON");
     assert_eq!(printed[0]["requests"], 60);
     assert!(
         printed[0]["list_p50_ms"].as_f64() > Some(0.0) && printed[0]["update_p99_ms"].is_number()
@@ -397,7 +392,7 @@ async fn the_benchmark_sends_the_requests_of_kubernetes() {
         count_only: true,
         ..<_>::default()
     };
-    let read = server.kv().range(all).await.expect("reads").into_inner();
+    let read = server.kv().range(all).await.expect("range").into_inner();
     // 12 transactions have created all objects, and 57 updates followed.
     assert_eq!((read.count, read.header.revision), (1200, 1 + 12 + 57));
 }
@@ -409,13 +404,13 @@ async fn systemd_is_notified_when_a_member_is_ready() {
     use std::os::unix::net::{SocketAddr, UnixDatagram};
 
     let name = format!("kvorum-test-{}", std::process::id());
-    let address = SocketAddr::from_abstract_name(&name).expect("it is a name");
-    let socket = UnixDatagram::bind_addr(&address).expect("it is free");
-    socket.set_read_timeout(Some(WAIT)).expect("it is a time");
+    let address = SocketAddr::from_abstract_name(&name).expect("a socket name");
+    let socket = UnixDatagram::bind_addr(&address).expect("bind the socket");
+    socket.set_read_timeout(Some(WAIT)).expect("set the timeout");
     let server = members(&["default"]).remove(0);
     let mut server = server.with_env("NOTIFY_SOCKET", format!("@{name}"));
     server.start();
     let mut received = [0; 64];
-    let length = socket.recv(&mut received).expect("it is told");
+    let length = socket.recv(&mut received).expect("a notification");
     assert_eq!(&received[..length], b"READY=1");
 }

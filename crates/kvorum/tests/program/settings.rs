@@ -6,24 +6,24 @@ use std::process::Command;
 
 use rcgen::{CertificateParams, KeyPair};
 
-use super::drop_in::{end, etcd, logged};
+use super::drop_in::{etcd, terminate, wait_for_log};
 use crate::common::etcd::run;
 use crate::common::server::free_port;
 
 const READY: &str = "\"msg\":\"ready to serve client requests\"";
 
 /// Runs a member until it is ready. Returns its log.
-fn runs(dir: &Path, command: &mut Command) -> String {
-    let log = File::create(dir.join("log")).expect("a file");
-    let mut child = command.stderr(log).spawn().expect("it starts");
-    let printed = logged(dir, READY);
-    end(&mut child);
+fn run_until_ready(dir: &Path, command: &mut Command) -> String {
+    let log = File::create(dir.join("log")).expect("create a file");
+    let mut child = command.stderr(log).spawn().expect("spawn the process");
+    let printed = wait_for_log(dir, READY);
+    terminate(&mut child);
     printed
 }
 
 #[test]
 fn a_k3s_configuration_starts_a_member_even_in_utf_16() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("create a temp dir");
     let [client, peer] = [free_port(), free_port()].map(|port| format!("http://127.0.0.1:{port}"));
     let text = format!(
         "name: node1\ndata-dir: data\nlisten-client-urls: {client}\n\
@@ -36,21 +36,21 @@ fn a_k3s_configuration_starts_a_member_even_in_utf_16() {
     let units = std::iter::once(0xfeff).chain(text.encode_utf16());
     let utf16: Vec<u8> = units.flat_map(u16::to_le_bytes).collect();
     for file in [text.into_bytes(), utf16] {
-        fs::write(dir.path().join("etcd.yml"), file).expect("writes");
-        let log = runs(dir.path(), etcd(dir.path()).args(["--config-file", "etcd.yml"]));
+        fs::write(dir.path().join("etcd.yml"), file).expect("write the file");
+        let log = run_until_ready(dir.path(), etcd(dir.path()).args(["--config-file", "etcd.yml"]));
         assert!(log.contains("--experimental-initial-corrupt-check"), "{log}");
     }
 }
 
 #[test]
 fn a_unix_socket_uses_tls_if_its_url_says_so() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("create a temp dir");
     let path = |name: &str| dir.path().join(name).display().to_string();
     let key = KeyPair::generate().expect("a key");
-    let about = CertificateParams::new(["etcd.sock".into()]).expect("a name");
-    let certificate = about.self_signed(&key).expect("signs").pem();
-    fs::write(path("cert.pem"), certificate).expect("writes");
-    fs::write(path("key.pem"), key.serialize_pem()).expect("writes");
+    let params = CertificateParams::new(["etcd.sock".into()]).expect("a name");
+    let certificate = params.self_signed(&key).expect("sign").pem();
+    fs::write(path("cert.pem"), certificate).expect("write the file");
+    fs::write(path("key.pem"), key.serialize_pem()).expect("write the file");
     let url = format!("unixs://{}", path("etcd.sock"));
     let peer = format!("http://127.0.0.1:{}", free_port());
     let mut child = etcd(dir.path())
@@ -58,10 +58,10 @@ fn a_unix_socket_uses_tls_if_its_url_says_so() {
         .args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer])
         .args(["--initial-cluster", &format!("default={peer}")])
         .args(["--log-level", "Info", "--cert-file=cert.pem", "--key-file=key.pem"])
-        .stderr(File::create(path("log")).expect("a file"))
+        .stderr(File::create(path("log")).expect("create a file"))
         .spawn()
-        .expect("it starts");
-    logged(dir.path(), READY);
+        .expect("spawn the process");
+    wait_for_log(dir.path(), READY);
     let ctl = |url: &str, cacert: &str| {
         let args = ["--cacert", cacert, "--command-timeout=2s", "put", "a", "b"];
         run(env!("CARGO_BIN_EXE_kvorum").as_ref(), url, &args, b"")
@@ -70,5 +70,5 @@ fn a_unix_socket_uses_tls_if_its_url_says_so() {
     assert_eq!((put.code, put.out.as_str()), (Some(0), "OK\n"), "{put:?}");
     let plain = ctl(&url.replace("unixs", "unix"), &path("cert.pem"));
     assert_ne!(plain.code, Some(0), "clear text is not served there: {plain:?}");
-    end(&mut child);
+    terminate(&mut child);
 }

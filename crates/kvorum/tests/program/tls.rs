@@ -12,7 +12,7 @@ use rcgen::{
 
 use crate::common::WAIT;
 use crate::common::etcd::{Printed, program};
-use crate::common::server::{Server, free_port, members};
+use crate::common::server::{Server, free_port, members, start_all};
 
 /// A certificate authority, and the directory for its files.
 struct Authority {
@@ -23,26 +23,27 @@ struct Authority {
 impl Authority {
     /// Creates an authority, and writes its certificate to `NAME.pem` and its key to `NAME.key`.
     fn new(dir: &Path, name: &str) -> Self {
-        let mut about = CertificateParams::new([]).expect("no names");
-        about.distinguished_name.push(DnType::CommonName, name);
-        about.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        about.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        let mut params = CertificateParams::new([]).expect("certificate parameters");
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let key = KeyPair::generate().expect("a key");
-        let certificate = about.self_signed(&key).expect("signs");
-        fs::write(dir.join(format!("{name}.pem")), certificate.pem()).expect("writes");
-        fs::write(dir.join(format!("{name}.key")), key.serialize_pem()).expect("writes");
-        Self { issuer: Issuer::new(about, key), dir: dir.into() }
+        let certificate = params.self_signed(&key).expect("sign");
+        fs::write(dir.join(format!("{name}.pem")), certificate.pem()).expect("write the file");
+        fs::write(dir.join(format!("{name}.key")), key.serialize_pem()).expect("write the file");
+        Self { issuer: Issuer::new(params, key), dir: dir.into() }
     }
 
     /// Signs a certificate for 127.0.0.1, and writes it to `NAME.pem` and its key to `NAME.key`.
     fn sign(&self, name: &str, serial: u64) {
-        let mut about = CertificateParams::new(["127.0.0.1".into()]).expect("an address");
-        about.distinguished_name.push(DnType::CommonName, name);
-        about.serial_number = Some(serial.into());
+        let mut params = CertificateParams::new(["127.0.0.1".into()]).expect("an address");
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.serial_number = Some(serial.into());
         let key = KeyPair::generate().expect("a key");
-        let certificate = about.signed_by(&key, &self.issuer).expect("signs");
-        fs::write(self.dir.join(format!("{name}.key")), key.serialize_pem()).expect("writes");
-        fs::write(self.dir.join(format!("{name}.pem")), certificate.pem()).expect("writes");
+        let certificate = params.signed_by(&key, &self.issuer).expect("sign");
+        fs::write(self.dir.join(format!("{name}.key")), key.serialize_pem())
+            .expect("write the file");
+        fs::write(self.dir.join(format!("{name}.pem")), certificate.pem()).expect("write the file");
     }
 
     /// Writes a list of revoked certificates to `revoked.crl`.
@@ -62,19 +63,19 @@ impl Authority {
             revoked_certs: serials.iter().map(revoked).collect(),
             key_identifier_method: KeyIdMethod::Sha256,
         };
-        let list = list.signed_by(&self.issuer).expect("signs");
-        fs::write(self.dir.join("revoked.crl"), list.der()).expect("writes");
+        let list = list.signed_by(&self.issuer).expect("sign");
+        fs::write(self.dir.join("revoked.crl"), list.der()).expect("write the file");
     }
 }
 
 /// A server that accepts TLS and clear text from clients, and only TLS from peers.
-fn secured(server: Server, all: &str, flags: &[String]) -> Server {
+fn secured(server: Server, initial_cluster: &str, flags: &[String]) -> Server {
     let (client, peer) = (server.client, server.peer);
     let own = [
         format!("--listen-client-urls=http://127.0.0.1:{client},https://127.0.0.1:{client}"),
         format!("--listen-peer-urls=https://127.0.0.1:{peer}"),
         format!("--initial-advertise-peer-urls=https://127.0.0.1:{peer}"),
-        format!("--initial-cluster={all}"),
+        format!("--initial-cluster={initial_cluster}"),
     ];
     let flags: Vec<&str> = own.iter().chain(flags).map(String::as_str).collect();
     server.with(&flags)
@@ -112,31 +113,28 @@ fn ctl(server: &Server, dir: &Path, authority: &str, name: &str, args: &[&str]) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the real etcdctl: `cargo xtask test` brings it"]
+#[ignore = "needs the real etcdctl: cargo xtask test"]
 async fn clients_and_peers_need_valid_certificates() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("create a temp dir");
     let (dir, path) = (dir.path(), |name: &str| dir.path().join(name).display().to_string());
     let authority = Authority::new(dir, "ca");
     ["server", "alice", "bob"].iter().zip(1..).for_each(|(name, n)| authority.sign(name, n));
     authority.revoke(&[]);
-    let flags = ["", "peer-"].map(|of| {
+    let flags = ["", "peer-"].map(|prefix| {
         [
-            format!("--{of}cert-file={}", path("server.pem")),
-            format!("--{of}key-file={}", path("server.key")),
-            format!("--{of}trusted-ca-file={}", path("ca.pem")),
+            format!("--{prefix}cert-file={}", path("server.pem")),
+            format!("--{prefix}key-file={}", path("server.key")),
+            format!("--{prefix}trusted-ca-file={}", path("ca.pem")),
         ]
     });
     let flags =
         [flags.concat(), vec![format!("--client-crl-file={}", path("revoked.crl"))]].concat();
     let servers = members(&["a", "b", "c"]);
-    let all = cluster(&servers);
+    let initial_cluster = cluster(&servers);
     let mut servers: Vec<Server> =
-        servers.into_iter().map(|server| secured(server, &all, &flags)).collect();
-    servers.iter_mut().for_each(Server::start);
-    for server in &servers {
-        // Clear text works on the same port.
-        server.ready().await;
-    }
+        servers.into_iter().map(|server| secured(server, &initial_cluster, &flags)).collect();
+    // The readiness check uses clear text, which must work on the same port.
+    start_all(&mut servers).await;
 
     let put = |name: &str| ctl(&servers[1], dir, "ca.pem", name, &["put", "a", name]);
     for name in ["alice", "bob"] {
@@ -153,33 +151,34 @@ async fn clients_and_peers_need_valid_certificates() {
     Authority::new(dir, "other").sign("server", 4);
     let renewed = |authority| ctl(&servers[1], dir, authority, "alice", &["get", "a"]);
     assert_eq!(renewed("other.pem").out, "a\nalice\n");
-    assert_ne!(renewed("ca.pem").code, Some(0), "nobody sees the old one any more");
+    assert_ne!(renewed("ca.pem").code, Some(0), "the old certificate is no longer served");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the real etcdctl: `cargo xtask test` brings it"]
+#[ignore = "needs the real etcdctl: cargo xtask test"]
 async fn servers_can_generate_their_certificates() {
     let servers = members(&["a", "b"]);
-    let (all, flags) = (cluster(&servers), ["--auto-tls".into(), "--peer-auto-tls".into()]);
+    let (initial_cluster, flags) =
+        (cluster(&servers), ["--auto-tls".into(), "--peer-auto-tls".into()]);
     let mut servers: Vec<Server> =
-        servers.into_iter().map(|server| secured(server, &all, &flags)).collect();
-    servers.iter_mut().for_each(Server::start);
-    for server in &servers {
-        server.ready().await;
-    }
-    let made = servers[0].data().join("fixtures/client");
-    assert_eq!(ctl(&servers[0], &made, "cert.pem", "", &["put", "a", "1"]).out, "OK\n");
+        servers.into_iter().map(|server| secured(server, &initial_cluster, &flags)).collect();
+    start_all(&mut servers).await;
+    let generated = servers[0].data().join("fixtures/client");
+    assert_eq!(ctl(&servers[0], &generated, "cert.pem", "", &["put", "a", "1"]).out, "OK\n");
     servers[0].terminate();
-    let before = fs::read(made.join("cert.pem")).expect("it is there");
+    let before = fs::read(generated.join("cert.pem")).expect("read the file");
     servers[0].start();
     servers[0].ready().await;
-    assert_eq!(fs::read(made.join("cert.pem")).expect("it is there"), before, "it is kept");
+    assert_eq!(
+        fs::read(generated.join("cert.pem")).expect("read the file"),
+        before,
+        "it is reused"
+    );
 }
 
-/// A process that is killed at the end of the test.
-struct Running(Child);
+struct KillOnDrop(Child);
 
-impl Drop for Running {
+impl Drop for KillOnDrop {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -188,18 +187,17 @@ impl Drop for Running {
 
 #[test]
 fn servers_join_by_invitation_through_a_hub_with_tls() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("create a temp dir");
     let path = |name: &str| dir.path().join(name).display().to_string();
     Authority::new(dir.path(), "ca").sign("hub", 1);
     let kvorum = |args: &[&str]| {
         let mut kvorum = Command::new(env!("CARGO_BIN_EXE_kvorum"));
-        // The authorities that the system trusts.
+        // Makes the test's CA a system root.
         kvorum.args(args).env("SSL_CERT_FILE", path("ca.pem")).stdin(Stdio::null());
         kvorum
     };
     let start = |args: &[&str]| {
-        let silent = || Stdio::null();
-        Running(kvorum(args).stdout(silent()).stderr(silent()).spawn().expect("it is built"))
+        KillOnDrop(kvorum(args).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("spawn"))
     };
     let hub = format!("https://127.0.0.1:{}", free_port());
     let _hub = start(&[
@@ -215,15 +213,15 @@ fn servers_join_by_invitation_through_a_hub_with_tls() {
         start(&[&own, &["--advertise-client-urls", &url][..], flags].concat())
     };
     let ctl = |args: &[&str]| {
-        let since = Instant::now();
+        let started = Instant::now();
         loop {
             let authority = path("ca.pem");
             let all = [&["ctl", "--endpoints", &hub, "--cacert", &authority], args].concat();
-            let printed = kvorum(&all).output().expect("it runs");
+            let printed = kvorum(&all).output().expect("run the command");
             if printed.status.success() {
-                return String::from_utf8(printed.stdout).expect("a text");
+                return String::from_utf8(printed.stdout).expect("UTF-8");
             }
-            assert!(since.elapsed() < WAIT, "{args:?}: {printed:?}");
+            assert!(started.elapsed() < WAIT, "{args:?}: {printed:?}");
         }
     };
     let _first = server("a", &["--initial-cluster=a=relay", "--relay", &hub]);
@@ -231,9 +229,9 @@ fn servers_join_by_invitation_through_a_hub_with_tls() {
     let link = ctl(&["member", "invite"]);
     assert!(link.starts_with(&format!("{hub}/#join=")), "{link}");
     let _second = server("b", &["--join", link.trim()]);
-    let since = Instant::now();
+    let started = Instant::now();
     while !ctl(&["member", "list"]).contains("started, b,") {
-        assert!(since.elapsed() < WAIT, "it does not join");
+        assert!(started.elapsed() < WAIT, "the server does not join");
     }
 
     // `kvorum bench` also supports TLS and logins.
@@ -243,14 +241,14 @@ fn servers_join_by_invitation_through_a_hub_with_tls() {
     ctl(&["auth", "enable"]);
     let bench = |flags: &[&str]| {
         let all = ["bench", "put", "--total=20", "--endpoints", &hub, "--cacert", &path("ca.pem")];
-        kvorum(&[&all, flags].concat()).output().expect("it runs").status.success()
+        kvorum(&[&all, flags].concat()).output().expect("run the command").status.success()
     };
     assert!(bench(&["--user=root:pw"]) && !bench(&[]) && !bench(&["--user=root:no"]));
 }
 
 #[tokio::test]
 async fn problems_with_certificates_are_reported_at_the_start() {
-    for (flags, why) in [
+    for (flags, message) in [
         (vec![], "KeyFile and CertFile are not presented"),
         (vec!["--cert-file=x"], "--cert-file and --key-file must both be present"),
         (vec!["--cert-file=/none", "--key-file=/none"], "cannot read /none"),
@@ -261,9 +259,9 @@ async fn problems_with_certificates_are_reported_at_the_start() {
         let url = format!("--listen-client-urls=https://127.0.0.1:{}", server.client);
         let mut server = server.with(&[&url]).with(&flags);
         server.start();
-        let since = Instant::now();
+        let started = Instant::now();
         let (status, printed) = server.ends();
-        assert!(since.elapsed() < WAIT && status.code() == Some(1), "{flags:?}");
-        assert!(printed.contains(why), "{flags:?}: {printed}");
+        assert!(started.elapsed() < WAIT && status.code() == Some(1), "{flags:?}");
+        assert!(printed.contains(message), "{flags:?}: {printed}");
     }
 }

@@ -6,7 +6,7 @@ use crate::common::etcd::{Etcd, Printed, program, run};
 use crate::common::members::cluster;
 use crate::common::server;
 
-/// The commands, in this order. The first word `ann` or `root` is the user who logs in.
+/// The commands, in order. A leading `ann`, `root` or `NAME:PASSWORD` is the user to log in as.
 const COMMANDS: &str = "
 auth status
 auth enable
@@ -115,8 +115,7 @@ get c1
 user delete root
 ";
 
-/// Runs all commands.
-fn printed(etcdctl: &std::path::Path, address: &str) -> Vec<(String, Printed)> {
+fn run_commands(etcdctl: &std::path::Path, address: &str) -> Vec<(String, Printed)> {
     let lines = COMMANDS.lines().filter(|line| !line.is_empty());
     let printed = lines.map(|line| {
         let (first, rest) = line.split_once(' ').expect("a command has two words");
@@ -146,14 +145,14 @@ async fn commands_on_users_print_the_same_as_with_etcd() {
     let _members = cluster(&hub).await;
     let servers = server::three().await;
     let etcd = Etcd::start(&etcd, &etcdctl);
-    let theirs = printed(&etcdctl, &etcd.address);
-    let mut wrong = Vec::new();
+    let theirs = run_commands(&etcdctl, &etcd.address);
+    let mut differences = Vec::new();
     for address in [servers[1].address(), hub.address()] {
-        for ((line, ours), (_, theirs)) in printed(&etcdctl, &address).iter().zip(&theirs) {
+        for ((line, ours), (_, theirs)) in run_commands(&etcdctl, &address).iter().zip(&theirs) {
             if ours != theirs {
-                wrong.push(format!("{line}\n ours:   {ours:?}\n theirs: {theirs:?}"));
+                differences.push(format!("{line}\n ours:   {ours:?}\n theirs: {theirs:?}"));
             }
         }
     }
-    assert!(wrong.is_empty(), "{} differ:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(differences.is_empty(), "{} differ:\n{}", differences.len(), differences.join("\n"));
 }

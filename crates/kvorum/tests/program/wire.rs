@@ -14,16 +14,16 @@ use tonic::{Code, Response};
 use crate::common::server::{Server, get, members, one, put, three};
 
 /// Sends a request exactly as given. Returns the complete response.
-async fn ask(address: &str, request: &str) -> String {
-    let mut stream = TcpStream::connect(address).await.expect("it listens");
-    stream.write_all(request.as_bytes()).await.expect("it reads");
+async fn send_raw(address: &str, request: &str) -> String {
+    let mut stream = TcpStream::connect(address).await.expect("connect");
+    stream.write_all(request.as_bytes()).await.expect("write");
     let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).await.expect("it answers");
+    stream.read_to_end(&mut answer).await.expect("read the response");
     String::from_utf8_lossy(&answer).into_owned()
 }
 
 async fn status(server: &Server, head: &str) -> String {
-    let answer = ask(&server.address(), &format!("{head}\r\nConnection: close\r\n\r\n")).await;
+    let answer = send_raw(&server.address(), &format!("{head}\r\nConnection: close\r\n\r\n")).await;
     answer.split(' ').nth(1).expect("a status").to_owned()
 }
 
@@ -65,14 +65,14 @@ async fn answers_are_compressed_as_requested() {
     let server = one().await;
     let value = "x".repeat(1000);
     let mut kv = KvClient::new(server.channel()).send_compressed(Gzip).accept_compressed(Gzip);
-    let answer = kv.put(put("a", &value)).await.expect("puts");
+    let answer = kv.put(put("a", &value)).await.expect("put");
     assert!(is_compressed(answer.metadata()));
-    let read = kv.range(get("a")).await.expect("reads");
+    let read = kv.range(get("a")).await.expect("range");
     assert!(is_compressed(read.metadata()) && read.get_ref().kvs[0].value == value);
-    // This service is behind the router.
+    // Maintenance calls take another path than KV calls: through the HTTP router.
     let maintenance = MaintenanceClient::new(server.channel());
     let mut maintenance = maintenance.send_compressed(Gzip).accept_compressed(Gzip);
-    let status = maintenance.status(pb::StatusRequest {}).await.expect("answers");
+    let status = maintenance.status(pb::StatusRequest {}).await.expect("a status");
     assert!(is_compressed(status.metadata()));
 
     // A small message that is too large once it is decompressed.
@@ -84,17 +84,17 @@ async fn answers_are_compressed_as_requested() {
 
     // Many clients accept compression, but do not use it for requests.
     let mut kv = KvClient::new(server.channel()).accept_compressed(Gzip);
-    let read = kv.range(get("a")).await.expect("reads");
+    let read = kv.range(get("a")).await.expect("range");
     assert!(!is_compressed(read.metadata()) && read.get_ref().kvs[0].value == value);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn some_answers_are_empty() {
+async fn defragment_and_move_leader_have_empty_responses() {
     let servers = three().await;
     let mut client = MaintenanceClient::new(servers[0].channel());
-    let done: Response<()> = client.defragment(pb::DefragmentRequest {}).await.expect("it is done");
+    let done: Response<()> = client.defragment(pb::DefragmentRequest {}).await.expect("defragment");
     drop(done);
-    let status = client.status(pb::StatusRequest {}).await.expect("answers").into_inner();
+    let status = client.status(pb::StatusRequest {}).await.expect("a status").into_inner();
     for (path, body) in [
         ("defragment", "{}".to_owned()),
         ("transfer-leadership", format!("{{\"targetID\":\"{}\"}}", status.leader)),
@@ -103,30 +103,29 @@ async fn some_answers_are_empty() {
             "POST /v3/maintenance/{path} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}",
             body.len()
         );
-        let leader = leader(&servers, status.leader).await;
-        let answer = ask(&leader.address(), &request).await;
+        let leader = server_by_id(&servers, status.leader).await;
+        let answer = send_raw(&leader.address(), &request).await;
         assert!(answer.ends_with("\r\n\r\n{}"), "{path}: {answer}");
     }
 }
 
-/// The server with this id.
-async fn leader(servers: &[Server], id: u64) -> &Server {
+async fn server_by_id(servers: &[Server], id: u64) -> &Server {
     for server in servers {
         if server.status().await.is_some_and(|status| status.header.member_id == id) {
             return server;
         }
     }
-    panic!("nobody has the id {id}")
+    panic!("no server has the id {id}")
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_peer_port_serves_versions_and_members() {
     let server = one().await;
-    let status = server.status().await.expect("it answers");
+    let status = server.status().await.expect("a status");
     let address = server.peer_url().replace("http://", "");
-    let version = ask(&address, "GET /version HTTP/1.0\r\n\r\n").await;
+    let version = send_raw(&address, "GET /version HTTP/1.0\r\n\r\n").await;
     assert!(version.contains("{\"etcdserver\":\"3."), "{version}");
-    let answer = ask(&address, "GET /members HTTP/1.0\r\n\r\n").await;
+    let answer = send_raw(&address, "GET /members HTTP/1.0\r\n\r\n").await;
     let (head, body) = answer.split_once("\r\n\r\n").expect("a head and a body");
     let cluster = format!("x-etcd-cluster-id: {:x}", status.header.cluster_id);
     assert!(head.contains(&cluster), "{head}");
