@@ -441,7 +441,7 @@ async fn put_loop(
 }
 
 /// Asserts that a member has all of these keys.
-pub(crate) async fn all_there(server: &Server, keys: &[String]) {
+pub(crate) async fn assert_has_keys(server: &Server, keys: &[String]) {
     let mut kv = server.kv().max_decoding_message_size(usize::MAX);
     let request = pb::RangeRequest { range_end: "load0".into(), ..get("load/") };
     let answer = kv.range(request).await.expect("range").into_inner();

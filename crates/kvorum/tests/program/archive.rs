@@ -176,7 +176,7 @@ async fn acknowledged_writes_are_restored_after_all_disks_are_lost() {
     }
     for server in &servers {
         server.ready().await;
-        server::all_there(server, &keys).await;
+        server::assert_has_keys(server, &keys).await;
     }
 }
 

@@ -13,7 +13,7 @@ use tonic::{Code, Status};
 
 use crate::common::WAIT;
 use crate::common::mount::Mount;
-use crate::common::server::{Load, Server, all_there, get, leader, members, put, start_all};
+use crate::common::server::{Load, Server, assert_has_keys, get, leader, members, put, start_all};
 
 const NO_SPACE: &str = "etcdserver: mvcc: database space exceeded";
 
@@ -194,7 +194,7 @@ async fn fill_one_disk(bytes: usize) {
     for server in &servers {
         let error = server.kv().put(put("more", "1")).await.expect_err("the alarm is raised");
         assert_eq!(error.message(), NO_SPACE);
-        all_there(server, &keys).await;
+        assert_has_keys(server, &keys).await;
     }
     assert_ne!(leader(&servers).await, 0, "the member with the full disk must not lead");
     mount.clear();
@@ -245,7 +245,7 @@ async fn repair_and_check(server: &mut Server, file: &Path, good: &[u8], keys: &
     fs::write(file, good).expect("write the file");
     server.start();
     server.ready().await;
-    all_there(server, keys).await;
+    assert_has_keys(server, keys).await;
 }
 
 fn flip_bit(file: &Path, offset: usize) {
@@ -298,7 +298,7 @@ async fn a_damaged_log_is_reported_and_the_others_continue() {
     assert!(printed.contains("or a newer one; nothing was changed"), "{printed}");
 
     servers[0].kv().put(put("a", "1")).await.expect("the other members still serve");
-    all_there(&servers[0], &keys).await;
+    assert_has_keys(&servers[0], &keys).await;
     repair_and_check(&mut servers[2], &log, &good, &keys).await;
 }
 
@@ -314,7 +314,7 @@ async fn an_incomplete_end_of_the_log_is_reported_and_cut() {
     servers[0].ready().await;
     let printed = servers[0].printed();
     assert!(printed.contains("the end of the log was not complete: cut "), "{printed}");
-    all_there(&servers[0], &keys).await;
+    assert_has_keys(&servers[0], &keys).await;
 }
 
 /// The store's file has two copies of redb's header, each with a checksum.
@@ -333,7 +333,7 @@ async fn one_copy_of_the_stores_header_is_enough() {
         flip_bit(&store, offset);
         servers[2].start();
         servers[2].ready().await;
-        all_there(&servers[2], &keys).await;
+        assert_has_keys(&servers[2], &keys).await;
         servers[2].kill();
     }
 }

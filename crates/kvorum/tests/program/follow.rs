@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use crate::backup::state;
 use crate::common::WAIT;
 use crate::common::etcd::{program, run};
-use crate::common::server::{self, Load, Server, all_there, get, put};
+use crate::common::server::{self, Load, Server, assert_has_keys, get, put};
 use crate::from_etcd::{run_by_etcd, run_line};
 
 async fn etcd() -> Server {
@@ -104,7 +104,7 @@ async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
     }
     load.more(200).await;
     let (keys, revision) = (load.stop().await, current_revision(&ours).await);
-    all_there(&ours, &keys).await;
+    assert_has_keys(&ours, &keys).await;
     wait_until_equal(&etcdctl, &etcd, &ours).await;
 
     // The replica takes over from etcd without its clients noticing.
@@ -127,7 +127,7 @@ async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
     ours.start();
     load.more(50).await;
     etcd.kill();
-    all_there(&ours, &load.stop().await).await;
+    assert_has_keys(&ours, &load.stop().await).await;
     ours.kv().put(put("moved", "yes")).await.expect("put");
     assert_eq!(crate::common::etcd::lines_of(watch, 3), ["PUT", "moved", "yes"]);
     assert!(run_line(&etcdctl, &ours.address(), "lease list").contains(&lease));

@@ -8,7 +8,7 @@ use tonic::transport::Channel;
 
 use crate::backup::state;
 use crate::common::etcd::{Etcd, program, run};
-use crate::common::server::{self, Load, Server, all_there, put};
+use crate::common::server::{self, Load, Server, assert_has_keys, put};
 
 /// The writes before etcd is killed. etcd syncs its database ten times a second, so the last writes
 /// are only in its log.
@@ -126,7 +126,7 @@ async fn three_servers_keep_what_three_etcds_had_acknowledged() {
         members[group.clone()].iter_mut().for_each(Server::start);
         for member in &members[group] {
             member.ready().await;
-            all_there(member, &keys).await;
+            assert_has_keys(member, &keys).await;
         }
     }
     members[2].kill();

@@ -12,7 +12,7 @@ use tonic::transport::Channel;
 
 use crate::common::WAIT;
 use crate::common::server::{
-    Load, Server, all_there, get, guest, joiner, leader, members, one, put, three,
+    Load, Server, assert_has_keys, get, guest, joiner, leader, members, one, put, three,
 };
 
 fn cluster(server: &Server) -> ClusterClient<Channel> {
@@ -124,7 +124,7 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
     remove(&third, first_id).await.expect("remove the member");
     first.ends();
     third.kv().put(put("last", "one")).await.expect("put");
-    all_there(&third, &keys).await;
+    assert_has_keys(&third, &keys).await;
     let refused = remove(&third, third_id).await.expect_err("the last member cannot be removed");
     let message = "etcdserver: re-configuration failed due to not enough started members";
     assert_eq!(refused.message(), message);
@@ -205,7 +205,7 @@ async fn servers_that_joined_by_invitation_outlive_their_inviter() {
     first.kill();
     let load = Load::start(&guests, 2);
     load.more(20).await;
-    all_there(&guests[1], &load.stop().await).await;
+    assert_has_keys(&guests[1], &load.stop().await).await;
 }
 
 /// As in etcd, the list of initial members is used only for the first start.

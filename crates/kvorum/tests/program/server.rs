@@ -10,7 +10,7 @@ use tonic::Code;
 
 use crate::common::WAIT;
 use crate::common::server::{
-    Load, Server, all_there, copy_dir, get, leader, members, one, put, three,
+    Load, Server, assert_has_keys, copy_dir, get, leader, members, one, put, three,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -52,7 +52,7 @@ async fn writes_share_syncs() {
     let (puts, syncs) = (load.count() - puts, server.syncs().await - before);
     let keys = load.stop().await;
     assert!(syncs * 4 < puts, "{syncs} syncs for {puts} puts");
-    all_there(&server, &keys).await;
+    assert_has_keys(&server, &keys).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -72,7 +72,7 @@ async fn a_leader_killed_under_load_is_replaced_and_catches_up() {
     servers[lost].ready().await;
     let keys = load.stop().await;
     for server in &servers {
-        all_there(server, &keys).await;
+        assert_has_keys(server, &keys).await;
     }
     wait_until_caught_up(&servers).await;
 }
@@ -105,7 +105,7 @@ async fn a_stopping_leader_transfers_leadership() {
     assert_ne!(next, old_leader);
     load.more(100).await;
     let keys = load.stop().await;
-    all_there(&servers[next], &keys).await;
+    assert_has_keys(&servers[next], &keys).await;
     // The new leader was asked to lead, and did not wait for an election timeout.
     let handed_over = servers.iter().any(|server| server.printed().contains("is Leader term=2"));
     assert!(handed_over, "a second term right after the first");
