@@ -391,7 +391,7 @@ impl Load {
     }
 
     /// Waits for this many more acknowledged puts. Returns how long it took.
-    pub(crate) async fn more(&self, count: u64) -> Duration {
+    pub(crate) async fn wait_for_puts(&self, count: u64) -> Duration {
         let (started, target) = (Instant::now(), self.count() + count);
         while self.count() < target {
             assert!(started.elapsed() < WAIT, "no put succeeds any more");

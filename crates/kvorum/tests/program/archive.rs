@@ -142,13 +142,13 @@ async fn acknowledged_writes_are_restored_after_all_disks_are_lost() {
     let mut servers: Vec<Server> = members.map(|server| bucket.archive(server, url)).collect();
     server::start_all(&mut servers).await;
     let load = Load::start(&servers, 8);
-    load.more(200).await;
+    load.wait_for_puts(200).await;
     wait_until_archived(&servers.iter().collect::<Vec<_>>()).await;
     bucket.stop().await;
-    load.more(200).await;
+    load.wait_for_puts(200).await;
     let leader = server::leader(&servers).await;
     servers[leader].kill();
-    load.more(200).await;
+    load.wait_for_puts(200).await;
     bucket.listen();
     let keys = load.stop().await;
 

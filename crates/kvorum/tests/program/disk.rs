@@ -187,7 +187,7 @@ async fn fill_one_disk(bytes: usize) {
     servers.insert(0, full);
     start_all(&mut servers).await;
     let load = Load::start(&servers, 4);
-    load.more(200).await;
+    load.wait_for_puts(200).await;
     mount.fill();
     put_until_refused(&servers[1], "k", bytes).await;
     let keys = load.stop().await;
@@ -260,7 +260,7 @@ async fn flushed_cluster(names: &[&str]) -> (Vec<Server>, Vec<String>) {
     servers = servers.into_iter().map(|s| s.with(&["--snapshot-count", "50"])).collect();
     start_all(&mut servers).await;
     let load = Load::start(&servers, 8);
-    load.more(1500).await;
+    load.wait_for_puts(1500).await;
     let keys = load.stop().await;
     let started = Instant::now();
     let last = servers.last_mut().expect("at least one server");

@@ -98,11 +98,11 @@ async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
     // Nothing is lost while etcd is killed under load.
     let load = Load::start(std::slice::from_ref(&ours), 6);
     for _ in 0..3 {
-        load.more(200).await;
+        load.wait_for_puts(200).await;
         etcd.kill();
         etcd.start();
     }
-    load.more(200).await;
+    load.wait_for_puts(200).await;
     let (keys, revision) = (load.stop().await, current_revision(&ours).await);
     assert_has_keys(&ours, &keys).await;
     wait_until_equal(&etcdctl, &etcd, &ours).await;
@@ -112,7 +112,7 @@ async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
     watch.args(["--endpoints", &ours.address(), "watch", "moved", "--rev", &revision.to_string()]);
     let watch = watch.stdout(std::process::Stdio::piped()).spawn().expect("etcdctl starts");
     let load = Load::start(std::slice::from_ref(&ours), 3);
-    load.more(50).await;
+    load.wait_for_puts(50).await;
     let printed =
         run(Path::new(env!("CARGO_BIN_EXE_kvorum")), &ours.address(), &["follow", "finish"], b"");
     assert!(
@@ -121,11 +121,11 @@ async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
     );
     let refused = etcd.kv().put(put("late", "x")).await.expect_err("etcd rejects writes");
     assert_eq!(refused.message(), "etcdserver: corrupt cluster");
-    load.more(50).await;
+    load.wait_for_puts(50).await;
     // Restart with the same flags while the old cluster is still running.
     ours.kill();
     ours.start();
-    load.more(50).await;
+    load.wait_for_puts(50).await;
     etcd.kill();
     assert_has_keys(&ours, &load.stop().await).await;
     ours.kv().put(put("moved", "yes")).await.expect("put");

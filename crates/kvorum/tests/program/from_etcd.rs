@@ -114,7 +114,7 @@ async fn three_servers_keep_what_three_etcds_had_acknowledged() {
         server::members(&["a", "b", "c"]).into_iter().map(run_by_etcd).collect();
     server::start_all(&mut members).await;
     let load = Load::start(&members, 6);
-    load.more(300).await;
+    load.wait_for_puts(300).await;
     members.iter_mut().for_each(Server::kill);
     let keys = load.stop().await;
     assert_diff_reads(&members[0]);

@@ -85,11 +85,11 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
     let load = Load::start(std::slice::from_ref(&first), 4);
     let mut second = joiner("b", &[&first]);
     second.start();
-    load.more(100).await;
+    load.wait_for_puts(100).await;
     let id = add_when_healthy(&first, &second).await;
     second.ready().await;
     assert_same_hash(&[&first, &second]).await;
-    load.more(100).await;
+    load.wait_for_puts(100).await;
 
     let mut third = joiner("c", &[&first, &second]);
     add_when_healthy(&second, &third).await;
@@ -101,9 +101,9 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
     assert!(members.iter().all(|m| !m.name.is_empty() && !m.is_learner), "{members:?}");
 
     // All three members vote, so the cluster survives the loss of one.
-    load.more(100).await;
+    load.wait_for_puts(100).await;
     second.kill();
-    load.more(100).await;
+    load.wait_for_puts(100).await;
     second.start();
     second.ready().await;
 
@@ -111,7 +111,7 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
     let (status, printed) = second.ends();
     assert!(!status.success());
     assert!(printed.contains("permanently removed"), "{printed}");
-    load.more(100).await;
+    load.wait_for_puts(100).await;
     let keys = load.stop().await;
 
     // The first member is removed, even if it leads.
@@ -204,7 +204,7 @@ async fn servers_that_joined_by_invitation_outlive_their_inviter() {
     }
     first.kill();
     let load = Load::start(&guests, 2);
-    load.more(20).await;
+    load.wait_for_puts(20).await;
     assert_has_keys(&guests[1], &load.stop().await).await;
 }
 

@@ -46,9 +46,9 @@ async fn writes_share_syncs() {
     assert!((50..=55).contains(&sequential), "{sequential} syncs for 50 sequential puts");
 
     let load = Load::start(std::slice::from_ref(&server), 100);
-    load.more(1000).await;
+    load.wait_for_puts(1000).await;
     let (puts, before) = (load.count(), server.syncs().await);
-    load.more(3000).await;
+    load.wait_for_puts(3000).await;
     let (puts, syncs) = (load.count() - puts, server.syncs().await - before);
     let keys = load.stop().await;
     assert!(syncs * 4 < puts, "{syncs} syncs for {puts} puts");
@@ -59,16 +59,16 @@ async fn writes_share_syncs() {
 async fn a_leader_killed_under_load_is_replaced_and_catches_up() {
     let mut servers = three().await;
     let load = Load::start(&servers, 8);
-    load.more(200).await;
+    load.wait_for_puts(200).await;
     let lost = leader(&servers).await;
     servers[lost].kill();
-    let pause = load.more(1).await;
+    let pause = load.wait_for_puts(1).await;
     // Puts that were in flight may still have been counted. The later ones need the new leader.
-    let after = load.more(200).await;
+    let after = load.wait_for_puts(200).await;
     eprintln!("the next put after {pause:?}, two hundred more after {after:?}");
     assert!(pause + after < Duration::from_secs(4), "{pause:?} and {after:?}");
     servers[lost].start();
-    load.more(200).await;
+    load.wait_for_puts(200).await;
     servers[lost].ready().await;
     let keys = load.stop().await;
     for server in &servers {
@@ -96,14 +96,14 @@ async fn wait_until_caught_up(servers: &[Server]) {
 async fn a_stopping_leader_transfers_leadership() {
     let mut servers = three().await;
     let load = Load::start(&servers, 4);
-    load.more(100).await;
+    load.wait_for_puts(100).await;
     let old_leader = leader(&servers).await;
     let started = Instant::now();
     assert_eq!(servers[old_leader].terminate().code(), Some(0));
     assert!(started.elapsed() < Duration::from_secs(5), "{:?}", started.elapsed());
     let next = leader(&servers).await;
     assert_ne!(next, old_leader);
-    load.more(100).await;
+    load.wait_for_puts(100).await;
     let keys = load.stop().await;
     assert_has_keys(&servers[next], &keys).await;
     // The new leader was asked to lead, and did not wait for an election timeout.
