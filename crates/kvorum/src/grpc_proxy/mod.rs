@@ -112,7 +112,7 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
         .layer(middleware::from_fn_with_state(addresses.clone(), origin::check));
     let (stopper, stop) = stop::stop("the proxy stops");
     let streams = args.max_concurrent_streams.min(STREAMS_MAX);
-    let port = Port { end: "client", tls, streams, metrics: None, kv, router };
+    let port = Port { kind: "client", tls, streams, metrics: None, kv, router };
     for listener in listeners {
         tokio::spawn(listen::accept(listener, port.clone(), stop.clone()));
     }

@@ -26,7 +26,7 @@ pub(crate) use self::open::open;
 use crate::args::HubArgs;
 use crate::net::listen::{Port, STREAMS_MAX};
 use crate::net::origin::{self, Addresses};
-use crate::net::relay::{RelayHandle, RelayRoute, Sockets, enter};
+use crate::net::relay::{RelayHandle, RelayRoute, Sockets, accept_socket};
 use crate::net::site::Site;
 use crate::net::{listen, site, stop};
 use crate::server::security;
@@ -57,7 +57,7 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
     let services = Services::new(Backend::Relay(Consoles::new(relay, stop.clone())), &page);
     let kv = (!public).then(|| services.kv(addresses.clone()));
     let pages = site::router(&site, &args.frame_ancestors);
-    let router = Router::new().route("/relay", any(enter).with_state(route));
+    let router = Router::new().route("/relay", any(accept_socket).with_state(route));
     let router = match public {
         false => router
             .merge(services.router(health_reporter().1))
@@ -67,7 +67,7 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
             .fallback_service(pages.layer(middleware::from_fn(services::unsupported_by_hub))),
     };
     let router = router.layer(middleware::from_fn_with_state(addresses, origin::check));
-    let port = Port { end: "client", tls, streams: STREAMS_MAX, metrics: None, kv, router };
+    let port = Port { kind: "client", tls, streams: STREAMS_MAX, metrics: None, kv, router };
     for listener in listeners {
         tokio::spawn(listen::accept(listener, port.clone(), stop.clone()));
     }

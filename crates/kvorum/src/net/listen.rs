@@ -52,7 +52,7 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The address of the client that has sent a request.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Caller(pub(crate) SocketAddr);
+pub(crate) struct RemoteAddr(pub(crate) SocketAddr);
 
 /// A listening socket. `plain` and `tls` are the protocols that it accepts.
 pub(crate) enum Listener {
@@ -66,7 +66,7 @@ pub(crate) enum Listener {
 #[derive(Clone)]
 pub(crate) struct Port {
     /// The kind of port, for log messages: `client` or `peer`.
-    pub(crate) end: &'static str,
+    pub(crate) kind: &'static str,
     /// The TLS configuration, if the port has a certificate.
     pub(crate) tls: Option<Arc<Tls>>,
     /// The most concurrent calls on one connection.
@@ -84,14 +84,14 @@ impl Port {
     /// hyper moves it in memory.
     fn answer(
         &self,
-        caller: Caller,
+        remote: RemoteAddr,
         request: Request<Incoming>,
     ) -> impl Future<Output = Result<Response<Body>, Infallible>> + Send + use<> {
         let measurement = self.metrics.as_ref().and_then(|metrics| metrics.measure(&request));
         let answer = match &self.kv {
             Some(kv) if Kv::serves(&request) => Either::Left(kv.answer(request)),
             _ => {
-                let router = Extension(caller).layer(self.router.clone());
+                let router = Extension(remote).layer(self.router.clone());
                 let request = match &measurement {
                     Some(measurement) => measurement.count_request(request),
                     None => request.map(axum::body::Body::new),
@@ -133,7 +133,7 @@ pub(crate) async fn bind(
             bound.push(url.clone());
             continue;
         }
-        if url.is_file {
+        if url.is_unix {
             listeners.push(bind_unix(flag, url)?);
             bound.push(url.clone());
             continue;
@@ -261,7 +261,7 @@ async fn serve_tcp(stream: TcpStream, from: SocketAddr, plain: bool, port: Port,
         Ok(Err(error)) => format!("{error:#}"),
         Err(_) => "the handshake timed out".into(),
     };
-    tracing::warn!(%from, error = reason, "rejected connection on {} endpoint", port.end);
+    tracing::warn!(%from, error = reason, "rejected connection on {} endpoint", port.kind);
 }
 
 /// Serves a connection to a Unix socket, with TLS if its URL is `unixs://`.
@@ -273,8 +273,8 @@ async fn serve_unix(stream: UnixStream, from: SocketAddr, port: Port, stop: Stop
             serve(stream, from, tls, port, stop).await;
         }
         Err(error) => {
-            let (end, error) = (port.end, format!("{error:#}"));
-            tracing::warn!(%from, error, "rejected connection on {end} endpoint");
+            let (kind, error) = (port.kind, format!("{error:#}"));
+            tracing::warn!(%from, error, "rejected connection on {kind} endpoint");
         }
     }
 }
@@ -325,7 +325,7 @@ async fn serve(
                 request.extensions_mut().insert(name.clone());
             }
         }
-        port.answer(Caller(from), request)
+        port.answer(RemoteAddr(from), request)
     });
     let stream = Metered::new(stream, port.metrics.as_ref());
     let connection = builder.serve_connection_with_upgrades(TokioIo::new(stream), service);

@@ -139,12 +139,12 @@ impl Addresses {
     /// The canonical address of the page, as people type it.
     pub(crate) fn page(&self) -> String {
         // A Unix socket serves no page.
-        let url = self.urls.iter().find(|url| !url.is_file).unwrap_or(&self.urls[0]);
+        let url = self.urls.iter().find(|url| !url.is_unix).unwrap_or(&self.urls[0]);
         let host = match url.ip() {
             _ if is_loopback_name(&url.host) => "127.0.0.1".to_owned(),
             Some(ip) if ip.is_unspecified() => "127.0.0.1".to_owned(),
             Some(IpAddr::V6(ip)) => format!("[{ip}]"),
-            _ if url.is_file => return url.to_string(),
+            _ if url.is_unix => return url.to_string(),
             _ => url.host.clone(),
         };
         match url.port {

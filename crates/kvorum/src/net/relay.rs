@@ -23,7 +23,7 @@ use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::link::{Ended, Link, LinkEvent, Links};
-use super::listen::Caller;
+use super::listen::RemoteAddr;
 use super::queue::{Fill, Queue};
 use super::rate_limit::RateLimit;
 use super::socket;
@@ -167,9 +167,9 @@ fn client_ip(from: IpAddr, headers: &HeaderMap) -> IpAddr {
 }
 
 /// Accepts a socket and connects it to the relay.
-pub(crate) async fn enter(
+pub(crate) async fn accept_socket(
     State(route): State<RelayRoute>,
-    Extension(Caller(from)): Extension<Caller>,
+    Extension(RemoteAddr(from)): Extension<RemoteAddr>,
     request: Request,
 ) -> Response {
     let RelayRoute { relay, policy, stop, sockets } = route;

@@ -17,20 +17,20 @@ pub(crate) struct ListenUrl {
     /// Whether connections use TLS.
     pub(crate) tls: bool,
     /// Whether this is a Unix socket, which has no port.
-    pub(crate) is_file: bool,
+    pub(crate) is_unix: bool,
 }
 
 impl ListenUrl {
     /// A URL for clear text.
     pub(crate) fn plain(host: &str, port: u16) -> Self {
-        Self { host: host.into(), port, tls: false, is_file: false }
+        Self { host: host.into(), port, tls: false, is_unix: false }
     }
 
     /// The scheme of the URL.
     pub(crate) fn scheme(&self) -> &'static str {
         match self {
-            Self { is_file: true, tls: true, .. } => "unixs",
-            Self { is_file: true, .. } => "unix",
+            Self { is_unix: true, tls: true, .. } => "unixs",
+            Self { is_unix: true, .. } => "unix",
             Self { tls: true, .. } => "https",
             _ => "http",
         }
@@ -39,7 +39,7 @@ impl ListenUrl {
     /// The name that the server's certificate must have. As in etcd, this is the file name for a
     /// Unix socket.
     pub(crate) fn server_name(&self) -> &str {
-        match self.is_file {
+        match self.is_unix {
             true => server_name(&self.host),
             false => &self.host,
         }
@@ -63,7 +63,7 @@ impl fmt::Display for ListenUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Self { host, port, .. }, scheme) = (self, self.scheme());
         match host.contains(':') {
-            _ if self.is_file => write!(f, "{scheme}://{host}"),
+            _ if self.is_unix => write!(f, "{scheme}://{host}"),
             true => write!(f, "{scheme}://[{host}]:{port}"),
             false => write!(f, "{scheme}://{host}:{port}"),
         }
@@ -79,7 +79,7 @@ impl FromStr for ListenUrl {
         let scheme = scheme.to_ascii_lowercase();
         let tls = match scheme.as_str() {
             "unix" | "unixs" if !rest.is_empty() => {
-                return Ok(Self { is_file: true, tls: scheme == "unixs", ..Self::plain(rest, 0) });
+                return Ok(Self { is_unix: true, tls: scheme == "unixs", ..Self::plain(rest, 0) });
             }
             "http" => false,
             "https" => true,
@@ -119,7 +119,7 @@ mod tests {
             ("unixs://localhost:20000", true, "localhost"),
         ] {
             let url: ListenUrl = file.parse().expect(file);
-            assert_eq!((url.is_file, url.to_string().as_str()), (true, file));
+            assert_eq!((url.is_unix, url.to_string().as_str()), (true, file));
             assert_eq!((url.tls, url.server_name()), (tls, name));
         }
         for invalid in

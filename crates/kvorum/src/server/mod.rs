@@ -62,7 +62,7 @@ use crate::log::USER_LOG;
 use crate::metrics::Metrics;
 use crate::net::listen::{Listener, Port, STREAMS_MAX};
 use crate::net::origin;
-use crate::net::relay::{RelayHandle, RelayRoute, Sockets, enter};
+use crate::net::relay::{RelayHandle, RelayRoute, Sockets, accept_socket};
 use crate::net::site::Site;
 use crate::net::stop::{self, Stop};
 use crate::net::task::CallOptions;
@@ -151,7 +151,7 @@ where
     let guard = middleware::from_fn_with_state(addresses, origin::check);
     let metrics_router = probes.clone().merge(services.probes()).layer(guard.clone());
     let mut router = Router::new()
-        .route("/relay", any(enter).with_state(client_relay))
+        .route("/relay", any(accept_socket).with_state(client_relay))
         .merge(probes)
         .merge(services.router(health_service));
     if site != Site::None {
@@ -160,7 +160,7 @@ where
     }
     let router = router.fallback_service(pages).layer(guard);
     let port = |router, kv| Port {
-        end: "client",
+        kind: "client",
         tls: client_tls.clone(),
         streams: settings.streams,
         metrics: Some(metrics.clone()),
@@ -319,7 +319,7 @@ fn connect_peers(
 ) {
     let router = peers::router(node.clone(), relay, stop.clone());
     let port = Port {
-        end: "peer",
+        kind: "peer",
         tls: tls.clone(),
         streams: STREAMS_MAX,
         metrics: None,

@@ -34,7 +34,7 @@ use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use super::host::{NodeHandle, Peers};
 use super::peer_http;
-use crate::net::listen::Caller;
+use crate::net::listen::RemoteAddr;
 use crate::net::relay;
 use crate::net::socket::{Ended, config, serve};
 use crate::net::stop::Stop;
@@ -77,7 +77,7 @@ pub(crate) fn router(node: NodeHandle, relay: relay::RelayRoute, stop: Stop) -> 
     Router::new()
         .route(PEER_PATH, any(accept))
         .with_state(route)
-        .route(RELAY_PATH, any(relay::enter).with_state(relay))
+        .route(RELAY_PATH, any(relay::accept_socket).with_state(relay))
         .merge(http)
         .fallback(not_found)
         .layer(middleware::from_fn(reject_browsers))
@@ -94,7 +94,7 @@ async fn reject_browsers(request: Request, next: Next) -> Response {
 /// Accepts a peer that dials this member.
 async fn accept(
     State(PeerRoute { node, permits, stop }): State<PeerRoute>,
-    Extension(Caller(from)): Extension<Caller>,
+    Extension(RemoteAddr(from)): Extension<RemoteAddr>,
     request: Request,
 ) -> Response {
     let Ok(permit) = permits.try_acquire_owned() else {
@@ -326,7 +326,7 @@ async fn connect(
 ) -> Result<WebSocketStream<Box<dyn Stream>>> {
     let stream = tls::connect(url, tls).await?;
     // A Unix socket has no host name for the request.
-    let address = if url.is_file { "ws://localhost".into() } else { url.to_string() };
+    let address = if url.is_unix { "ws://localhost".into() } else { url.to_string() };
     let address = address.replacen("http", "ws", 1) + path;
     let (socket, _) = client_async_with_config(address, stream, Some(config())).await?;
     Ok(socket)

@@ -51,7 +51,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
 /// Connects to a URL, in clear text or with TLS, as its scheme says.
 pub(crate) async fn connect(url: &ListenUrl, tls: Option<&Tls>) -> Result<Box<dyn Stream>> {
-    let stream: Box<dyn Stream> = match url.is_file {
+    let stream: Box<dyn Stream> = match url.is_unix {
         true => Box::new(UnixStream::connect(&url.host).await?),
         false => {
             let stream = TcpStream::connect((url.host.as_str(), url.port)).await?;
