@@ -24,7 +24,7 @@ const PEER_URL: &str = "http://127.0.0.1:1";
 
 /// The output of a command.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Printed {
+pub(crate) struct CommandOutput {
     pub(crate) code: Option<i32>,
     pub(crate) out: String,
     pub(crate) err: String,
@@ -123,12 +123,12 @@ fn command(etcdctl: &Path, address: &str, args: &[&str]) -> Command {
 }
 
 /// Runs etcdctl to completion. The address is replaced by `ENDPOINT` in its output.
-pub(crate) fn run(etcdctl: &Path, address: &str, args: &[&str], input: &[u8]) -> Printed {
+pub(crate) fn run(etcdctl: &Path, address: &str, args: &[&str], input: &[u8]) -> CommandOutput {
     let mut child = command(etcdctl, address, args).spawn().expect("etcdctl starts");
     // The write fails if the command has ended without reading; its output says why.
     let _ = child.stdin.take().expect("the stream is piped").write_all(input);
     let output = child.wait_with_output().expect("wait for the process");
-    Printed {
+    CommandOutput {
         code: output.status.code(),
         out: String::from_utf8_lossy(&output.stdout).replace(address, "ENDPOINT"),
         err: errors(&String::from_utf8_lossy(&output.stderr), address),

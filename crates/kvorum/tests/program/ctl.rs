@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use crate::common::etcd::{Etcd, Printed, lines_of, program};
+use crate::common::etcd::{CommandOutput, Etcd, lines_of, program};
 
 const FORMATS: [&str; 5] = ["simple", "fields", "json", "protobuf", "table"];
 
@@ -31,7 +31,7 @@ fn command(program: &Path, address: &str, args: &[&str]) -> Command {
 }
 
 /// Runs a command to its end.
-fn run(program: &Path, address: &str, args: &[&str], input: &str) -> Printed {
+fn run(program: &Path, address: &str, args: &[&str], input: &str) -> CommandOutput {
     let mut child = command(program, address, args).spawn().expect("spawn the process");
     // The write fails if the command has ended without reading; its output says why.
     let _ = child.stdin.take().expect("the stream is piped").write_all(input.as_bytes());
@@ -48,7 +48,7 @@ fn run(program: &Path, address: &str, args: &[&str], input: &str) -> Printed {
     if err.iter().any(|line| line.starts_with("Usage:")) {
         err.truncate(1);
     }
-    Printed {
+    CommandOutput {
         code: output.status.code(),
         out: without_times(&out).replace(address, "ENDPOINT"),
         err: without_times(&err.join("\n")).replace(address, "ENDPOINT"),
@@ -64,7 +64,7 @@ fn without_times(text: &str) -> String {
 }
 
 /// The difference between the two outputs, if any.
-fn difference(args: &[&str], input: &str, [theirs, ours]: [Printed; 2]) -> Option<String> {
+fn difference(args: &[&str], input: &str, [theirs, ours]: [CommandOutput; 2]) -> Option<String> {
     let shown = format!("{args:?} < {input:?}\n etcdctl: {theirs:?}\n ours:    {ours:?}");
     (theirs != ours).then_some(shown)
 }
@@ -328,7 +328,7 @@ fn await_next_second() {
 }
 
 /// Masks the id of a lease, and its remaining TTL.
-fn without_lease(printed: Printed, id: &str) -> Printed {
+fn without_lease(printed: CommandOutput, id: &str) -> CommandOutput {
     let number = i64::from_str_radix(id, 16).expect("a hexadecimal number");
     // The id as a protobuf varint: seven bits per byte, plus a continuation bit.
     let varint_byte =
@@ -348,7 +348,7 @@ fn without_lease(printed: Printed, id: &str) -> Printed {
         }
         text
     };
-    Printed { out: text(printed.out), err: text(printed.err), ..printed }
+    CommandOutput { out: text(printed.out), err: text(printed.err), ..printed }
 }
 
 #[test]

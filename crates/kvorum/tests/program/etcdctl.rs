@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::common::Hub;
-use crate::common::etcd::{Etcd, Printed, lines, program, run};
+use crate::common::etcd::{CommandOutput, Etcd, lines, program, run};
 use crate::common::members::cluster;
 use crate::common::server;
 
@@ -139,7 +139,7 @@ const COMMANDS: &[&[&str]] = &[
 ];
 
 /// Removes ids, terms, and message sizes, which depend on them.
-fn without_ids(printed: Printed) -> Printed {
+fn without_ids(printed: CommandOutput) -> CommandOutput {
     let mut out = String::new();
     for line in printed.out.lines() {
         let line = match line.split_once(" : ") {
@@ -151,7 +151,7 @@ fn without_ids(printed: Printed) -> Printed {
         out += &line;
         out.push('\n');
     }
-    Printed { out, ..printed }
+    CommandOutput { out, ..printed }
 }
 
 fn without_json_ids(line: &str) -> String {
@@ -254,7 +254,7 @@ fn assert_same_events(etcdctl: &Path, addresses: [String; 2]) {
 
 fn without_ids_of_watch(line: &str) -> String {
     let Ok(mut json) = serde_json::from_str::<serde_json::Value>(line) else {
-        return without_ids(Printed { code: None, out: line.into(), err: String::new() }).out;
+        return without_ids(CommandOutput { code: None, out: line.into(), err: String::new() }).out;
     };
     if let Some(header) = json.get_mut("Header").and_then(|header| header.as_object_mut()) {
         for name in ["cluster_id", "member_id", "raft_term"] {
@@ -299,7 +299,7 @@ async fn commands_on_leases_print_the_same() {
 }
 
 /// The outputs of commands about one lease, whose id is replaced by `ID`.
-fn lease_outputs(etcdctl: &Path, address: &str) -> Vec<(String, Printed)> {
+fn lease_outputs(etcdctl: &Path, address: &str) -> Vec<(String, CommandOutput)> {
     let granted = run(etcdctl, address, &["lease", "grant", "500"], b"");
     let id = granted.out.split(' ').nth(1).expect("the lease id").to_owned();
     let number = i64::from_str_radix(&id, 16).expect("a hexadecimal number").to_string();
@@ -328,7 +328,7 @@ fn lease_outputs(etcdctl: &Path, address: &str) -> Vec<(String, Printed)> {
     ];
     let printed = steps.map(|step| {
         let args = step.replace("ID", &id);
-        let Printed { code, out, err } =
+        let CommandOutput { code, out, err } =
             without_ids(run(etcdctl, address, &args.split(' ').collect::<Vec<_>>(), b""));
         let mut out = out.replace(&id, "ID").replace(&number, "ID");
         // Some seconds may have passed.
@@ -342,7 +342,7 @@ fn lease_outputs(etcdctl: &Path, address: &str) -> Vec<(String, Printed)> {
             // This grants a new lease with a random id, so compare only the TTL.
             out = out.split(' ').skip(2).collect();
         }
-        (step.to_owned(), Printed { code, out, err: err.replace(&id, "ID") })
+        (step.to_owned(), CommandOutput { code, out, err: err.replace(&id, "ID") })
     });
     printed.into()
 }
@@ -419,7 +419,7 @@ async fn members_and_status_are_formatted_as_by_etcd() {
     let ours = run(&etcdctl, &hub.address(), &["endpoint", "status"], b"");
     let theirs = run(&etcdctl, &etcd.address, &["endpoint", "status"], b"");
     assert_eq!((ours.code, ours.err.as_str()), (Some(0), ""));
-    let columns = |printed: &Printed| printed.out.split(", ").count();
+    let columns = |printed: &CommandOutput| printed.out.split(", ").count();
     assert_eq!(columns(&ours), columns(&theirs), "{ours:?} {theirs:?}");
 
     let args = ["endpoint", "status", "-w", "json"];
@@ -442,7 +442,7 @@ async fn a_server_lists_itself_as_etcd_does() {
         let ours = run(&etcdctl, &server.address(), &args, b"");
         let theirs = run(&etcdctl, &etcd.address, &args, b"");
         assert_eq!((ours.code, ours.err.is_empty()), (theirs.code, theirs.err.is_empty()));
-        let columns = |printed: &Printed| printed.out.split(", ").count();
+        let columns = |printed: &CommandOutput| printed.out.split(", ").count();
         assert_eq!(columns(&ours), columns(&theirs), "{ours:?} {theirs:?}");
     }
     let list = run(&etcdctl, &server.address(), &["member", "list"], b"");

@@ -11,7 +11,7 @@ use rcgen::{
 };
 
 use crate::common::WAIT;
-use crate::common::etcd::{Printed, program};
+use crate::common::etcd::{CommandOutput, program};
 use crate::common::server::{Server, free_port, members, start_all};
 
 /// A certificate authority, and the directory for its files.
@@ -88,7 +88,7 @@ fn cluster(servers: &[Server]) -> String {
 
 /// Runs etcdctl, optionally with the certificate of `name`. `kvorum ctl` must be accepted or
 /// refused in the same way.
-fn ctl(server: &Server, dir: &Path, authority: &str, name: &str, args: &[&str]) -> Printed {
+fn ctl(server: &Server, dir: &Path, authority: &str, name: &str, args: &[&str]) -> CommandOutput {
     let file = |name: &str| dir.join(name).to_string_lossy().into_owned();
     let (authority, certificate, key) =
         (file(authority), file(&format!("{name}.pem")), file(&format!("{name}.key")));

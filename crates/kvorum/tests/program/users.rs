@@ -2,7 +2,7 @@
 //! etcd.
 
 use crate::common::Hub;
-use crate::common::etcd::{Etcd, Printed, program, run};
+use crate::common::etcd::{CommandOutput, Etcd, program, run};
 use crate::common::members::cluster;
 use crate::common::server;
 
@@ -115,7 +115,7 @@ get c1
 user delete root
 ";
 
-fn run_commands(etcdctl: &std::path::Path, address: &str) -> Vec<(String, Printed)> {
+fn run_commands(etcdctl: &std::path::Path, address: &str) -> Vec<(String, CommandOutput)> {
     let lines = COMMANDS.lines().filter(|line| !line.is_empty());
     let printed = lines.map(|line| {
         let (first, rest) = line.split_once(' ').expect("a command has two words");
