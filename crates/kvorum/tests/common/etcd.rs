@@ -96,7 +96,7 @@ impl Etcd {
         self.dir.path().join("data")
     }
 
-    pub(crate) fn has_ended(&mut self) -> bool {
+    pub(crate) fn has_exited(&mut self) -> bool {
         self.child.try_wait().expect("poll the process").is_some()
     }
 }

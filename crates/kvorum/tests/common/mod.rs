@@ -66,7 +66,7 @@ impl Hub {
         let pid = self.child.id().to_string();
         let kill = Command::new("kill").args(["-TERM", &pid]).status();
         assert!(kill.expect("run kill").success());
-        wait_for_end(&mut self.child)
+        wait_for_exit(&mut self.child)
     }
 
     pub(crate) fn data(&self) -> PathBuf {
@@ -154,7 +154,7 @@ pub(crate) fn printed(dir: &Path) -> String {
 }
 
 /// Waits for a process to exit, for at most [`WAIT`].
-pub(crate) fn wait_for_end(child: &mut Child) -> ExitStatus {
+pub(crate) fn wait_for_exit(child: &mut Child) -> ExitStatus {
     let started = Instant::now();
     loop {
         if let Some(status) = child.try_wait().expect("poll the process") {

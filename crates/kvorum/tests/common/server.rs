@@ -20,7 +20,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tonic::transport::Channel;
 
-use super::{WAIT, wait_for_end};
+use super::{WAIT, wait_for_exit};
 
 /// A member. Dropping it kills the process.
 pub(crate) struct Server {
@@ -172,7 +172,7 @@ impl Server {
     }
 
     /// Uses the peer port of another member.
-    pub(crate) fn take_place_of(&mut self, other: &Self) {
+    pub(crate) fn use_peer_port_of(&mut self, other: &Self) {
         let url = |peer: u16| format!("=http://127.0.0.1:{peer}");
         self.cluster = self.cluster.replace(&url(self.peer), &url(other.peer));
         self.peer = other.peer;
@@ -198,7 +198,7 @@ impl Server {
     }
 
     /// Bootstraps by etcd's discovery protocol, with `other` as the discovery service.
-    pub(crate) fn that_finds(mut self, other: &Self, token: &str) -> Self {
+    pub(crate) fn with_discovery(mut self, other: &Self, token: &str) -> Self {
         self.cluster.clear();
         let url = format!("http://127.0.0.1:{}", other.client);
         self.with(&["--discovery-endpoints", &url, "--discovery-token", token])
@@ -272,21 +272,21 @@ impl Server {
         let pid = child.id().to_string();
         let kill = Command::new("kill").args(["-TERM", &pid]).status();
         assert!(kill.expect("run kill").success());
-        wait_for_end(&mut child)
+        wait_for_exit(&mut child)
     }
 
     /// Waits until the process exits by itself. Returns its status and log.
     pub(crate) fn ends(&mut self) -> (ExitStatus, String) {
-        let status = wait_for_end(&mut self.child.take().expect("the server is running"));
+        let status = wait_for_exit(&mut self.child.take().expect("the server is running"));
         (status, self.printed())
     }
 
-    pub(crate) fn has_ended(&mut self) -> bool {
+    pub(crate) fn has_exited(&mut self) -> bool {
         let child = self.child.as_mut().expect("the server was started");
         child.try_wait().expect("poll the process").is_some()
     }
 
-    pub(crate) fn runs(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         self.child.is_some()
     }
 

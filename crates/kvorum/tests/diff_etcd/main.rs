@@ -129,7 +129,7 @@ impl Pair {
 
     fn compare(&mut self, step: usize, answers: (Value, Value)) -> Result<(), Difference> {
         let (etcd, kvorum) = answers;
-        if etcd == kvorum || self.processes.0.has_ended() {
+        if etcd == kvorum || self.processes.0.has_exited() {
             return Ok(());
         }
         Err(Difference { step, etcd, kvorum })
@@ -145,7 +145,7 @@ impl Pair {
 
     /// Empties both stores. Returns whether they end up at the same revision.
     async fn clear(&mut self) -> bool {
-        if self.processes.0.has_ended() {
+        if self.processes.0.has_exited() {
             println!("etcd has ended, and is started again");
             return false;
         }

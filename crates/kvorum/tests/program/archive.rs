@@ -154,9 +154,9 @@ async fn acknowledged_writes_are_restored_after_all_disks_are_lost() {
 
     // The acknowledged keys get archived even while more writes arrive.
     let more_load = Load::start(&servers, 8);
-    let alive: Vec<&Server> = servers.iter().filter(|server| server.runs()).collect();
+    let alive: Vec<&Server> = servers.iter().filter(|server| server.is_running()).collect();
     wait_until_archived(&alive).await;
-    for server in servers.iter_mut().filter(|server| server.runs()) {
+    for server in servers.iter_mut().filter(|server| server.is_running()) {
         server.kill();
     }
     more_load.stop().await;

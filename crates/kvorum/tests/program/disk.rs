@@ -85,7 +85,7 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     }
     assert_eq!(alarms(&server).await[0].alarm, pb::AlarmType::NoSpace as i32);
     assert!(server.printed().contains("etcdctl alarm disarm"), "{}", server.printed());
-    assert!(!server.has_ended(), "the log reserves space for entries such as the alarm");
+    assert!(!server.has_exited(), "the log reserves space for entries such as the alarm");
     assert_eq!(count(&server, "k", "l").await, acknowledged as i64);
 
     // Starting needs some disk space, too, and must still succeed.
@@ -413,7 +413,7 @@ async fn read_until_damage_is_reported(server: &mut Server, keys: &[String]) -> 
             }
             Err(_) => {}
         }
-        if server.has_ended() {
+        if server.has_exited() {
             let (_, printed) = server.ends();
             return Some(printed[before..].to_owned());
         }

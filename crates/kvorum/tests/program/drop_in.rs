@@ -12,7 +12,7 @@ use tonic::transport::Channel;
 
 use crate::common::etcd::program;
 use crate::common::server::{free_port, one, put};
-use crate::common::{WAIT, wait_for_end};
+use crate::common::{WAIT, wait_for_exit};
 
 /// A command that runs `kvorum` through a symbolic link named `etcd`.
 pub(crate) fn etcd(dir: &Path) -> Command {
@@ -41,7 +41,7 @@ pub(crate) fn wait_for_log(dir: &Path, line: &str) -> String {
 pub(crate) fn terminate(child: &mut Child) -> Option<i32> {
     let kill = Command::new("kill").args(["-TERM", &child.id().to_string()]).status();
     assert!(kill.expect("run kill").success());
-    wait_for_end(child).signal()
+    wait_for_exit(child).signal()
 }
 
 #[tokio::test]
@@ -123,7 +123,7 @@ fn exit_codes_match_those_of_etcd() {
         real.current_dir(dir.path()).env_clear().stdout(Stdio::null());
         let code = |command: &mut Command| {
             let command = command.args(args).stderr(Stdio::null());
-            wait_for_end(&mut command.spawn().expect("spawn the process")).code()
+            wait_for_exit(&mut command.spawn().expect("spawn the process")).code()
         };
         assert_eq!(code(&mut etcd(dir.path())), code(&mut real), "{args:?}");
     }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use tokio_tungstenite::tungstenite::Error;
 
-use crate::common::{Hub, printed, spawn, wait_for_end};
+use crate::common::{Hub, printed, spawn, wait_for_exit};
 
 fn status(answer: &str) -> &str {
     answer.split(' ').nth(1).expect("an HTTP answer")
@@ -93,7 +93,7 @@ async fn a_port_in_use_is_reported() {
         .expect("write the file");
     let url = format!("http://{}", hub.address());
     let mut child = spawn(other.path(), &url, &other.path().join("data"));
-    assert!(!wait_for_end(&mut child).success());
+    assert!(!wait_for_exit(&mut child).success());
     let printed = printed(other.path());
     assert!(printed.contains(&format!("port {}", hub.port)), "{printed}");
     assert!(printed.contains("--listen-client-urls"), "{printed}");
@@ -108,7 +108,7 @@ async fn two_hubs_do_not_share_a_directory() {
     std::fs::write(other.path().join("site/build.json"), "{\"build\":\"\"}")
         .expect("write the file");
     let mut child = spawn(other.path(), "http://127.0.0.1:0", &hub.data());
-    assert!(!wait_for_end(&mut child).success());
+    assert!(!wait_for_exit(&mut child).success());
     let printed = printed(other.path());
     assert!(printed.contains("another hub uses the data directory"), "{printed}");
     assert!(printed.contains("--data-dir"), "{printed}");

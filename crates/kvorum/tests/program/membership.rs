@@ -162,7 +162,7 @@ async fn initial_members_find_each_other_by_discovery() {
     let registry = one().await;
     let size = "/_etcd/registry/t/_config/size";
     let mut servers =
-        ["a", "b", "c"].map(|name| members(&[name]).remove(0).that_finds(&registry, "t"));
+        ["a", "b", "c"].map(|name| members(&[name]).remove(0).with_discovery(&registry, "t"));
     servers[0].start();
     let (status, printed) = servers[0].ends();
     assert!(!status.success() && printed.contains("discovery: size key not found"), "{printed}");

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use crate::common::server::free_port;
-use crate::common::wait_for_end;
+use crate::common::wait_for_exit;
 
 /// Starts `kvorum` with `home` as its home directory, and no display on which to open a browser.
 fn kvorum(home: &Path, args: &[&str]) -> Child {
@@ -37,7 +37,7 @@ fn the_address_is_printed_and_data_kept_in_the_home_directory() {
 fn a_build_without_a_page_gives_advice() {
     let home = tempfile::tempdir().expect("create a temp dir");
     let mut child = kvorum(home.path(), &["--port", &free_port().to_string()]);
-    assert!(!wait_for_end(&mut child).success());
+    assert!(!wait_for_exit(&mut child).success());
     let printed = std::io::read_to_string(child.stderr.take().expect("the stream is piped"))
         .expect("read stderr");
     assert!(printed.contains("--site DIR") && printed.contains("--release"), "{printed}");
@@ -49,7 +49,7 @@ fn a_port_in_use_names_the_flag() {
     let held = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = held.local_addr().expect("a local address").port().to_string();
     let mut child = kvorum(home.path(), &["--port", &port, "--site", "page"]);
-    assert!(!wait_for_end(&mut child).success());
+    assert!(!wait_for_exit(&mut child).success());
     let printed = std::io::read_to_string(child.stderr.take().expect("the stream is piped"))
         .expect("read stderr");
     assert!(printed.contains(&port) && printed.contains("--port"), "{printed}");

@@ -200,7 +200,7 @@ async fn assert_refused_by_peers(server: &mut Server, message: &str) {
     assert!(error.message().contains(message), "{error}");
     let printed = server.printed();
     assert!(printed[before..].contains(message), "{printed}");
-    assert!(server.runs());
+    assert!(server.is_running());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -246,7 +246,7 @@ async fn a_member_with_an_unexpected_name_is_reported() {
     let mut known = members(&["a", "b"]);
     let mut other = members(&["a", "x"]);
     // Member `x` has the address of `b`.
-    other[1].take_place_of(&known[1]);
+    other[1].use_peer_port_of(&known[1]);
     known[0].start();
     other[1].start();
     let message = "member \"x\" is none of the initial members of member \"a\"";
