@@ -41,7 +41,7 @@ impl Address {
                 let name = ServerName::try_from(server_name(&address).to_owned());
                 let name = name.map_err(|error| format!("{text}: {error}"))?;
                 let identity = target.certificate.as_ref();
-                let config = tls::of_client(
+                let config = tls::api_client_config(
                     target.authority.as_deref().map(Path::new),
                     identity.map(|(certificate, key)| (Path::new(certificate), Path::new(key))),
                     target.takes_any,

@@ -86,7 +86,7 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
     let url: ListenUrl = format!("{scheme}://{}", args.listen_addr)
         .parse()
         .map_err(|why| anyhow!("--listen-addr: {why}"))?;
-    let tls = security::of_hub(&args.cert_file, &args.key_file, std::slice::from_ref(&url))?;
+    let tls = security::hub_tls(&args.cert_file, &args.key_file, std::slice::from_ref(&url))?;
     if let Some(path) = &args.cert {
         let name = common_name(path)?;
         ensure!(
@@ -101,7 +101,7 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
     });
     let members = members.map_err(|why| anyhow!("--endpoints: {why}"))?;
     let (urls, listeners) = listen::bind("--listen-addr", &[url]).await?;
-    let addresses = Addresses::of_server(urls, Vec::new());
+    let addresses = Addresses::for_server(urls, Vec::new());
     let (task, requests) = TaskHandle::new();
     let cluster = "default";
     let services = Services::new(Backend::Node { cluster, task }, &addresses.page());

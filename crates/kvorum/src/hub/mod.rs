@@ -36,12 +36,12 @@ use crate::services::{self, Backend, Consoles, Services};
 pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
     let site = Site::or_embedded(args.site.as_ref());
     let build = site.build()?;
-    let tls = security::of_hub(&args.cert_file, &args.key_file, &args.listen_client_urls)?;
+    let tls = security::hub_tls(&args.cert_file, &args.key_file, &args.listen_client_urls)?;
     // Bind first, so that no data directory is created if a port is in use.
     let (urls, listeners) = listen::bind("--listen-client-urls", &args.listen_client_urls).await?;
     let mut bindings = Bindings::open(&args.data_dir)?;
     let urls = [args.advertise_client_urls, urls].concat();
-    let addresses = Addresses::new(urls).with_guests(args.cors);
+    let addresses = Addresses::new(urls).with_cors_origins(args.cors);
     let page = addresses.page();
     let names = bindings.names().clone();
     let public = args.public;
@@ -51,7 +51,7 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
     let relay = RelayHandle::start(config, Some(save));
 
     let (stopper, stop) = stop::stop("the hub stops");
-    let sockets = if public { Sockets::of_public_hub() } else { Sockets::default() };
+    let sockets = if public { Sockets::for_public_hub() } else { Sockets::default() };
     let policy = Arc::new(|| AccessPolicy::All);
     let route = RelayRoute { relay: relay.clone(), policy, stop: stop.clone(), sockets };
     let services = Services::new(Backend::Relay(Consoles::new(relay, stop.clone())), &page);

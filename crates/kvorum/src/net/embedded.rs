@@ -86,7 +86,7 @@ pub(crate) struct Files(&'static Table);
 
 impl Files {
     /// The page's files.
-    pub(crate) fn of_page() -> Self {
+    pub(crate) fn page_files() -> Self {
         Self(FILES)
     }
 }

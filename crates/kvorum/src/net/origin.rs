@@ -103,7 +103,7 @@ impl Addresses {
 
     /// The addresses of a server. Its clients may use any names for it, or only those in
     /// `whitelist`.
-    pub(crate) fn of_server(urls: Vec<ListenUrl>, whitelist: Vec<String>) -> Self {
+    pub(crate) fn for_server(urls: Vec<ListenUrl>, whitelist: Vec<String>) -> Self {
         let hosts = match whitelist.is_empty() || whitelist.iter().any(|host| host == ANY) {
             true => Hosts::Any,
             false => Hosts::Listed(whitelist.iter().map(|host| host.to_lowercase()).collect()),
@@ -112,7 +112,7 @@ impl Addresses {
     }
 
     /// Allows the pages of these sites to use the API.
-    pub(crate) fn with_guests(self, sites: Vec<String>) -> Self {
+    pub(crate) fn with_cors_origins(self, sites: Vec<String>) -> Self {
         Self { cors_origins: sites.into(), ..self }
     }
 
@@ -394,7 +394,7 @@ mod tests {
 
     fn server(whitelist: &[&str]) -> Addresses {
         let whitelist = whitelist.iter().map(ToString::to_string).collect();
-        Addresses::of_server(vec!["http://127.0.0.1:2379".parse().expect("a URL")], whitelist)
+        Addresses::for_server(vec!["http://127.0.0.1:2379".parse().expect("a URL")], whitelist)
     }
 
     #[test]
@@ -439,7 +439,7 @@ mod tests {
 
     #[test]
     fn cors_and_the_whitelist_apply_to_browsers() {
-        let named = server(&[]).with_guests(vec!["https://my.page".into()]);
+        let named = server(&[]).with_cors_origins(vec!["https://my.page".into()]);
         let from = |origin| [("host", "kv.example"), ("origin", origin)];
         assert_eq!(verdict_for(&named, "/v3/kv/put", &from("https://my.page")), Verdict::Serve);
         let other = verdict_for(&named, "/v3/kv/put", &from("https://kv.example"));
@@ -567,13 +567,13 @@ mod tests {
         let send = |hub: &Addresses, path, origin| {
             verdict_for(hub, path, &[("host", "127.0.0.1:2379"), ("origin", origin)])
         };
-        let named = hub.clone().with_guests(vec!["https://my.page".into()]);
+        let named = hub.clone().with_cors_origins(vec!["https://my.page".into()]);
         assert_eq!(send(&named, "/v3/kv/put", "https://my.page"), Verdict::Serve);
         assert_eq!(send(&named, "/relay", "https://my.page"), Verdict::Serve);
         assert!(matches!(send(&named, "/build.json", "https://my.page"), Verdict::WrongOrigin(_)));
         assert!(matches!(send(&named, "/relay", "http://my.page"), Verdict::WrongOrigin(_)));
         assert!(matches!(send(&named, "/v3/kv/put", "http://my.page"), Verdict::WrongOrigin(_)));
-        let any = hub.with_guests(vec!["*".into()]);
+        let any = hub.with_cors_origins(vec!["*".into()]);
         assert_eq!(send(&any, "/v3/kv/put", "null"), Verdict::Serve);
         assert_eq!(send(&any, "/health", "https://my.page"), Verdict::Serve);
         assert!(matches!(send(&any, "/", "null"), Verdict::WrongOrigin(_)));

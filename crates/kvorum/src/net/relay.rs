@@ -126,7 +126,7 @@ struct SocketPermit {
 
 impl Sockets {
     /// Sockets of a public hub, which limits the bytes from each address, too.
-    pub(crate) fn of_public_hub() -> Self {
+    pub(crate) fn for_public_hub() -> Self {
         Self { is_public: true, ..Self::default() }
     }
 

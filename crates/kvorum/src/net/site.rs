@@ -98,7 +98,7 @@ pub(crate) fn router(site: &Site, frame_ancestors: &[String]) -> Router {
     let files = match site {
         Site::None => return Router::new().fallback(no_page),
         Site::Embedded => Router::new().fallback_service(
-            ServeDir::with_backend("", embedded::Files::of_page()).precompressed_br(),
+            ServeDir::with_backend("", embedded::Files::page_files()).precompressed_br(),
         ),
         Site::Dir(dir) => Router::new().fallback_service(ServeDir::new(dir).precompressed_br()),
     };

@@ -19,6 +19,6 @@ pub(crate) struct AccessArgs {
 impl AccessArgs {
     /// The addresses of a server with these URLs, restricted by these flags.
     pub(crate) fn addresses(self, urls: Vec<ListenUrl>) -> Addresses {
-        Addresses::of_server(urls, self.host_whitelist).with_guests(self.cors)
+        Addresses::for_server(urls, self.host_whitelist).with_cors_origins(self.cors)
     }
 }

@@ -169,7 +169,7 @@ where
     };
     let client_router = match http_listeners.is_empty() {
         true => router.clone(),
-        false => router.clone().layer(middleware::from_fn(services::grpc_alone)),
+        false => router.clone().layer(middleware::from_fn(services::grpc_only)),
     };
     let ports = [
         (client_listeners, port(client_router, Some(kv))),

@@ -172,7 +172,7 @@ impl TlsArgs {
 }
 
 /// TLS for the URLs of a hub, whose clients need no certificate; `None` if the hub itself has none.
-pub(crate) fn of_hub(
+pub(crate) fn hub_tls(
     certificate: &Option<PathBuf>,
     key: &Option<PathBuf>,
     urls: &[ListenUrl],

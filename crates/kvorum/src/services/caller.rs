@@ -50,7 +50,7 @@ impl Services {
     }
 
     /// The caller of a plain HTTP request.
-    pub(super) fn prober(&self, headers: HeaderMap) -> Result<Caller> {
+    pub(super) fn http_caller(&self, headers: HeaderMap) -> Result<Caller> {
         self.caller_of(&MetadataMap::from_headers(headers), &Extensions::new())
     }
 

@@ -47,7 +47,7 @@ impl Consoles {
     }
 
     /// A handle to the console of a cluster, which is started if necessary.
-    pub(super) fn of(&self, cluster: &str) -> Result<TaskHandle, Status> {
+    pub(super) fn get_or_start(&self, cluster: &str) -> Result<TaskHandle, Status> {
         let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(task) = tasks.get(cluster) {
             return Ok(task.clone());

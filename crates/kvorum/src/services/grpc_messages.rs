@@ -3,7 +3,7 @@
 use tonic::{Code, Status};
 
 /// The text of Go's gRPC for an error of the transport; `None` for any other error.
-pub(super) fn of_transport(status: &Status) -> Option<Status> {
+pub(super) fn translate_error(status: &Status) -> Option<Status> {
     let message = status.message();
     Some(match status.code() {
         Code::OutOfRange => {

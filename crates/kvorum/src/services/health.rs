@@ -79,7 +79,7 @@ async fn probe(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> HttpResponse {
-    let (member, query) = (services.prober(headers), query.unwrap_or_default());
+    let (member, query) = (services.http_caller(headers), query.unwrap_or_default());
     let (mut has_failed, mut report) = (false, String::new());
     for check in checks {
         let name = check.name();
@@ -140,7 +140,7 @@ async fn health(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> HttpResponse {
-    let checked = match services.prober(headers) {
+    let checked = match services.http_caller(headers) {
         Ok(member) => recipes::health::health(&member, &query.unwrap_or_default()).await,
         Err(status) => Err(format!("RANGE ERROR:{}", status.message())),
     };

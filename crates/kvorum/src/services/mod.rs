@@ -119,7 +119,7 @@ pub(crate) struct Services {
 }
 
 /// Rejects all requests except gRPC calls, for use when HTTP has its own port.
-pub(crate) async fn grpc_alone(
+pub(crate) async fn grpc_only(
     request: axum::extract::Request,
     next: Next,
 ) -> http::Response<axum::body::Body> {
@@ -201,7 +201,7 @@ fn normalized<B: Default>(
             let path = path.map_or("", PathAndQuery::path);
             unimplemented(path.trim_start_matches('/')).into_http()
         }
-        Some(status) if grpc_messages::of_transport(&status).is_some() => {
+        Some(status) if grpc_messages::translate_error(&status).is_some() => {
             normalize_status(status).into_http()
         }
         _ => response,
@@ -209,7 +209,7 @@ fn normalized<B: Default>(
 }
 
 fn normalize_status(status: Status) -> Status {
-    grpc_messages::of_transport(&status).unwrap_or(status)
+    grpc_messages::translate_error(&status).unwrap_or(status)
 }
 
 impl Services {
@@ -327,7 +327,7 @@ impl Services {
             return Err(bad_name());
         }
         match &self.backend {
-            Backend::Relay(consoles) => consoles.of(name),
+            Backend::Relay(consoles) => consoles.get_or_start(name),
             Backend::Node { cluster, task } if *cluster == name => Ok(task.clone()),
             Backend::Node { cluster, .. } => {
                 let text = format!("this server is a member of cluster {cluster:?} only");

@@ -323,7 +323,7 @@ fn common_name_in<'a>(certificate: &'a X509Certificate<'_>) -> &'a str {
 
 /// The TLS configuration for a client of etcd's API, from files: the CA, and the client's own
 /// certificate and key. With `skip_verify`, any server certificate is accepted.
-pub(crate) fn of_client(
+pub(crate) fn api_client_config(
     authority: Option<&Path>,
     own: Option<(&Path, &Path)>,
     skip_verify: bool,

@@ -182,7 +182,8 @@ async fn handshake(
 async fn handshake_with(server: Settings, client: &Files, skip_verify: bool) -> Result<String> {
     let tls = Tls::new(server)?;
     let (certificate, key) = client.own();
-    let config = of_client(Some(&client.path("ca.pem")), Some((&certificate, &key)), skip_verify)?;
+    let config =
+        api_client_config(Some(&client.path("ca.pem")), Some((&certificate, &key)), skip_verify)?;
     let listener = TcpListener::bind((HOST, 0)).await?;
     let stream = TcpStream::connect(listener.local_addr()?).await?;
     let (accepted, from) = listener.accept().await?;
