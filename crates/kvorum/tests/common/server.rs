@@ -102,7 +102,7 @@ pub(crate) fn guest(name: &str, join: &str) -> Server {
 }
 
 /// Starts a single member and waits until it serves.
-pub(crate) async fn one() -> Server {
+pub(crate) async fn start_one() -> Server {
     let mut server = members(&["default"]).remove(0);
     server.start();
     server.ready().await;
@@ -110,7 +110,7 @@ pub(crate) async fn one() -> Server {
 }
 
 /// Starts three members and waits for a leader.
-pub(crate) async fn three() -> Vec<Server> {
+pub(crate) async fn start_three() -> Vec<Server> {
     let mut servers = members(&["a", "b", "c"]);
     start_all(&mut servers).await;
     servers

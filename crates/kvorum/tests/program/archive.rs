@@ -293,7 +293,7 @@ async fn an_empty_member_restores_the_archive_only_with_the_flag() {
     assert_eq!(text(&list).lines().count(), 3, "two clusters: {}", text(&list));
 
     // A cluster with unrelated data must not write to this archive.
-    let mut other = server::one().await;
+    let mut other = server::start_one().await;
     other.kill();
     let mut other = other.with(&flags);
     other.start();

@@ -170,7 +170,7 @@ async fn backups_of_machines_with_larger_pages_are_read() {
         assert_eq!(printed.code, Some(0), "{args:?}: {printed:?}");
         printed.out
     };
-    let first = server::one().await;
+    let first = server::start_one().await;
     // The keys fill more than a page, and one value is longer than any page.
     for i in 0..60 {
         ctl(&first, &["put", &format!("k{i}"), &"x".repeat(100)]);
@@ -225,7 +225,7 @@ async fn backups_of_machines_with_larger_pages_are_read() {
 /// put is already in the backup.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_has_no_key_that_was_deleted_before_it() {
-    let server = server::one().await;
+    let server = server::start_one().await;
     let mut kv = server.kv();
     kv.put(server::put("a", "deleted")).await.expect("put");
     let large = "x".repeat(1_000_000);

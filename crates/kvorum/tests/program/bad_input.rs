@@ -15,7 +15,7 @@ use tokio_tungstenite::connect_async;
 use tokio_tungstenite::tungstenite::Message;
 
 use crate::common::WAIT;
-use crate::common::server::{Server, get, one, put};
+use crate::common::server::{Server, get, put, start_one};
 
 /// The number of watch streams that never send a message, all on one connection.
 const IDLE_STREAMS: usize = 1000;
@@ -51,7 +51,7 @@ fn frame(length: u32, body: &[u8]) -> Vec<u8> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_sender_of_bad_input_gets_an_error() {
-    let server = one().await;
+    let server = start_one().await;
     // Another client sends valid requests all the time.
     let (stop, mut kv) = (Arc::<AtomicBool>::default(), server.kv());
     let stopped = stop.clone();

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use tokio_tungstenite::connect_async;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::common::server::{Server, one, put};
+use crate::common::server::{Server, put, start_one};
 use crate::common::{Hub, Socket, closed, receive, send};
 
 const MIB: usize = 1024 * 1024;
@@ -45,7 +45,7 @@ fn range_all() -> Request {
 
 /// A member with 28 MiB of data.
 async fn loaded_server() -> Server {
-    let server = one().await;
+    let server = start_one().await;
     let value = "x".repeat(MIB);
     for n in 0..28 {
         server.kv().put(put(&format!("l/{n:02}"), &value)).await.expect("put");
@@ -154,7 +154,7 @@ async fn consoles_that_ask_too_much_get_an_error() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_name_of_a_servers_cluster_cannot_be_rebound() {
-    let server = one().await;
+    let server = start_one().await;
     let mut stranger = console(&server.address()).await;
     let hosted = loop {
         if let Ok(Frame::Present(member)) = Frame::decode(&receive(&mut stranger).await) {
@@ -173,7 +173,7 @@ async fn the_name_of_a_servers_cluster_cannot_be_rebound() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_console_cannot_use_internal_credentials() {
-    let server = one().await;
+    let server = start_one().await;
     for line in ["user add root:secret", "auth enable"] {
         crate::from_etcd::run_line(env!("CARGO_BIN_EXE_kvorum").as_ref(), &server.address(), line);
     }

@@ -11,7 +11,7 @@ use etcdpb::etcdserverpb::kv_client::KvClient;
 use tonic::transport::Channel;
 
 use crate::common::etcd::program;
-use crate::common::server::{free_port, one, put};
+use crate::common::server::{free_port, put, start_one};
 use crate::common::{WAIT, wait_for_exit};
 
 /// A command that runs `kvorum` through a symbolic link named `etcd`.
@@ -132,7 +132,7 @@ fn exit_codes_match_those_of_etcd() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_tcp_gateway_forwards_to_running_members() {
     let dir = tempfile::tempdir().expect("create a temp dir");
-    let server = one().await;
+    let server = start_one().await;
     let (dead_port, address) = (free_port(), format!("127.0.0.1:{}", free_port()));
     let endpoints =
         format!("--endpoints=127.0.0.1:{dead_port}, http://127.0.0.1:{},", server.client);

@@ -185,7 +185,7 @@ async fn commands_print_the_same_at_a_hub() {
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn commands_print_the_same_at_a_server() {
     let (etcd, etcdctl) = programs();
-    let server = server::one().await;
+    let server = server::start_one().await;
     let etcd = Etcd::start(&etcd, &etcdctl);
     assert_same_output(&etcdctl, &server.address(), &etcd.address);
 }
@@ -219,7 +219,7 @@ async fn watches_print_the_same_at_a_hub() {
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn watches_print_the_same_at_three_servers() {
     let (etcd, etcdctl) = programs();
-    let servers = server::three().await;
+    let servers = server::start_three().await;
     let etcd = Etcd::start(&etcd, &etcdctl);
     assert_same_events(&etcdctl, [servers[1].address(), etcd.address.clone()]);
 }
@@ -287,7 +287,7 @@ async fn commands_on_leases_print_the_same() {
     let (etcd, etcdctl) = programs();
     let hub = Hub::start().await;
     let _members = cluster(&hub).await;
-    let servers = server::three().await;
+    let servers = server::start_three().await;
     let etcd = Etcd::start(&etcd, &etcdctl);
     let theirs = lease_outputs(&etcdctl, &etcd.address);
     for address in [hub.address(), servers[1].address()] {
@@ -351,7 +351,7 @@ fn lease_outputs(etcdctl: &Path, address: &str) -> Vec<(String, CommandOutput)> 
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn etcdctl_runs_elections() {
     let (_, etcdctl) = programs();
-    let servers = server::three().await;
+    let servers = server::start_three().await;
     // A killed `elect` remains the leader until its lease expires, so each has its own election.
     for (server, name) in servers.iter().zip(["e1", "e2", "e3"]) {
         let printed = lines(&etcdctl, &server.address(), &["elect", name, "me"], 2);
@@ -366,7 +366,7 @@ async fn etcdctl_runs_elections() {
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn maintenance_commands_work() {
     let (_, etcdctl) = programs();
-    let servers = server::three().await;
+    let servers = server::start_three().await;
     let [a, b, c] = [0, 1, 2].map(|n| servers[n].address());
     let all = format!("{a},{b},{c}");
     let printed = run(&etcdctl, &all, &["defrag"], b"");
@@ -389,7 +389,7 @@ async fn endpoint_health_works() {
     let (_, etcdctl) = programs();
     let hub = Hub::start().await;
     let _members = cluster(&hub).await;
-    let server = server::one().await;
+    let server = server::start_one().await;
     for address in [hub.address(), server.address()] {
         let printed = run(&etcdctl, &address, &["endpoint", "health"], b"");
         assert!(printed.out.starts_with("ENDPOINT is healthy"), "{printed:?}");
@@ -436,7 +436,7 @@ async fn members_and_status_are_formatted_as_by_etcd() {
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn a_server_lists_itself_as_etcd_does() {
     let (etcd, etcdctl) = programs();
-    let server = server::one().await;
+    let server = server::start_one().await;
     let etcd = Etcd::start(&etcd, &etcdctl);
     for args in [["member", "list"], ["endpoint", "status"]] {
         let ours = run(&etcdctl, &server.address(), &args, b"");

@@ -271,7 +271,7 @@ async fn cors_headers(address: &str, head: &str) -> (u16, Vec<String>) {
 
 #[tokio::test]
 async fn every_grpc_call_has_a_path() {
-    let server = server::one().await;
+    let server = server::start_one().await;
     let address = server.address();
     let revision = |json: &Value| json["header"]["revision"].as_str().map(str::to_owned);
 
@@ -314,7 +314,7 @@ async fn every_grpc_call_has_a_path() {
 
 #[tokio::test]
 async fn requests_have_limits() {
-    let server = server::one().await;
+    let server = server::start_one().await;
     let put = |bytes: usize| format!(r#"{{"key":"Zm9v","value":"{}"}}"#, "A".repeat(bytes / 3 * 4));
     let call = async |bytes| call(&server.address(), "/v3/kv/put", &put(bytes)).await;
     let message = "etcdserver: request is too large";
@@ -327,7 +327,7 @@ async fn requests_have_limits() {
 
 #[tokio::test]
 async fn a_watch_is_answered_line_by_line() {
-    let server = server::one().await;
+    let server = server::start_one().await;
     let address = server.address();
     let create = r#"{"create_request":{"key":"Zm9v"}}"#;
     let mut watch = post(&address, "/v3/watch", &format!("{create}{create}")).await;
@@ -372,7 +372,7 @@ async fn next(socket: &mut Socket) -> Option<Value> {
 
 #[tokio::test]
 async fn errors_of_a_stream_are_part_of_it() {
-    let server = server::one().await;
+    let server = server::start_one().await;
     let address = server.address();
     for (path, body) in [
         ("/v3/auth/user/add", r#"{"name":"root","password":"p"}"#),
@@ -392,7 +392,7 @@ async fn errors_of_a_stream_are_part_of_it() {
 
 #[tokio::test]
 async fn a_watch_by_websocket_takes_more_requests() {
-    let server = server::one().await;
+    let server = server::start_one().await;
     let mut watch = socket(&server.address(), "/v3/watch").await;
     let mut exchange = async |text: &str| {
         watch.send(Message::text(text)).await.expect("send");
@@ -449,7 +449,7 @@ async fn an_origin_listed_in_cors_is_allowed() {
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn calls_are_answered_as_by_etcd() {
     let etcd = Etcd::start(&program("ETCD", "etcd"), &program("ETCDCTL", "etcdctl"));
-    let server = server::one().await;
+    let server = server::start_one().await;
     let mut differences = Vec::new();
     for (path, body) in CALLS {
         let mut theirs = call(&etcd.address, path, body).await;
@@ -467,7 +467,7 @@ async fn calls_are_answered_as_by_etcd() {
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn streams_are_answered_as_by_etcd() {
     let etcd = Etcd::start(&program("ETCD", "etcd"), &program("ETCDCTL", "etcdctl"));
-    let server = server::one().await;
+    let server = server::start_one().await;
     let (theirs, ours) = (etcd.address.as_str(), server.address());
     for (path, body) in BEFORE_STREAMS {
         for address in [theirs, &ours] {

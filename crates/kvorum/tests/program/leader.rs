@@ -11,7 +11,7 @@ use tokio_stream::StreamExt;
 use tonic::transport::Channel;
 use tonic::{Code, IntoStreamingRequest, Request, Status, Streaming};
 
-use crate::common::server::{get, put, three};
+use crate::common::server::{get, put, start_three};
 use crate::common::{Hub, WAIT, members};
 
 type Answers = Streaming<pb::WatchResponse>;
@@ -124,7 +124,7 @@ impl Clients {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_rejects_clients_that_require_a_leader() {
-    let mut servers = three().await;
+    let mut servers = start_three().await;
     let mut clients = Clients::start(servers[0].channel()).await;
     servers[1].kill();
     servers[2].kill();

@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Status};
 
 use crate::common::WAIT;
-use crate::common::server::{get, joiner, leader, members, one, put, start_all};
+use crate::common::server::{get, joiner, leader, members, put, start_all, start_one};
 
 const MIB: usize = 1024 * 1024;
 
@@ -96,7 +96,7 @@ async fn a_transaction_has_as_many_operations_as_the_flag_allows() {
 /// As in etcd, a learner only answers requests for its status and serializable reads.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_serves_the_same_requests_as_in_etcd() {
-    let first = one().await;
+    let first = start_one().await;
     first.kv().put(put("a", "1")).await.expect("put");
     let mut learner = joiner("b", &[&first]);
     let add = pb::MemberAddRequest {
@@ -127,7 +127,7 @@ async fn a_learner_serves_the_same_requests_as_in_etcd() {
 /// With simple tokens, as in etcd, users have to log in again after a restart.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_is_invalid_after_a_restart() {
-    let mut server = one().await;
+    let mut server = start_one().await;
     let mut auth = AuthClient::new(server.channel());
     let (name, password) = ("root".to_owned(), "pw".to_owned());
     let add =

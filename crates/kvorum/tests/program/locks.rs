@@ -33,7 +33,7 @@ fn elections(server: &Server) -> ElectionClient<Channel> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn any_member_keeps_a_lease_alive() {
-    let servers = server::three().await;
+    let servers = server::start_three().await;
     let leader = server::leader(&servers).await;
     let lease = grant(&servers[leader], 2).await;
     let put = pb::PutRequest { key: "k".into(), lease, ..Default::default() };
@@ -68,7 +68,7 @@ async fn any_member_keeps_a_lease_alive() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lock_outlives_the_member_that_served_it() {
-    let mut servers = server::three().await;
+    let mut servers = server::start_three().await;
     let [first, second] = [grant(&servers[0], 60).await, grant(&servers[0], 60).await];
     let lock = |lease| LockRequest { name: "l".into(), lease };
     let held = locks(&servers[0]).lock(lock(first)).await.expect("lock").into_inner();
@@ -92,7 +92,7 @@ async fn a_lock_outlives_the_member_that_served_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_leader_resigns_the_next_candidate_leads() {
-    let server = server::one().await;
+    let server = server::start_one().await;
     let [first, second] = [grant(&server, 60).await, grant(&server, 60).await];
     let campaign = |lease, value: &'static str| election::CampaignRequest {
         name: "e".into(),

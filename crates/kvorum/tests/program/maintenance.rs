@@ -10,7 +10,7 @@ use tonic::{Code, Status};
 
 use crate::common::Hub;
 use crate::common::members::cluster;
-use crate::common::server::{Server, get, leader, one, put, three};
+use crate::common::server::{Server, get, leader, put, start_one, start_three};
 
 fn maintenance(server: &Server) -> MaintenanceClient<Channel> {
     MaintenanceClient::new(server.channel())
@@ -18,7 +18,7 @@ fn maintenance(server: &Server) -> MaintenanceClient<Channel> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn defragment_frees_disk_space() {
-    let server = one().await;
+    let server = start_one().await;
     let (mut kv, value) = (server.kv(), "v".repeat(100_000));
     maintenance(&server).defragment(pb::DefragmentRequest {}).await.expect("there is no file yet");
     for n in 0..200 {
@@ -37,7 +37,7 @@ async fn defragment_frees_disk_space() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_with_the_same_data_have_the_same_hash() {
-    let servers = three().await;
+    let servers = start_three().await;
     let written = servers[0].kv().put(put("a", "1")).await.expect("put").into_inner();
     let mut hashes = Vec::new();
     for server in &servers {
@@ -52,7 +52,7 @@ async fn members_with_the_same_data_have_the_same_hash() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_is_transferred_to_the_requested_member() {
-    let servers = three().await;
+    let servers = start_three().await;
     let old = leader(&servers).await;
     let next = (old + 1) % 3;
     let target_id = servers[next].status().await.expect("a status").header.member_id;
@@ -75,7 +75,7 @@ async fn leadership_is_transferred_to_the_requested_member() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_streams_a_range() {
-    let server = one().await;
+    let server = start_one().await;
     check_range_streams(&server.channel()).await;
 }
 
@@ -174,7 +174,7 @@ fn kvs_in(part: &pb::RangeStreamResponse) -> usize {
 /// If the target of a leadership transfer is down, the error comes within two election timeouts.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_transfer_of_leadership_is_reported() {
-    let mut servers = three().await;
+    let mut servers = start_three().await;
     let old = leader(&servers).await;
     let next = (old + 1) % 3;
     let target_id = servers[next].status().await.expect("a status").header.member_id;

@@ -12,7 +12,7 @@ use tonic::transport::Channel;
 
 use crate::common::WAIT;
 use crate::common::server::{
-    Load, Server, assert_has_keys, get, guest, joiner, leader, members, one, put, three,
+    Load, Server, assert_has_keys, get, guest, joiner, leader, members, put, start_one, start_three,
 };
 
 fn cluster(server: &Server) -> ClusterClient<Channel> {
@@ -81,7 +81,7 @@ async fn assert_same_hash(servers: &[&Server]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
-    let first = one().await;
+    let first = start_one().await;
     let load = Load::start(std::slice::from_ref(&first), 4);
     let mut second = joiner("b", &[&first]);
     second.start();
@@ -132,7 +132,7 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_surviving_member_forms_a_new_cluster() {
-    let mut servers = three().await;
+    let mut servers = start_three().await;
     servers[0].kv().put(put("a", "1")).await.expect("put");
     assert_same_hash(&[&servers[0], &servers[2]]).await;
     servers.iter_mut().for_each(Server::kill);
@@ -159,7 +159,7 @@ async fn a_surviving_member_forms_a_new_cluster() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn initial_members_find_each_other_by_discovery() {
-    let registry = one().await;
+    let registry = start_one().await;
     let size = "/_etcd/registry/t/_config/size";
     let mut servers =
         ["a", "b", "c"].map(|name| members(&[name]).remove(0).with_discovery(&registry, "t"));
@@ -187,7 +187,7 @@ async fn initial_members_find_each_other_by_discovery() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn servers_that_joined_by_invitation_outlive_their_inviter() {
-    let mut first = one().await;
+    let mut first = start_one().await;
     let program = env!("CARGO_BIN_EXE_kvorum");
     let url = format!("http://{}", first.address());
     let invite = ["ctl", "--endpoints", &url, "member", "invite", "--uses=2"];
@@ -211,7 +211,7 @@ async fn servers_that_joined_by_invitation_outlive_their_inviter() {
 /// As in etcd, the list of initial members is used only for the first start.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_restarts_with_another_name_and_address() {
-    let mut servers = three().await;
+    let mut servers = start_three().await;
     servers[0].kv().put(put("a", "1")).await.expect("put");
     assert!(servers[1].terminate().success());
     let mut moved = members(&["other"]).remove(0).in_directory(&servers[1]);

@@ -11,7 +11,7 @@ use tokio_tungstenite::connect_async;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{Error, Message};
 
-use crate::common::server::{Server, leader, one, put, three};
+use crate::common::server::{Server, leader, put, start_one, start_three};
 use crate::common::{Socket, closed, receive, send};
 
 async fn peer_socket(server: &Server) -> Socket {
@@ -43,7 +43,7 @@ async fn refusal(socket: &mut Socket) -> (u16, String) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_bad_frame_closes_only_its_link() {
-    let servers = three().await;
+    let servers = start_three().await;
     let target = &servers[leader(&servers).await];
     let relay_frame = Frame::Rebound { reason: String::new() }.encode();
     let mut too_large = vec![0; FRAME_BYTES + 1];
@@ -78,7 +78,7 @@ async fn a_bad_frame_closes_only_its_link() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_newer_link_of_the_same_boot_replaces_the_older() {
-    let servers = three().await;
+    let servers = start_three().await;
     // A client that merely claims a member's name gets no vote, and does not disconnect the member.
     let mut older = peer_socket(&servers[0]).await;
     send(&mut older, stranger("b", 1)).await;
@@ -93,7 +93,7 @@ async fn a_newer_link_of_the_same_boot_replaces_the_older() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_peer_port_refuses_web_sites() {
-    let server = one().await;
+    let server = start_one().await;
     let refused = async |path: &str, origin: Option<&str>| {
         let url = format!("ws://127.0.0.1:{}{path}", server.peer);
         let mut request = url.into_client_request().expect("a URL");
@@ -127,7 +127,7 @@ async fn relay_socket(server: &Server) -> Socket {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_servers_relay_admits_consoles_but_no_uninvited_members() {
-    let server = one().await;
+    let server = start_one().await;
     let mut console = relay_socket(&server).await;
     send(&mut console, register(ClientKind::Console)).await;
     let (mut present, mut is_leader) = (false, false);

@@ -14,7 +14,7 @@ use tonic_health::pb::health_client::HealthClient;
 
 use crate::common::WAIT;
 use crate::common::etcd::{Etcd, program};
-use crate::common::server::{Server, free_port, get, members, put, three};
+use crate::common::server::{Server, free_port, get, members, put, start_three};
 
 /// The metrics that etcd's dashboards and alerts use, as far as they apply to a single member.
 const DASHBOARD_METRICS: &[&str] = &[
@@ -216,7 +216,7 @@ async fn client_calls_are_counted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn traffic_to_peers_is_counted_by_their_ids() {
-    let mut servers = three().await;
+    let mut servers = start_three().await;
     let id = servers[2].status().await.expect("a status").header.member_id;
     let series = |name: &str, label: &str| format!("etcd_network_{name}{{{label}=\"{id:x}\"}}");
     let address = servers[0].address();

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 
 use crate::common::etcd::{Etcd, program, run};
-use crate::common::server::{free_port, one};
+use crate::common::server::{free_port, start_one};
 
 const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 
@@ -26,7 +26,7 @@ fn text(bytes: &[u8]) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_password_can_come_from_a_pipe() {
-    let server = one().await;
+    let server = start_one().await;
     let ctl = |args: &[&str], input: &str| {
         let printed = run(KVORUM.as_ref(), &server.address(), args, input.as_bytes());
         (printed.code, printed.out, printed.err)
@@ -45,7 +45,7 @@ async fn a_password_can_come_from_a_pipe() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn environment_variables_set_global_flags() {
-    let server = one().await;
+    let server = start_one().await;
     let ctl = |args: &[&str]| {
         let mut command = Command::new(KVORUM);
         command.arg0("etcdctl").env_clear().args(args);
@@ -78,7 +78,7 @@ fn an_unknown_command_is_reported() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn diff_shows_what_has_changed() {
-    let (server, mut other) = (one().await, one().await);
+    let (server, mut other) = (start_one().await, start_one().await);
     let ctl = |args: &[&str]| {
         let printed = run(KVORUM.as_ref(), &server.address(), args, b"");
         (printed.code, printed.out)
@@ -136,7 +136,7 @@ impl Proxy {
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn a_lease_is_kept_alive_through_a_proxy() {
     let (etcd, etcdctl) = (program("ETCD", "etcd"), program("ETCDCTL", "etcdctl"));
-    let (ours, theirs) = (one().await, Etcd::start(&etcd, &etcdctl));
+    let (ours, theirs) = (start_one().await, Etcd::start(&etcd, &etcdctl));
     let programs = [&*etcd, KVORUM.as_ref()];
     let members = [ours.address(), theirs.address.clone()];
     for (program, member) in

@@ -10,12 +10,12 @@ use tonic::Code;
 
 use crate::common::WAIT;
 use crate::common::server::{
-    Load, Server, assert_has_keys, copy_dir, get, leader, members, one, put, three,
+    Load, Server, assert_has_keys, copy_dir, get, leader, members, put, start_one, start_three,
 };
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_writes_of_one_member_survive_a_kill() {
-    let mut server = one().await;
+    let mut server = start_one().await;
     let mut kv = server.kv();
     for n in 0..20 {
         kv.put(put(&format!("k{n}"), &n.to_string())).await.expect("put");
@@ -36,7 +36,7 @@ async fn acknowledged_writes_of_one_member_survive_a_kill() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_share_syncs() {
-    let server = one().await;
+    let server = start_one().await;
     let mut kv = server.kv();
     let before = server.syncs().await;
     for n in 0..50 {
@@ -57,7 +57,7 @@ async fn writes_share_syncs() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_killed_under_load_is_replaced_and_catches_up() {
-    let mut servers = three().await;
+    let mut servers = start_three().await;
     let load = Load::start(&servers, 8);
     load.wait_for_puts(200).await;
     let lost = leader(&servers).await;
@@ -94,7 +94,7 @@ async fn wait_until_caught_up(servers: &[Server]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stopping_leader_transfers_leadership() {
-    let mut servers = three().await;
+    let mut servers = start_three().await;
     let load = Load::start(&servers, 4);
     load.wait_for_puts(100).await;
     let old_leader = leader(&servers).await;
@@ -113,7 +113,7 @@ async fn a_stopping_leader_transfers_leadership() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wiped_directory_is_refused() {
-    let mut servers = three().await;
+    let mut servers = start_three().await;
     servers[0].kv().put(put("a", "1")).await.expect("put");
     servers[2].kill();
     fs::remove_dir_all(servers[2].data()).expect("remove the directory");
@@ -138,7 +138,7 @@ async fn a_copied_directory_is_refused_even_if_nobody_dials_it() {
 }
 
 async fn check_copy_is_refused(original: usize) {
-    let mut servers = three().await;
+    let mut servers = start_three().await;
     servers[1].kv().put(put("a", "1")).await.expect("put");
     servers[original].kill();
     let mut twin = servers[original].twin();
@@ -158,7 +158,7 @@ async fn check_copy_is_refused(original: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rolled_back_directory_is_refused() {
-    let mut servers = three().await;
+    let mut servers = start_three().await;
     let older = tempfile::tempdir().expect("create a temp dir");
     servers[2].kill();
     copy_dir(&servers[2].data(), older.path());
@@ -226,7 +226,7 @@ async fn a_forming_member_reports_whom_it_waits_for() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_are_listed_with_their_urls() {
-    let servers = three().await;
+    let servers = start_three().await;
     let mut client = ClusterClient::new(servers[1].channel());
     let request = pb::MemberListRequest { linearizable: true };
     let list = client.member_list(request).await.expect("list members").into_inner().members;
@@ -269,7 +269,7 @@ fn assert_start_fails(server: &mut Server) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_directory_of_another_member_is_refused() {
-    let mut server = one().await;
+    let mut server = start_one().await;
     server.kv().put(put("a", "1")).await.expect("put");
     let data = server.data().display().to_string();
     let mut second = members(&["default"]).remove(0).in_directory(&server);
@@ -313,7 +313,7 @@ async fn invalid_directories_are_refused() {
     let printed = assert_start_fails(&mut file);
     assert!(printed.contains("cannot make the data directory"), "{printed}");
 
-    let mut server = one().await;
+    let mut server = start_one().await;
     let mut other = members(&["a"]).remove(0);
     other.client = server.client;
     let printed = assert_start_fails(&mut other);
@@ -356,7 +356,7 @@ async fn a_log_that_cannot_be_written_stops_the_member() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_member_reports_the_addresses_of_all() {
-    let servers = three().await;
+    let servers = start_three().await;
     let mut expected: Vec<String> =
         servers.iter().map(|server| format!("http://{}", server.address())).collect();
     expected.sort_unstable();
@@ -372,7 +372,7 @@ async fn every_member_reports_the_addresses_of_all() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_benchmark_sends_the_requests_of_kubernetes() {
-    let server = one().await;
+    let server = start_one().await;
     let endpoint = format!("--endpoints=127.0.0.1:{}", server.client);
     let load = ["--objects=1200", "--lists-every=20", "--total=60", "--clients=3", "--json"];
     let bench = Command::new(env!("CARGO_BIN_EXE_kvorum"))

@@ -143,7 +143,7 @@ async fn commands_on_users_print_the_same_as_with_etcd() {
     let (etcd, etcdctl) = (program("ETCD", "etcd"), program("ETCDCTL", "etcdctl"));
     let hub = Hub::start().await;
     let _members = cluster(&hub).await;
-    let servers = server::three().await;
+    let servers = server::start_three().await;
     let etcd = Etcd::start(&etcd, &etcdctl);
     let theirs = run_commands(&etcdctl, &etcd.address);
     let mut differences = Vec::new();

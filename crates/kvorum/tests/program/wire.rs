@@ -11,7 +11,7 @@ use tonic::codec::CompressionEncoding::Gzip;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Response};
 
-use crate::common::server::{Server, get, members, one, put, three};
+use crate::common::server::{Server, get, members, put, start_one, start_three};
 
 /// Sends a request exactly as given. Returns the complete response.
 async fn send_raw(address: &str, request: &str) -> String {
@@ -29,7 +29,7 @@ async fn status(server: &Server, head: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_accepts_any_host_name_but_no_other_site() {
-    let server = one().await;
+    let server = start_one().await;
     for (head, expected) in [
         ("GET /metrics HTTP/1.1\r\nHost: etcd.monitoring.svc:2379", "200"),
         ("GET /health HTTP/1.1\r\nHost: 127.0.0.1:12379", "200"),
@@ -62,7 +62,7 @@ fn is_compressed(metadata: &MetadataMap) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn answers_are_compressed_as_requested() {
-    let server = one().await;
+    let server = start_one().await;
     let value = "x".repeat(1000);
     let mut kv = KvClient::new(server.channel()).send_compressed(Gzip).accept_compressed(Gzip);
     let answer = kv.put(put("a", &value)).await.expect("put");
@@ -90,7 +90,7 @@ async fn answers_are_compressed_as_requested() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn defragment_and_move_leader_have_empty_responses() {
-    let servers = three().await;
+    let servers = start_three().await;
     let mut client = MaintenanceClient::new(servers[0].channel());
     let done: Response<()> = client.defragment(pb::DefragmentRequest {}).await.expect("defragment");
     drop(done);
@@ -120,7 +120,7 @@ async fn server_by_id(servers: &[Server], id: u64) -> &Server {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_peer_port_serves_versions_and_members() {
-    let server = one().await;
+    let server = start_one().await;
     let status = server.status().await.expect("a status");
     let address = server.peer_url().replace("http://", "");
     let version = send_raw(&address, "GET /version HTTP/1.0\r\n\r\n").await;
