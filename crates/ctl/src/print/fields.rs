@@ -207,7 +207,8 @@ answers! {
 /// etcdctl's protobuf output contains only their header.
 macro_rules! leases {
     ($(
-        $answer:ident($fields:ident, $response:ident) $body:block { $($name:literal: $field:ident),* }
+        $answer:ident($fields:ident, $response:ident) $body:block
+        { $($name:literal: $field:ident),* }
     )*) => {$(
         impl Answer for $answer {
             fn fields(&self, hex: bool) -> Option<String> {
