@@ -209,7 +209,7 @@ pub(crate) async fn accept(listener: Listener, port: Port, mut stop: Stop) {
     loop {
         let accepted = tokio::select! {
             accepted = socket.accept() => accepted,
-            () = stop.ordered() => return,
+            () = stop.signaled() => return,
         };
         match accepted {
             Ok((stream, from)) => {
@@ -229,7 +229,7 @@ async fn accept_unix(socket: &UnixListener, port: Port, mut stop: Stop) {
     loop {
         let accepted = tokio::select! {
             accepted = socket.accept() => accepted,
-            () = stop.ordered() => return,
+            () = stop.signaled() => return,
         };
         match accepted {
             Ok((stream, _)) => {
@@ -250,7 +250,7 @@ async fn serve_tcp(stream: TcpStream, from: SocketAddr, plain: bool, port: Port,
     let Some(tls) = port.tls.clone() else { return serve(stream, from, None, port, stop).await };
     let negotiated = tokio::select! {
         negotiated = timeout(HEADER_TIMEOUT, negotiate_tls(stream, from, plain, &tls)) => negotiated,
-        () = stop.ordered() => return,
+        () = stop.signaled() => return,
     };
     let reason = match negotiated {
         Ok(Ok(Negotiated::Plain(stream))) => return serve(stream, from, None, port, stop).await,
@@ -332,7 +332,7 @@ async fn serve(
     let mut connection = std::pin::pin!(connection);
     let ended = tokio::select! {
         ended = calls.run(connection.as_mut()) => Some(ended),
-        () = stop.ordered() => None,
+        () = stop.signaled() => None,
     };
     let ended = match ended {
         Some(ended) => ended,

@@ -105,7 +105,7 @@ pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin, E: Event>(
     let end = tokio::select! {
         end = read(&mut stream, link.sender(), limit, pings) => end,
         end = write(&mut sink, &mut link, pings, keepalive) => end,
-        () = stop.ordered() => EndCause::Stopped,
+        () = stop.signaled() => EndCause::Stopped,
     };
     // Notify the task now, without waiting for the close handshake.
     drop(link);

@@ -13,7 +13,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Signals all holders of a [`Stop`] to stop.
 pub(crate) struct Stopper {
-    order: watch::Sender<bool>,
+    stopping: watch::Sender<bool>,
     /// Closes once every [`Stop`] is dropped.
     ended: mpsc::Receiver<Infallible>,
 }
@@ -21,7 +21,7 @@ pub(crate) struct Stopper {
 /// Receives the signal to stop. The [`Stopper`] waits until all of these are dropped.
 #[derive(Clone)]
 pub(crate) struct Stop {
-    order: watch::Receiver<bool>,
+    stopping: watch::Receiver<bool>,
     reason: &'static str,
     /// Keeps `Stopper::ended` open.
     _alive: mpsc::Sender<Infallible>,
@@ -29,34 +29,34 @@ pub(crate) struct Stop {
 
 /// Creates both ends. `reason` is sent to clients and peers when their connections close.
 pub(crate) fn stop(reason: &'static str) -> (Stopper, Stop) {
-    let (sender, order) = watch::channel(false);
+    let (sender, stopping) = watch::channel(false);
     let (alive, ended) = mpsc::channel(1);
-    (Stopper { order: sender, ended }, Stop { order, reason, _alive: alive })
+    (Stopper { stopping: sender, ended }, Stop { stopping, reason, _alive: alive })
 }
 
 impl Stopper {
     /// Signals all holders to stop, and waits for them for up to `grace_period`. Slower holders
     /// keep running.
-    pub(crate) async fn order(&mut self, grace_period: Duration) {
-        self.order.send_replace(true);
+    pub(crate) async fn stop_within(&mut self, grace_period: Duration) {
+        self.stopping.send_replace(true);
         let _ = timeout(grace_period, self.ended.recv()).await;
     }
 
     /// Signals all holders to stop, and waits for them for up to [`STOP_TIMEOUT`].
     pub(crate) async fn stop(mut self) {
-        self.order(STOP_TIMEOUT).await;
+        self.stop_within(STOP_TIMEOUT).await;
     }
 }
 
 impl Stop {
     /// Waits for the signal to stop. Also returns if the [`Stopper`] was dropped.
-    pub(crate) async fn ordered(&mut self) {
-        let _ = self.order.wait_for(|ordered| *ordered).await;
+    pub(crate) async fn signaled(&mut self) {
+        let _ = self.stopping.wait_for(|signaled| *signaled).await;
     }
 
     /// Whether the signal to stop has been sent.
-    pub(crate) fn is_ordered(&self) -> bool {
-        *self.order.borrow()
+    pub(crate) fn is_signaled(&self) -> bool {
+        *self.stopping.borrow()
     }
 
     /// The reason for clients and peers.

@@ -200,12 +200,12 @@ where
 
     let result = tokio::select! {
         Some(reason) = halted.recv() => {
-            client_stopper.order(DRAIN_TIMEOUT).await;
+            client_stopper.stop_within(DRAIN_TIMEOUT).await;
             leave(&node, end).await.and(Err(anyhow!(reason)))
         }
         signal = stop::wait_for_signal() => match signal {
             Ok(signal) => {
-                client_stopper.order(DRAIN_TIMEOUT).await;
+                client_stopper.stop_within(DRAIN_TIMEOUT).await;
                 sidecar.finish().await;
                 leave(&node, end).await.map(|()| signal)
             }

@@ -188,7 +188,7 @@ pub(crate) async fn dial_members(
         }
         tokio::select! {
             changed = members.changed() => if changed.is_err() { return },
-            () = stop.ordered() => return,
+            () = stop.signaled() => return,
         }
         if let Some(current) = members.borrow_and_update().as_ref() {
             wanted = links(&me, current);
@@ -236,7 +236,7 @@ pub(crate) async fn dial(
         if let Some(name) = fallback_peer {
             tokio::select! {
                 () = wait_until_unreachable(name, &node) => {}
-                () = stop.ordered() => return,
+                () = stop.signaled() => return,
             }
         }
         for url in &urls {
@@ -272,7 +272,7 @@ pub(crate) async fn dial(
         }
         tokio::select! {
             () = sleep(jittered(backoff)) => {}
-            () = stop.ordered() => return,
+            () = stop.signaled() => return,
         }
         backoff = (backoff * 2).min(BACKOFF_MAX);
     }
@@ -311,7 +311,7 @@ async fn dial_once(
 ) -> Result<Ended> {
     let connected = tokio::select! {
         connected = timeout(HANDSHAKE_TIMEOUT, connect(url, to.path(), tls)) => connected,
-        () = stop.ordered() => return Ok(Ended::Stopped),
+        () = stop.signaled() => return Ok(Ended::Stopped),
     };
     let socket = connected.context("the handshake timed out")??;
     let Ok(link) = node.open(to.kind()).await else { return Ok(Ended::Stopped) };

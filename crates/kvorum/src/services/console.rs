@@ -84,7 +84,7 @@ async fn run(
                 next = link.next() => match next {
                     // On shutdown, callers should get `Stopped`, not an error about missing
                     // members.
-                    _ if stop.is_ordered() => return,
+                    _ if stop.is_signaled() => return,
                     Some(Outgoing::Frame(frame)) => console_client.handle_frame(&frame),
                     Some(Outgoing::Close { reason, .. }) => {
                         console_client.handle_link_down(&reason);
@@ -94,7 +94,7 @@ async fn run(
                 },
                 () = console_client.wait_for_timer() => console_client.handle_timer(),
                 _ = leader_check.tick() => console_client.end_leaderless_streams(),
-                () = stop.ordered() => return,
+                () = stop.signaled() => return,
             }
             if console_client.handle_output(&link).await.is_err() {
                 return;
