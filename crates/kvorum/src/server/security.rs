@@ -13,7 +13,7 @@ use rcgen::{
     KeyUsagePurpose,
 };
 
-use crate::net::tls::{Rules, Settings, Tls};
+use crate::net::tls::{Settings, Tls, TlsPolicy};
 use crate::net::url::ListenUrl;
 
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
@@ -104,13 +104,18 @@ impl TlsArgs {
     ) -> Result<Option<Arc<Tls>>> {
         let settings = Settings {
             authority: self.trusted_ca_file.clone(),
-            wants_certificate: self.client_cert_auth,
+            requires_certificate: self.client_cert_auth,
             revoked: self.client_crl_file.clone(),
-            hosts: self.client_cert_allowed_hostname.clone(),
+            allowed_hosts: self.client_cert_allowed_hostname.clone(),
             ..Settings::default()
         };
-        let own = pair("", &self.cert_file, &self.key_file)?;
-        self.build(settings, own, self.auto_tls.then(|| data_dir.join("fixtures/client")), urls)
+        let identity = pair("", &self.cert_file, &self.key_file)?;
+        self.build(
+            settings,
+            identity,
+            self.auto_tls.then(|| data_dir.join("fixtures/client")),
+            urls,
+        )
     }
 
     /// TLS for the URLs of peers; `None` if there is no certificate.
@@ -124,34 +129,39 @@ impl TlsArgs {
             bail!("--peer-cert-allowed-cn and --peer-cert-allowed-hostname are mutually exclusive");
         }
         let settings = Settings {
-            dials_with: pair(
+            outgoing: pair(
                 "peer-client-",
                 &self.peer_client_cert_file,
                 &self.peer_client_key_file,
             )?,
             authority: self.peer_trusted_ca_file.clone(),
-            wants_certificate: self.peer_client_cert_auth,
+            requires_certificate: self.peer_client_cert_auth,
             revoked: self.peer_crl_file.clone(),
-            names: names.clone(),
-            hosts: hosts.clone(),
+            allowed_names: names.clone(),
+            allowed_hosts: hosts.clone(),
             ..Settings::default()
         };
-        let own = pair("peer-", &self.peer_cert_file, &self.peer_key_file)?;
-        self.build(settings, own, self.peer_auto_tls.then(|| data_dir.join("fixtures/peer")), urls)
+        let identity = pair("peer-", &self.peer_cert_file, &self.peer_key_file)?;
+        self.build(
+            settings,
+            identity,
+            self.peer_auto_tls.then(|| data_dir.join("fixtures/peer")),
+            urls,
+        )
     }
 
     fn build(
         &self,
         mut settings: Settings,
-        own: Option<(PathBuf, PathBuf)>,
+        identity: Option<(PathBuf, PathBuf)>,
         auto_dir: Option<PathBuf>,
         urls: &[ListenUrl],
     ) -> Result<Option<Arc<Tls>>> {
-        settings.rules =
-            Rules::new(&self.cipher_suites, &self.tls_min_version, &self.tls_max_version)?;
+        settings.policy =
+            TlsPolicy::new(&self.cipher_suites, &self.tls_min_version, &self.tls_max_version)?;
         let tls_urls: Vec<&ListenUrl> = urls.iter().filter(|url| url.tls).collect();
-        settings.own = match (own, auto_dir) {
-            (Some(own), _) => own,
+        settings.identity = match (identity, auto_dir) {
+            (Some(identity), _) => identity,
             (None, Some(dir)) if !tls_urls.is_empty() => {
                 settings.self_signed = true;
                 let hosts = tls_urls.iter().map(|url| url.server_name().to_owned()).collect();
@@ -178,7 +188,7 @@ pub(crate) fn hub_tls(
     urls: &[ListenUrl],
 ) -> Result<Option<Arc<Tls>>> {
     match (pair("", certificate, key)?, urls.iter().find(|url| url.tls)) {
-        (Some(own), _) => Tls::new(Settings { own, ..Settings::default() }).map(Some),
+        (Some(identity), _) => Tls::new(Settings { identity, ..Settings::default() }).map(Some),
         (None, Some(url)) => bail!(
             "cannot listen on TLS for {url}: name a certificate with --cert-file and --key-file"
         ),

@@ -12,7 +12,7 @@ use super::ecdsa;
 
 /// The versions and cipher suites that are allowed.
 #[derive(Clone, Debug)]
-pub(crate) struct Rules {
+pub(crate) struct TlsPolicy {
     pub(super) provider: Arc<CryptoProvider>,
     pub(super) versions: Vec<&'static SupportedProtocolVersion>,
 }
@@ -71,18 +71,18 @@ impl KeyProvider for KeyLoader {
     }
 }
 
-impl Default for Rules {
+impl Default for TlsPolicy {
     fn default() -> Self {
         let versions = vec![&rustls::version::TLS13, &rustls::version::TLS12];
         Self { provider: provider().into(), versions }
     }
 }
 
-impl Rules {
-    /// The rules from etcd's flags. Cipher suites have Go's names, and those of TLS 1.3 are always
+impl TlsPolicy {
+    /// The policy from etcd's flags. Cipher suites have Go's names, and those of TLS 1.3 are always
     /// enabled, as in etcd.
     pub(crate) fn new(suites: &[String], min: &str, max: &str) -> Result<Self> {
-        let mut rules = Self::default();
+        let mut policy = Self::default();
         let rank = |version: &str| match version {
             "TLS1.2" => Ok(2),
             "TLS1.3" => Ok(3),
@@ -97,9 +97,9 @@ impl Rules {
             let rank = if version.version == rustls::ProtocolVersion::TLSv1_3 { 3 } else { 2 };
             (min..=max).contains(&rank)
         };
-        rules.versions.retain(is_allowed);
+        policy.versions.retain(is_allowed);
         if suites.is_empty() {
-            return Ok(rules);
+            return Ok(policy);
         }
         if min == 3 {
             bail!("cipher suites may not be configured when only TLS1.3 is enabled");
@@ -131,7 +131,7 @@ impl Rules {
                 offered.join(",")
             );
         }
-        rules.provider = provider.into();
-        Ok(rules)
+        policy.provider = provider.into();
+        Ok(policy)
     }
 }

@@ -34,10 +34,10 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 use x509_parser::revocation_list::CertificateRevocationList;
 
-pub(crate) use self::crypto::Rules;
+pub(crate) use self::crypto::TlsPolicy;
 use self::pem::File;
 pub(crate) use self::pem::text;
-use self::verifier::{Authorities, Clients, Servers};
+use self::verifier::{Authorities, ClientVerifier, ServerVerifier};
 use super::url::ListenUrl;
 
 /// The time limit for a handshake, as in etcd.
@@ -65,7 +65,7 @@ pub(crate) async fn connect(url: &ListenUrl, tls: Option<&Tls>) -> Result<Box<dy
         // Without settings, connect as a client without a certificate.
         None => {
             let name = ServerName::try_from(url.server_name().to_owned())?;
-            let config = client(&Rules::default(), false, None, None)?;
+            let config = client(&TlsPolicy::default(), false, None, None)?;
             Ok(Box::new(TlsConnector::from(Arc::new(config)).connect(name, stream).await?))
         }
     }
@@ -75,30 +75,30 @@ pub(crate) async fn connect(url: &ListenUrl, tls: Option<&Tls>) -> Result<Box<dy
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings {
     /// The certificate and its key.
-    pub(crate) own: (PathBuf, PathBuf),
+    pub(crate) identity: (PathBuf, PathBuf),
     /// The certificate and key for outgoing connections, if they differ.
-    pub(crate) dials_with: Option<(PathBuf, PathBuf)>,
+    pub(crate) outgoing: Option<(PathBuf, PathBuf)>,
     /// The authorities that sign the certificates of clients and peers; by default those of the
     /// system.
     pub(crate) authority: Option<PathBuf>,
     /// Whether clients must present a certificate.
-    pub(crate) wants_certificate: bool,
+    pub(crate) requires_certificate: bool,
     /// The list of revoked certificates.
     pub(crate) revoked: Option<PathBuf>,
     /// The common names that clients' certificates may have; empty allows any.
-    pub(crate) names: Vec<String>,
+    pub(crate) allowed_names: Vec<String>,
     /// The hosts that clients' certificates may be for; empty allows any.
-    pub(crate) hosts: Vec<String>,
+    pub(crate) allowed_hosts: Vec<String>,
     /// Whether members sign their own certificates, so that certificates are not checked.
     pub(crate) self_signed: bool,
     /// The versions and cipher suites that are allowed.
-    pub(crate) rules: Rules,
+    pub(crate) policy: TlsPolicy,
 }
 
 impl Settings {
     /// The certificate and key for outgoing connections.
     fn outgoing_identity(&self) -> &(PathBuf, PathBuf) {
-        self.dials_with.as_ref().unwrap_or(&self.own)
+        self.outgoing.as_ref().unwrap_or(&self.identity)
     }
 }
 
@@ -141,7 +141,7 @@ impl Tls {
         let stream = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await??;
         let presented = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
         let name = self.check(&presented, from.ip())?;
-        Ok((stream, name.filter(|_| self.settings.wants_certificate)))
+        Ok((stream, name.filter(|_| self.settings.requires_certificate)))
     }
 
     /// Starts TLS on a connection to this URL.
@@ -163,8 +163,8 @@ impl Tls {
         self.check_revoked(presented)?;
         let (_, certificate) = X509Certificate::from_der(leaf)?;
         let name = common_name_in(&certificate);
-        let Settings { names, hosts, .. } = &self.settings;
-        if !names.is_empty() && !names.iter().any(|allowed| allowed == name) {
+        let Settings { allowed_names, allowed_hosts, .. } = &self.settings;
+        if !allowed_names.is_empty() && !allowed_names.iter().any(|allowed| allowed == name) {
             bail!(
                 "client certificate authentication failed: the common name {name:?} is not allowed"
             );
@@ -176,10 +176,10 @@ impl Tls {
                 parsed.as_ref().is_ok_and(|leaf| verify_server_name(leaf, &host).is_ok())
             })
         };
-        if !hosts.is_empty() && !hosts.iter().any(|host| is_valid_for(host)) {
+        if !allowed_hosts.is_empty() && !allowed_hosts.iter().any(|host| is_valid_for(host)) {
             bail!(
                 "client certificate authentication failed: it is not valid for any of {}",
-                hosts.join(", ")
+                allowed_hosts.join(", ")
             );
         }
         tracing::debug!(%from, "a certificate of {name:?} was accepted");
@@ -207,7 +207,7 @@ impl Tls {
     }
 
     fn server_config(&self) -> Result<Arc<ServerConfig>> {
-        let (certificate, key) = &self.settings.own;
+        let (certificate, key) = &self.settings.identity;
         self.load_config(&self.server_config, certificate, key, |files| self.server(files))
     }
 
@@ -252,35 +252,35 @@ impl Tls {
     }
 
     fn server(&self, files: &Files) -> Result<ServerConfig> {
-        let Settings { wants_certificate, rules, .. } = &self.settings;
-        let builder = ServerConfig::builder_with_provider(rules.provider.clone())
-            .with_protocol_versions(&rules.versions)?;
+        let Settings { requires_certificate, policy, .. } = &self.settings;
+        let builder = ServerConfig::builder_with_provider(policy.provider.clone())
+            .with_protocol_versions(&policy.versions)?;
         // As in etcd, clients need a certificate if an authority is configured.
-        let builder = if *wants_certificate || files.authority.is_some() {
+        let builder = if *requires_certificate || files.authority.is_some() {
             let authorities = Authorities::new(self.authority(files))?;
-            let clients = Clients::new(rules.provider.clone(), authorities)?;
+            let clients = ClientVerifier::new(policy.provider.clone(), authorities)?;
             builder.with_client_cert_verifier(Arc::new(clients))
         } else {
             builder.with_no_client_auth()
         };
-        let (certificate, key) = &self.settings.own;
-        let own = self.identity(files, certificate, key)?;
-        let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
+        let (certificate, key) = &self.settings.identity;
+        let identity = self.identity(files, certificate, key)?;
+        let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
         config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).into();
         Ok(config)
     }
 
     fn client(&self, files: &Files) -> Result<ClientConfig> {
-        let Settings { rules, self_signed, .. } = &self.settings;
+        let Settings { policy, self_signed, .. } = &self.settings;
         let (certificate, key) = self.settings.outgoing_identity();
-        let own = self.identity(files, certificate, key)?;
-        client(rules, *self_signed, self.authority(files), Some(own))
+        let identity = self.identity(files, certificate, key)?;
+        client(policy, *self_signed, self.authority(files), Some(identity))
     }
 
     fn identity(&self, files: &Files, certificate: &Path, key: &Path) -> Result<CertifiedKey> {
         let certificate = File { path: certificate, bytes: &files.certificate };
         let key = File { path: key, bytes: &files.key };
-        pem::identity(certificate, key, &self.settings.rules.provider)
+        pem::identity(certificate, key, &self.settings.policy.provider)
     }
 
     fn authority<'a>(&'a self, files: &'a Files) -> Option<File<'a>> {
@@ -291,18 +291,20 @@ impl Tls {
 
 /// A client configuration that trusts the CA in `authority`, or by default the system's CAs.
 fn client(
-    rules: &Rules,
+    policy: &TlsPolicy,
     skip_verify: bool,
     authority: Option<File<'_>>,
-    own: Option<CertifiedKey>,
+    identity: Option<CertifiedKey>,
 ) -> Result<ClientConfig> {
-    let builder = ClientConfig::builder_with_provider(rules.provider.clone())
-        .with_protocol_versions(&rules.versions)?;
+    let builder = ClientConfig::builder_with_provider(policy.provider.clone())
+        .with_protocol_versions(&policy.versions)?;
     let authorities = (!skip_verify).then(|| Authorities::new(authority)).transpose()?;
-    let servers = Arc::new(Servers::new(rules.provider.clone(), authorities));
+    let servers = Arc::new(ServerVerifier::new(policy.provider.clone(), authorities));
     let builder = builder.dangerous().with_custom_certificate_verifier(servers);
-    Ok(match own {
-        Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))),
+    Ok(match identity {
+        Some(identity) => {
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
+        }
         None => builder.with_no_client_auth(),
     })
 }
@@ -325,19 +327,19 @@ fn common_name_in<'a>(certificate: &'a X509Certificate<'_>) -> &'a str {
 /// certificate and key. With `skip_verify`, any server certificate is accepted.
 pub(crate) fn api_client_config(
     authority: Option<&Path>,
-    own: Option<(&Path, &Path)>,
+    identity: Option<(&Path, &Path)>,
     skip_verify: bool,
 ) -> Result<ClientConfig> {
-    let rules = Rules::default();
-    let own = own.map(|(certificate, key)| {
+    let policy = TlsPolicy::default();
+    let identity = identity.map(|(certificate, key)| {
         let bytes = [pem::read(certificate)?, pem::read(key)?];
         let certificate = File { path: certificate, bytes: &bytes[0] };
-        pem::identity(certificate, File { path: key, bytes: &bytes[1] }, &rules.provider)
+        pem::identity(certificate, File { path: key, bytes: &bytes[1] }, &policy.provider)
     });
     let authority_bytes = authority.map(pem::read).transpose()?;
     let authority =
         authority.zip(authority_bytes.as_deref()).map(|(path, bytes)| File { path, bytes });
-    let mut config = client(&rules, skip_verify, authority, own.transpose()?)?;
+    let mut config = client(&policy, skip_verify, authority, identity.transpose()?)?;
     config.alpn_protocols = vec![PROTOCOLS[0].into()];
     Ok(config)
 }

@@ -153,7 +153,7 @@ impl Files {
         self.0.path().join(name)
     }
 
-    fn own(&self) -> (PathBuf, PathBuf) {
+    fn identity(&self) -> (PathBuf, PathBuf) {
         (self.path("own.pem"), self.path("own.key"))
     }
 }
@@ -161,10 +161,10 @@ impl Files {
 /// The settings of a server that requires a trusted certificate from its clients.
 fn settings(server: &Files, version: &str) -> Result<Settings> {
     Ok(Settings {
-        own: server.own(),
+        identity: server.identity(),
         authority: Some(server.path("ca.pem")),
-        wants_certificate: true,
-        rules: Rules::new(&[], "", version)?,
+        requires_certificate: true,
+        policy: TlsPolicy::new(&[], "", version)?,
         ..Settings::default()
     })
 }
@@ -181,7 +181,7 @@ async fn handshake(
 /// Connects a client to a server. Returns the client's name, or the error of one of them.
 async fn handshake_with(server: Settings, client: &Files, skip_verify: bool) -> Result<String> {
     let tls = Tls::new(server)?;
-    let (certificate, key) = client.own();
+    let (certificate, key) = client.identity();
     let config =
         api_client_config(Some(&client.path("ca.pem")), Some((&certificate, &key)), skip_verify)?;
     let listener = TcpListener::bind((HOST, 0)).await?;
@@ -209,8 +209,8 @@ async fn connect_client(
     version: &str,
 ) -> Result<String> {
     let trusted = chain(&[&root.certificate]);
-    let (own, server_key) = root.version3("server", for_localhost);
-    let server = Files::new(&chain(&[&own]), &server_key.serialize_pem(), &trusted);
+    let (cert, server_key) = root.version3("server", for_localhost);
+    let server = Files::new(&chain(&[&cert]), &server_key.serialize_pem(), &trusted);
     let client = Files::new(&chain(presented), &key.serialize_pem(), &trusted);
     handshake(&server, &client, version, false).await
 }
@@ -219,8 +219,8 @@ async fn connect_client(
 async fn client_certificates_need_no_extensions() {
     let root = Authority::new("root");
     for version in VERSIONS {
-        for (own, key) in [root.version1("ann", |_| ()), root.version3("ann", |_| ())] {
-            assert_eq!(connect_client(&root, &[&own], &key, version).await.expect(version), "ann");
+        for (cert, key) in [root.version1("ann", |_| ()), root.version3("ann", |_| ())] {
+            assert_eq!(connect_client(&root, &[&cert], &key, version).await.expect(version), "ann");
         }
     }
 }
@@ -234,18 +234,18 @@ async fn certificates_of_authorities_serve_both_ends() {
         authority(params);
         for_localhost(params);
     };
-    let (own, key) = root.version3("server", both);
-    let server = Files::new(&chain(&[&own]), &key.serialize_pem(), &trusted);
-    let (own, key) = root.version3("ann", authority);
-    let client = Files::new(&chain(&[&own]), &key.serialize_pem(), &trusted);
+    let (cert, key) = root.version3("server", both);
+    let server = Files::new(&chain(&[&cert]), &key.serialize_pem(), &trusted);
+    let (cert, key) = root.version3("ann", authority);
+    let client = Files::new(&chain(&[&cert]), &key.serialize_pem(), &trusted);
     for version in VERSIONS {
         assert_eq!(handshake(&server, &client, version, false).await.expect(version), "ann");
     }
-    let (own, key) = root.version3("ann", |params| {
+    let (cert, key) = root.version3("ann", |params| {
         authority(params);
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     });
-    let client = Files::new(&chain(&[&own]), &key.serialize_pem(), &trusted);
+    let client = Files::new(&chain(&[&cert]), &key.serialize_pem(), &trusted);
     let refused = handshake(&server, &client, "", false).await.expect_err("wrong key usage");
     assert!(refused.to_string().contains("InvalidPurpose"), "{refused}");
 }
@@ -255,12 +255,12 @@ async fn intermediate_certificates_may_be_in_any_order() {
     let root = Authority::new("root");
     let (a, b) = (root.intermediate("a", authority), Authority::new("b"));
     let b = Authority { certificate: a.sign(&b.params, &b.key), ..b };
-    for (own, key) in [b.version1("ann", |_| ()), b.version3("ann", |_| ())] {
+    for (cert, key) in [b.version1("ann", |_| ()), b.version3("ann", |_| ())] {
         for intermediates in [[&a, &b], [&b, &a]] {
-            let presented = [&*own, &intermediates[0].certificate, &intermediates[1].certificate];
+            let presented = [&*cert, &intermediates[0].certificate, &intermediates[1].certificate];
             assert_eq!(connect_client(&root, &presented, &key, "").await.expect("a chain"), "ann");
         }
-        let refused = connect_client(&root, &[&own, &a.certificate], &key, "")
+        let refused = connect_client(&root, &[&cert, &a.certificate], &key, "")
             .await
             .expect_err("an intermediate is missing");
         assert!(refused.to_string().contains("UnknownIssuer"), "{refused}");
@@ -332,11 +332,11 @@ async fn clients_that_etcd_refuses_are_refused() {
         ),
     ];
     for (case, issuer, edit, intermediates, errors) in cases {
-        for ((own, key), expected) in
+        for ((cert, key), expected) in
             [issuer.version1("ann", edit), issuer.version3("ann", edit)].iter().zip(errors)
         {
             let intermediates = intermediates.iter().map(|authority| &*authority.certificate);
-            let presented: Vec<&[u8]> = [&**own].into_iter().chain(intermediates).collect();
+            let presented: Vec<&[u8]> = [&**cert].into_iter().chain(intermediates).collect();
             let refused =
                 connect_client(&root, &presented, key, "").await.expect_err(case).to_string();
             assert!(refused.contains(expected), "{case}: {refused}");
@@ -347,12 +347,12 @@ async fn clients_that_etcd_refuses_are_refused() {
 #[tokio::test]
 async fn extensions_of_version_1_are_refused() {
     let root = Authority::new("root");
-    let (own, key) = root.version3("ann", for_localhost);
-    let [tbs, algorithm, _] = values(&own)[..] else { panic!("a certificate has three parts") };
+    let (cert, key) = root.version3("ann", for_localhost);
+    let [tbs, algorithm, _] = values(&cert)[..] else { panic!("a certificate has three parts") };
     let tbs = sequence(&values(tbs)[1..]);
-    let own = signed(&tbs, algorithm, &root.key.sign(&tbs).expect("sign"));
+    let cert = signed(&tbs, algorithm, &root.key.sign(&tbs).expect("sign"));
     let refused =
-        connect_client(&root, &[&own], &key, "").await.expect_err("version 1 has no extensions");
+        connect_client(&root, &[&cert], &key, "").await.expect_err("version 1 has no extensions");
     assert!(refused.to_string().contains("BadEncoding"), "{refused}");
 }
 
@@ -360,10 +360,10 @@ async fn extensions_of_version_1_are_refused() {
 async fn a_servers_name_must_be_an_alternative_name() {
     let root = Authority::new("root");
     let trusted = chain(&[&root.certificate]);
-    let (own, key) = root.version3("ann", |_| ());
-    let client = Files::new(&chain(&[&own]), &key.serialize_pem(), &trusted);
-    for (own, key) in [root.version1(HOST, |_| ()), root.version3(HOST, |_| ())] {
-        let server = Files::new(&chain(&[&own]), &key.serialize_pem(), &trusted);
+    let (cert, key) = root.version3("ann", |_| ());
+    let client = Files::new(&chain(&[&cert]), &key.serialize_pem(), &trusted);
+    for (cert, key) in [root.version1(HOST, |_| ()), root.version3(HOST, |_| ())] {
+        let server = Files::new(&chain(&[&cert]), &key.serialize_pem(), &trusted);
         for version in VERSIONS {
             let refused = handshake(&server, &client, version, false)
                 .await
@@ -378,16 +378,16 @@ async fn a_servers_name_must_be_an_alternative_name() {
 async fn a_client_without_alternative_names_matches_no_host() {
     let root = Authority::new("root");
     let trusted = chain(&[&root.certificate]);
-    let (own, key) = root.version3("server", for_localhost);
-    let server = Files::new(&chain(&[&own]), &key.serialize_pem(), &trusted);
-    for (matches_host, (own, key)) in [
+    let (cert, key) = root.version3("server", for_localhost);
+    let server = Files::new(&chain(&[&cert]), &key.serialize_pem(), &trusted);
+    for (matches_host, (cert, key)) in [
         (true, root.version3("ann", for_localhost)),
         (false, root.version3(HOST, |_| ())),
         (false, root.version1(HOST, for_localhost)),
     ] {
-        let client = Files::new(&chain(&[&own]), &key.serialize_pem(), &trusted);
-        let hosts = vec!["b".into(), HOST.into()];
-        let restricted = Settings { hosts, ..settings(&server, "").expect("a server") };
+        let client = Files::new(&chain(&[&cert]), &key.serialize_pem(), &trusted);
+        let allowed_hosts = vec!["b".into(), HOST.into()];
+        let restricted = Settings { allowed_hosts, ..settings(&server, "").expect("a server") };
         match handshake_with(restricted, &client, false).await {
             Ok(name) => assert!(matches_host, "{name}"),
             Err(why) => {
@@ -420,13 +420,13 @@ fn on_p521(seed: u8) -> (Vec<u8>, p521::SecretKey) {
 
 #[tokio::test]
 async fn keys_on_p521_work_at_both_ends() {
-    let ((own, key), (other, _)) = (on_p521(1), on_p521(2));
+    let ((cert, key), (other, _)) = (on_p521(1), on_p521(2));
     let key = pem("PRIVATE KEY", key.to_pkcs8_der().expect("a key").as_bytes());
-    let end = |trusted: &[u8]| Files::new(&chain(&[&own]), &key, &chain(&[trusted]));
+    let end = |trusted: &[u8]| Files::new(&chain(&[&cert]), &key, &chain(&[trusted]));
     for version in VERSIONS {
-        let result = handshake(&end(&own), &end(&own), version, false).await;
+        let result = handshake(&end(&cert), &end(&cert), version, false).await;
         assert_eq!(result.expect(version), "p521");
-        let refused = handshake(&end(&own), &end(&other), version, false)
+        let refused = handshake(&end(&cert), &end(&other), version, false)
             .await
             .expect_err("an untrusted certificate");
         assert!(refused.to_string().contains("BadSignature"), "{refused}");
@@ -435,14 +435,18 @@ async fn keys_on_p521_work_at_both_ends() {
 
 fn read(certificate: &[u8], key: &[u8]) -> Result<CertifiedKey> {
     let file = |path: &'static str, bytes| File { path: Path::new(path), bytes };
-    pem::identity(file("own.pem", certificate), file("own.key", key), &Rules::default().provider)
+    pem::identity(
+        file("own.pem", certificate),
+        file("own.key", key),
+        &TlsPolicy::default().provider,
+    )
 }
 
 #[test]
 fn certificate_files_may_have_any_usual_form() {
     let root = Authority::new("root");
-    let (own, key) = root.version3("ann", |_| ());
-    let (own, key) = (chain(&[&own, &root.certificate]), key.serialize_pem());
+    let (cert, key) = root.version3("ann", |_| ());
+    let (cert, key) = (chain(&[&cert, &root.certificate]), key.serialize_pem());
     let forms: [fn(&str) -> Vec<u8>; 6] = [
         |text| format!("Bag Attributes\n  friendlyName: ann\n{text}\n").into(),
         |text| format!("\u{feff}{text}").into(),
@@ -451,8 +455,8 @@ fn certificate_files_may_have_any_usual_form() {
         |text| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
         |text| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_be_bytes).collect(),
     ];
-    let both = format!("{key}{own}");
-    for (certificate, key) in [(&own, &key), (&both, &both)] {
+    let both = format!("{key}{cert}");
+    for (certificate, key) in [(&cert, &key), (&both, &both)] {
         for (number, form) in forms.iter().enumerate() {
             let read = read(&form(certificate), &form(key));
             assert_eq!(read.expect("a certificate and a key").cert.len(), 2, "form {number}");
@@ -462,8 +466,8 @@ fn certificate_files_may_have_any_usual_form() {
 
 #[test]
 fn keys_may_have_any_usual_form() {
-    let (own, key) = on_p521(1);
-    let own = chain(&[&own]);
+    let (cert, key) = on_p521(1);
+    let cert = chain(&[&cert]);
     let pkcs8 = key.to_pkcs8_der().expect("a key");
     let sec1 = key.to_sec1_der().expect("a key");
     let parameters = pem("EC PARAMETERS", &alg_id::ECDSA_P521.as_ref()[9..]);
@@ -475,7 +479,7 @@ fn keys_may_have_any_usual_form() {
         pem("PRIVATE KEY", &sec1),
         pem("EC PRIVATE KEY", pkcs8.as_bytes()),
     ] {
-        assert_eq!(read(own.as_bytes(), key.as_bytes()).expect(&key).cert.len(), 1);
+        assert_eq!(read(cert.as_bytes(), key.as_bytes()).expect(&key).cert.len(), 1);
     }
 }
 
@@ -484,7 +488,7 @@ fn errors_name_the_problem_with_a_file() {
     let root = Authority::new("root");
     let (der, key) = root.version3("ann", |_| ());
     let (_, other) = root.version3("bob", |_| ());
-    let (own, key, other) = (chain(&[&der]), key.serialize_pem(), other.serialize_pem());
+    let (cert, key, other) = (chain(&[&der]), key.serialize_pem(), other.serialize_pem());
     let misordered = chain(&[&root.certificate, &der]);
     let damaged = pem("CERTIFICATE", &der[..der.len() / 2]);
     let encrypted = "-----BEGIN ENCRYPTED PRIVATE KEY-----\n-----END ENCRYPTED PRIVATE KEY-----\n";
@@ -492,11 +496,11 @@ fn errors_name_the_problem_with_a_file() {
         ("".as_bytes(), &*key, "own.pem holds no certificate in PEM: it is empty"),
         (b"x", &key, "own.pem holds no certificate in PEM: there is no line -----BEGIN"),
         (&der, &key, "own.pem holds no certificate in PEM: it is in DER"),
-        (key.as_bytes(), &own, "own.pem holds no certificate in PEM: it has PRIVATE KEY"),
+        (key.as_bytes(), &cert, "own.pem holds no certificate in PEM: it has PRIVATE KEY"),
         (damaged.as_bytes(), &key, "own.pem holds a damaged certificate"),
-        (own.as_bytes(), &own, "own.key holds no private key in PEM: it has CERTIFICATE"),
-        (own.as_bytes(), encrypted, "own.key holds no private key in PEM: it needs a passphrase"),
-        (own.as_bytes(), &other, "own.key is not the key of the certificate in own.pem"),
+        (cert.as_bytes(), &cert, "own.key holds no private key in PEM: it has CERTIFICATE"),
+        (cert.as_bytes(), encrypted, "own.key holds no private key in PEM: it needs a passphrase"),
+        (cert.as_bytes(), &other, "own.key is not the key of the certificate in own.pem"),
         (misordered.as_bytes(), &key, "own.pem has the certificate of own.key behind another"),
     ] {
         let text = read(certificate, key.as_bytes()).expect_err(expected).to_string();

@@ -97,20 +97,20 @@ macro_rules! handshake_signature_methods {
 
 /// Verifies the certificates of servers.
 #[derive(Debug)]
-pub(super) struct Servers {
+pub(super) struct ServerVerifier {
     provider: Arc<CryptoProvider>,
     /// The trusted authorities. Without them, any server with the key of its certificate is
     /// accepted.
     authorities: Option<Authorities>,
 }
 
-impl Servers {
+impl ServerVerifier {
     pub(super) fn new(provider: Arc<CryptoProvider>, authorities: Option<Authorities>) -> Self {
         Self { provider, authorities }
     }
 }
 
-impl ServerCertVerifier for Servers {
+impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -145,14 +145,14 @@ impl ServerCertVerifier for Servers {
 
 /// Verifies the certificates of clients.
 #[derive(Debug)]
-pub(super) struct Clients {
+pub(super) struct ClientVerifier {
     provider: Arc<CryptoProvider>,
     authorities: Authorities,
     /// Verifies certificates of version 3 that an authority has signed.
     webpki: Arc<dyn ClientCertVerifier>,
 }
 
-impl Clients {
+impl ClientVerifier {
     pub(super) fn new(provider: Arc<CryptoProvider>, authorities: Authorities) -> Result<Self> {
         let roots = authorities.roots.clone();
         let webpki = WebPkiClientVerifier::builder_with_provider(roots, provider.clone());
@@ -160,7 +160,7 @@ impl Clients {
     }
 }
 
-impl ClientCertVerifier for Clients {
+impl ClientCertVerifier for ClientVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         self.webpki.root_hint_subjects()
     }
