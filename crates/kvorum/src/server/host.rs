@@ -101,7 +101,7 @@ pub(crate) struct Peers {
 pub(crate) type NodeLink = Link<Event>;
 
 /// Resolves when the node's task has ended, gracefully or with an error.
-pub(crate) type End = oneshot::Receiver<Result<()>>;
+pub(crate) type NodeExit = oneshot::Receiver<Result<()>>;
 
 impl NodeHandle {
     /// Starts the node's task. `started` is time zero of the node's clock, and `election_ms` its
@@ -112,7 +112,7 @@ impl NodeHandle {
         disk: Disk,
         metrics: Metrics,
         election_ms: u64,
-    ) -> (Self, End) {
+    ) -> (Self, NodeExit) {
         let (inbox, events) = mpsc::channel(INBOX_EVENTS);
         let (task, requests) = TaskHandle::new();
         let (sender, end) = oneshot::channel();

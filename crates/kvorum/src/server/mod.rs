@@ -56,8 +56,8 @@ use tonic_health::server::{HealthReporter, health_reporter};
 
 use self::disk::Disk;
 use self::flags::{ServerArgs, Settings};
-use self::host::{End, NodeHandle, Peers};
-use self::peers::Dialed;
+use self::host::{NodeExit, NodeHandle, Peers};
+use self::peers::DialTarget;
 use crate::log::USER_LOG;
 use crate::metrics::Metrics;
 use crate::net::listen::{Listener, Port, STREAMS_MAX};
@@ -264,7 +264,7 @@ fn start_member<D>(
     open: impl FnOnce(&Path) -> Result<D, FileError>,
     sidecar_tasks: SidecarTasks,
     metrics: Metrics,
-) -> Result<(NodeHandle, End)>
+) -> Result<(NodeHandle, NodeExit)>
 where
     D: Directory + Clone + Send + 'static,
     D::File: Send + Sync + 'static,
@@ -340,12 +340,12 @@ fn connect_peers(
     tokio::spawn(peers::dial_members(me, peers, tls.clone(), node.clone(), stop.clone()));
     for url in &settings.relays {
         let urls = vec![url.clone()];
-        tokio::spawn(peers::dial(Dialed::Relay, urls, tls.clone(), node.clone(), stop.clone()));
+        tokio::spawn(peers::dial(DialTarget::Relay, urls, tls.clone(), node.clone(), stop.clone()));
     }
 }
 
 /// Lets the member transfer its leadership, and waits until it has left.
-async fn leave(node: &NodeHandle, end: End) -> Result<()> {
+async fn leave(node: &NodeHandle, end: NodeExit) -> Result<()> {
     // The timeout also covers the request, because the inbox may be full if the disk hangs.
     let left = async {
         node.leave().await;

@@ -116,7 +116,7 @@ async fn accept(
 
 /// The other end of a link that this member dials.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Dialed {
+pub(crate) enum DialTarget {
     /// A peer. `dials_first` is set if this member has the smaller name. With `joins`, this member
     /// dials regardless until it has joined, because its peers do not have its address yet.
     Peer { name: String, dials_first: bool, joins: bool },
@@ -126,7 +126,7 @@ pub(crate) enum Dialed {
     Relay,
 }
 
-impl Dialed {
+impl DialTarget {
     fn kind(&self) -> LinkKind {
         match self {
             Self::Peer { .. } => LinkKind::Peer,
@@ -142,7 +142,7 @@ impl Dialed {
     }
 }
 
-impl fmt::Display for Dialed {
+impl fmt::Display for DialTarget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Peer { name, .. } => write!(f, "member {name}"),
@@ -170,7 +170,7 @@ pub(crate) async fn dial_members(
 ) {
     let mut members = node.peers();
     let mut wanted = links(&me, &initial);
-    let mut dialed: BTreeMap<Dialed, (Vec<ListenUrl>, AbortHandle)> = BTreeMap::new();
+    let mut dialed: BTreeMap<DialTarget, (Vec<ListenUrl>, AbortHandle)> = BTreeMap::new();
     loop {
         dialed.retain(|to, (urls, task)| {
             let keep = wanted.get(to) == Some(urls);
@@ -197,7 +197,7 @@ pub(crate) async fn dial_members(
 }
 
 /// The links to be kept, each with the addresses to try.
-fn links(me: &LocalMember, peers: &Peers) -> BTreeMap<Dialed, Vec<ListenUrl>> {
+fn links(me: &LocalMember, peers: &Peers) -> BTreeMap<DialTarget, Vec<ListenUrl>> {
     let mut links = BTreeMap::new();
     for (name, urls) in &peers.urls {
         let urls: Vec<ListenUrl> = urls.iter().filter_map(|url| url.parse().ok()).collect();
@@ -205,17 +205,17 @@ fn links(me: &LocalMember, peers: &Peers) -> BTreeMap<Dialed, Vec<ListenUrl>> {
             continue;
         }
         if peers.attends_relays {
-            links.insert(Dialed::RelayOf(name.clone()), urls.clone());
+            links.insert(DialTarget::RelayOf(name.clone()), urls.clone());
         }
         let (dials_first, joins) = (me.name < *name, me.joins);
-        links.insert(Dialed::Peer { name: name.clone(), dials_first, joins }, urls);
+        links.insert(DialTarget::Peer { name: name.clone(), dials_first, joins }, urls);
     }
     links
 }
 
 /// Keeps a link to one peer or relay.
 pub(crate) async fn dial(
-    to: Dialed,
+    to: DialTarget,
     urls: Vec<ListenUrl>,
     tls: Option<Arc<Tls>>,
     node: NodeHandle,
@@ -226,7 +226,7 @@ pub(crate) async fn dial(
     loop {
         // Set if the peer should dial, so that this member dials only as a fallback.
         let fallback_peer = match &to {
-            Dialed::Peer { name, dials_first: false, joins }
+            DialTarget::Peer { name, dials_first: false, joins }
                 if !joins || node.peers().borrow().is_some() =>
             {
                 Some(name)
@@ -243,7 +243,7 @@ pub(crate) async fn dial(
             let started = Instant::current();
             let ended = dial_once(&to, url, tls.as_deref(), &node, &mut stop).await;
             let was_connected = ended.is_ok();
-            if let Dialed::Peer { name, .. } = &to
+            if let DialTarget::Peer { name, .. } = &to
                 && !was_connected
             {
                 node.metrics.peer_failed(name);
@@ -294,7 +294,7 @@ async fn wait_until_unreachable(name: &str, node: &NodeHandle) {
 }
 
 /// Logs why a link failed, unless the reason is the same as last time.
-fn warn_once(last_warning: &mut String, to: &Dialed, url: &ListenUrl, reason: String) {
+fn warn_once(last_warning: &mut String, to: &DialTarget, url: &ListenUrl, reason: String) {
     if *last_warning != reason {
         tracing::warn!("{to} at {url}: {reason}");
         *last_warning = reason;
@@ -303,7 +303,7 @@ fn warn_once(last_warning: &mut String, to: &Dialed, url: &ListenUrl, reason: St
 
 /// Serves one connection to its end.
 async fn dial_once(
-    to: &Dialed,
+    to: &DialTarget,
     url: &ListenUrl,
     tls: Option<&Tls>,
     node: &NodeHandle,
