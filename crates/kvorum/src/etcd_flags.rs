@@ -21,7 +21,7 @@ use api::ETCD_VERSION;
 use clap::{Arg, Command, CommandFactory as _};
 use serde_json::Value;
 
-use self::older::{DEBUG, EXPERIMENTAL, Missing, RENAMED};
+use self::older::{DEBUG, EXPERIMENTAL, RENAMED, Unsupported};
 use crate::args::Args;
 
 /// The prefix of environment variables that set flags.
@@ -172,8 +172,8 @@ pub(crate) fn read(
     for (name, value) in flag_values {
         if flags.supported(&name).is_some() {
             line.push(format!("--{name}={value}"));
-        } else if let Some(missing) = Missing::find(&name) {
-            let Missing { harmless, reason, is_refused, .. } = missing;
+        } else if let Some(unsupported) = Unsupported::find(&name) {
+            let Unsupported { harmless, reason, is_refused, .. } = unsupported;
             match value == *harmless {
                 true => {}
                 false if *is_refused => {
@@ -236,12 +236,12 @@ impl Flags<'_> {
         if let Some(arg) = self.supported(name) {
             return Some(is_switch(arg));
         }
-        let missing = Missing::find(name).map(Missing::is_switch);
+        let unsupported = Unsupported::find(name).map(Unsupported::is_switch);
         let is_in = |lists: [&[&str]; 2]| lists.iter().any(|list| list.contains(&name));
         let unused = (name == CONFIG_FILE || is_in([UNUSED, older::UNUSED])).then_some(false);
         let switch = name == DEBUG || is_in([UNUSED_SWITCHES, older::UNUSED_SWITCHES]);
         let switch = switch.then_some(true);
-        missing.or(unused).or(switch)
+        unsupported.or(unused).or(switch)
     }
 
     /// The current name of a flag, and whether it is boolean.

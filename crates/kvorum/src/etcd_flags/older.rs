@@ -46,7 +46,7 @@ pub(super) const UNUSED_SWITCHES: &[&str] = &[
 ];
 
 /// A flag whose feature Kvorum lacks.
-pub(super) struct Missing {
+pub(super) struct Unsupported {
     pub(super) name: &'static str,
     /// The only value that does not need the feature.
     pub(super) harmless: &'static str,
@@ -56,7 +56,7 @@ pub(super) struct Missing {
     pub(super) is_refused: bool,
 }
 
-pub(super) const MISSING: &[Missing] = &[
+pub(super) const UNSUPPORTED: &[Unsupported] = &[
     refused("ca-file", "", "since etcd 3.4 it is --trusted-ca-file"),
     refused("discovery", "", DISCOVERY),
     refused("discovery-srv", "", DISCOVERY),
@@ -72,17 +72,17 @@ const DISCOVERY: &str =
     "peers are discovered by --discovery-endpoints alone; or name them with --initial-cluster";
 const NO_V2: &str = "the v2 API is not served; clients must use v3";
 
-const fn refused(name: &'static str, harmless: &'static str, reason: &'static str) -> Missing {
-    Missing { name, harmless, reason, is_refused: true }
+const fn refused(name: &'static str, harmless: &'static str, reason: &'static str) -> Unsupported {
+    Unsupported { name, harmless, reason, is_refused: true }
 }
 
-const fn ignored(name: &'static str, harmless: &'static str, reason: &'static str) -> Missing {
-    Missing { name, harmless, reason, is_refused: false }
+const fn ignored(name: &'static str, harmless: &'static str, reason: &'static str) -> Unsupported {
+    Unsupported { name, harmless, reason, is_refused: false }
 }
 
-impl Missing {
+impl Unsupported {
     pub(super) fn find(name: &str) -> Option<&'static Self> {
-        MISSING.iter().find(|missing| missing.name == name)
+        UNSUPPORTED.iter().find(|unsupported| unsupported.name == name)
     }
 
     /// Whether the flag is boolean.
