@@ -27,7 +27,7 @@ pub(crate) fn build(options: Options) -> Result<PathBuf> {
     if !options.page_only {
         // The program's build script uses this site instead of building one.
         run::run(program_with(&site).args(["--release", "--package", "kvorum"]))?;
-        run::step("Built", &root::shown(&root::target().join("release/kvorum")));
+        run::step("Built", &root::relative(&root::target().join("release/kvorum")));
     }
     Ok(site)
 }

@@ -106,7 +106,7 @@ pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Modules>
 fn groups(modules: &'static [Module], kind: Kind) -> Vec<Vec<&'static Module>> {
     let is_object = |module: &Module| {
         let mut objects = OBJECT_MODULES.iter().chain([&CONVERT]);
-        objects.any(|it| it.package == module.package)
+        objects.any(|object| object.package == module.package)
     };
     let (objects, others): (Vec<_>, Vec<_>) =
         modules.iter().partition(|module| kind == Kind::Release && is_object(module));
@@ -137,11 +137,11 @@ fn build(args: &[&str]) -> Result<Vec<PathBuf>> {
 }
 
 fn wasm_file(files: &[PathBuf], name: &str) -> Option<PathBuf> {
-    let is_it = |file: &&PathBuf| {
+    let is_match = |file: &&PathBuf| {
         file.extension().is_some_and(|e| e == "wasm")
             && file.file_stem().is_some_and(|s| s.to_string_lossy().replace('-', "_") == name)
     };
-    files.iter().find(is_it).cloned()
+    files.iter().find(is_match).cloned()
 }
 
 fn no_module(package: &str) -> anyhow::Error {

@@ -13,11 +13,11 @@ use crate::{root, run};
 const SOURCES: &[&str] = &["Cargo.toml", "Cargo.lock", "crates", "web", "worker"];
 
 /// A copy of the sources.
-pub(crate) struct Copy {
+pub(crate) struct SourceCopy {
     dir: PathBuf,
 }
 
-impl Copy {
+impl SourceCopy {
     /// Copies the sources to `target/NAME`. `version` is prepended to the workspace version,
     /// because cargo treats packages with the same name and version as identical.
     pub(crate) fn new(name: &str, version: &str) -> Result<Self> {

@@ -18,7 +18,8 @@ use crate::{root, run, up};
 /// The directory of the project's own files.
 const PROJECT: &str = "worker/cloudflare";
 /// The server is killed, because it would otherwise wait for all watches to end. No data is lost.
-const SIGN: Readiness = Readiness { path: "/version", text: "etcdserver", end: Signal::KILL };
+const READINESS: Readiness =
+    Readiness { path: "/version", text: "etcdserver", stop_signal: Signal::KILL };
 
 /// Options of `cargo xtask edge`.
 #[derive(Args)]
@@ -58,12 +59,12 @@ pub(crate) fn edge(options: &Options) -> Result<()> {
     command.arg(format!("--directory-path=objects={}", objects.display())).process_group(0);
     let server =
         command.spawn().with_context(|| format!("cannot start `{}`", run::line(&command)))?;
-    serve::serve(server, address, &SIGN)
+    serve::serve(server, address, &READINESS)
 }
 
 /// Installs workerd, Cloudflare's runtime, from npm. Returns its path.
 pub(crate) fn workerd() -> Result<PathBuf> {
     let packages = root::path(PROJECT);
     tools::packages(&packages, "workerd")?;
-    tools::chosen(&packages.join("node_modules/@cloudflare"), "bin/workerd")
+    tools::platform_program(&packages.join("node_modules/@cloudflare"), "bin/workerd")
 }

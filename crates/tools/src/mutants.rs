@@ -9,13 +9,13 @@ use std::process::Command;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 
-use crate::copies::{Copy, modified};
+use crate::copies::{SourceCopy, modified};
 use crate::{root, run};
 
-const CHANGES: &str = "crates/sim/mutants.txt";
+const MUTANTS_FILE: &str = "crates/sim/mutants.txt";
 
 /// The variable that names the mutant of a run.
-const VARIABLE: &str = "KVORUM_MUTANT";
+const MUTANT_ENV: &str = "KVORUM_MUTANT";
 
 /// A deliberate bug.
 #[derive(Debug, PartialEq)]
@@ -52,7 +52,7 @@ pub(crate) fn run(word: &str) -> Result<()> {
         let args = ["notice", name, "within", &within.to_string()];
         if !vopr(&mut cargo)
             .args(args)
-            .env(VARIABLE, name)
+            .env(MUTANT_ENV, name)
             .status()
             .context("cannot start cargo")?
             .success()
@@ -70,7 +70,7 @@ fn vopr(cargo: &mut Command) -> &mut Command {
 }
 
 fn read() -> Result<Vec<Mutant>> {
-    parse(&fs::read_to_string(root::path(CHANGES))?).with_context(|| CHANGES)
+    parse(&fs::read_to_string(root::path(MUTANTS_FILE))?).with_context(|| MUTANTS_FILE)
 }
 
 fn parse(text: &str) -> Result<Vec<Mutant>> {
@@ -101,13 +101,14 @@ fn parse(text: &str) -> Result<Vec<Mutant>> {
 }
 
 /// Copies the sources, and applies the edits of all mutants.
-fn copy(mutants: &[Mutant]) -> Result<Copy> {
-    let copy = Copy::new("mutants", "0.0.0-mutants.")?;
+fn copy(mutants: &[Mutant]) -> Result<SourceCopy> {
+    let copy = SourceCopy::new("mutants", "0.0.0-mutants.")?;
     for mutant in mutants {
         for edit in &mutant.edits {
-            let text = apply(&copy.read(&edit.file)?, edit, &switch(&mutant.name))
-                .map_err(|error| anyhow!("{CHANGES}, `{}`: {} {error}", mutant.name, edit.file))?;
-            let time = modified(&edit.file)?.max(modified(CHANGES)?);
+            let text = apply(&copy.read(&edit.file)?, edit, &condition(&mutant.name)).map_err(
+                |error| anyhow!("{MUTANTS_FILE}, `{}`: {} {error}", mutant.name, edit.file),
+            )?;
+            let time = modified(&edit.file)?.max(modified(MUTANTS_FILE)?);
             copy.write(&edit.file, text.as_bytes(), time)?;
         }
     }
@@ -115,26 +116,26 @@ fn copy(mutants: &[Mutant]) -> Result<Copy> {
 }
 
 /// The expression that replaces `MUTANT`: whether the environment names this mutant.
-fn switch(name: &str) -> String {
+fn condition(name: &str) -> String {
     format!(
         "*std::sync::LazyLock::force({{ static ON: std::sync::LazyLock<bool> = \
-         std::sync::LazyLock::new(|| std::env::var({VARIABLE:?}).is_ok_and(|on| on == {name:?})); \
+         std::sync::LazyLock::new(|| std::env::var({MUTANT_ENV:?}).is_ok_and(|on| on == {name:?})); \
          &ON }})"
     )
 }
 
 /// Applies a change to a text, which must contain the old lines exactly once.
-fn apply(text: &str, edit: &Edit, switch: &str) -> Result<String> {
+fn apply(text: &str, edit: &Edit, condition: &str) -> Result<String> {
     let lines: Vec<&str> = text.lines().collect();
-    let is_there = |at: &usize| {
+    let matches_at = |at: &usize| {
         let found = lines[*at..].iter().take(edit.old.len());
         found.map(|line| line.trim()).eq(edit.old.iter().map(String::as_str))
     };
-    let starts: Vec<usize> = (0..lines.len()).filter(is_there).collect();
+    let starts: Vec<usize> = (0..lines.len()).filter(matches_at).collect();
     let [at] = starts[..] else {
         bail!("has these lines {} times, not once:\n{}", starts.len(), edit.old.join("\n"));
     };
-    let new = edit.new.iter().map(|line| line.replace("MUTANT", switch));
+    let new = edit.new.iter().map(|line| line.replace("MUTANT", condition));
     let (before, after) = (&lines[..at], &lines[at + edit.old.len()..]);
     let before = before.iter().map(ToString::to_string);
     let all = before.chain(new).chain(after.iter().map(ToString::to_string));

@@ -13,7 +13,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use crate::copies::{Copy, modified};
+use crate::copies::{SourceCopy, modified};
 use crate::{root, run};
 
 /// The patch for the next build.
@@ -28,7 +28,7 @@ const TESTS: [(&str, &str); 3] = [
 
 /// Prepares the next build's sources, and returns the command that runs the tests.
 pub(crate) fn tests() -> Result<Command> {
-    let copy = Copy::new("next-build", "0.0.0-next.")?;
+    let copy = SourceCopy::new("next-build", "0.0.0-next.")?;
     for (test, file) in TESTS {
         copy.write(file, &fs::read(root::path(test))?, modified(test)?)?;
     }

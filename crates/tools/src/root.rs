@@ -8,9 +8,9 @@ pub(crate) fn dir() -> &'static Path {
     static DIR: LazyLock<PathBuf> = LazyLock::new(|| {
         // Cargo sets the variable when it runs this program. If a user runs it directly, the path
         // from compile time is used.
-        let xtask = std::env::var_os("CARGO_MANIFEST_DIR")
+        let manifest_dir = std::env::var_os("CARGO_MANIFEST_DIR")
             .map_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")), PathBuf::from);
-        xtask.ancestors().nth(2).unwrap_or(&xtask).to_path_buf()
+        manifest_dir.ancestors().nth(2).unwrap_or(&manifest_dir).to_path_buf()
     });
     &DIR
 }
@@ -21,7 +21,7 @@ pub(crate) fn path(relative: &str) -> PathBuf {
 }
 
 /// A path relative to the repository, for messages.
-pub(crate) fn shown(path: &Path) -> String {
+pub(crate) fn relative(path: &Path) -> String {
     path.strip_prefix(dir()).unwrap_or(path).display().to_string()
 }
 

@@ -22,7 +22,7 @@ pub(crate) fn cargo() -> Command {
 }
 
 /// The path of a program of this workspace that `cargo xtask` has built along with the tools.
-pub(crate) fn ours(name: &str) -> Result<PathBuf> {
+pub(crate) fn workspace_bin(name: &str) -> Result<PathBuf> {
     Ok(std::env::current_exe().context("cannot find the current executable")?.with_file_name(name))
 }
 
@@ -55,7 +55,7 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
 }
 
 /// The output of a program; `None` if it cannot be started or fails.
-pub(crate) fn ask(program: &Path, args: &[&str]) -> Option<String> {
+pub(crate) fn try_output(program: &Path, args: &[&str]) -> Option<String> {
     let output = command(program).args(args).stderr(Stdio::null()).output().ok()?;
     let text = String::from_utf8_lossy(&output.stdout).trim().to_owned();
     output.status.success().then_some(text)

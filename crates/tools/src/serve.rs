@@ -14,11 +14,11 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
 /// The time limit for the first answer of a server.
-const READY_MAX: Duration = Duration::from_secs(30);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval at which a starting server is polled.
-const READY_POLL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The time limit for a request.
-const ASK_MAX: Duration = Duration::from_secs(2);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How to recognise that a server is ready, and how to stop it.
 pub(crate) struct Readiness {
@@ -27,65 +27,65 @@ pub(crate) struct Readiness {
     /// A text that the response must contain.
     pub(crate) text: &'static str,
     /// The signal that stops the server.
-    pub(crate) end: Signal,
+    pub(crate) stop_signal: Signal,
 }
 
 /// Prints the address of a server once it is ready, and waits until it exits. SIGINT, SIGTERM and
 /// SIGHUP stop the server.
-pub(crate) fn serve(mut server: Child, address: SocketAddr, sign: &Readiness) -> Result<()> {
-    let (pid, signal) = (Pid::from_child(&server), sign.end);
+pub(crate) fn serve(mut server: Child, address: SocketAddr, readiness: &Readiness) -> Result<()> {
+    let (pid, signal) = (Pid::from_child(&server), readiness.stop_signal);
     let mut signals = Signals::new([SIGINT, SIGTERM, SIGHUP]).context("cannot catch signals")?;
-    let ended = Arc::new(AtomicBool::new(false));
-    let end = Arc::clone(&ended);
+    let stopping = Arc::new(AtomicBool::new(false));
+    let stop_flag = Arc::clone(&stopping);
     thread::spawn(move || {
         for _ in signals.forever() {
-            end.store(true, Ordering::SeqCst);
+            stop_flag.store(true, Ordering::SeqCst);
             // This fails only if the server has already ended.
             let _ = kill_process(pid, signal);
         }
     });
-    if wait_ready(&mut server, address, sign)? {
+    if wait_ready(&mut server, address, readiness)? {
         println!("kvorum ready: http://{address}/");
         std::io::stdout().flush()?;
     }
     let status = server.wait()?;
-    if !status.success() && !ended.load(Ordering::SeqCst) {
+    if !status.success() && !stopping.load(Ordering::SeqCst) {
         bail!("the server ended ({status}); see its output above");
     }
     Ok(())
 }
 
 /// Waits until the server is ready. Returns false if it exits first.
-fn wait_ready(server: &mut Child, address: SocketAddr, sign: &Readiness) -> Result<bool> {
+fn wait_ready(server: &mut Child, address: SocketAddr, readiness: &Readiness) -> Result<bool> {
     let start = Instant::now();
-    while start.elapsed() < READY_MAX {
+    while start.elapsed() < STARTUP_TIMEOUT {
         if server.try_wait()?.is_some() {
             return Ok(false);
         }
-        if is_there(address, sign.path, sign.text) {
+        if responds_with(address, readiness.path, readiness.text) {
             return Ok(true);
         }
-        thread::sleep(READY_POLL);
+        thread::sleep(POLL_INTERVAL);
     }
     server.kill()?;
     server.wait()?;
-    bail!("the server does not answer at http://{address}/ within {} s", READY_MAX.as_secs());
+    bail!("the server does not answer at http://{address}/ within {} s", STARTUP_TIMEOUT.as_secs());
 }
 
 /// Whether a server at this address responds to `GET path` with a body that contains `text`.
-pub(crate) fn is_there(address: SocketAddr, path: &str, text: &str) -> bool {
-    ask(address, path).is_some_and(|answer| answer.contains(text))
+pub(crate) fn responds_with(address: SocketAddr, path: &str, text: &str) -> bool {
+    http_get(address, path).is_some_and(|response| response.contains(text))
 }
 
 /// The response to a `GET`, with its headers; `None` unless the status is 200.
-fn ask(address: SocketAddr, path: &str) -> Option<String> {
-    let mut stream = TcpStream::connect_timeout(&address, ASK_MAX).ok()?;
-    stream.set_read_timeout(Some(ASK_MAX)).ok()?;
+fn http_get(address: SocketAddr, path: &str) -> Option<String> {
+    let mut stream = TcpStream::connect_timeout(&address, REQUEST_TIMEOUT).ok()?;
+    stream.set_read_timeout(Some(REQUEST_TIMEOUT)).ok()?;
     let request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).ok()?;
-    let mut answer = Vec::new();
+    let mut response = Vec::new();
     // If the server does not close the connection, the bytes so far are the answer.
-    let _ = stream.take(64 * 1024).read_to_end(&mut answer);
-    let answer = String::from_utf8_lossy(&answer).into_owned();
-    answer.starts_with("HTTP/1.1 200").then_some(answer)
+    let _ = stream.take(64 * 1024).read_to_end(&mut response);
+    let response = String::from_utf8_lossy(&response).into_owned();
+    response.starts_with("HTTP/1.1 200").then_some(response)
 }

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 
 use crate::compile::Kind;
-use crate::serve::is_there;
+use crate::serve::responds_with;
 use crate::{build, root, run};
 
 /// Options of `cargo xtask up`.
@@ -27,7 +27,7 @@ pub(crate) fn up(options: &Options) -> Result<()> {
     // This is checked before the build, which takes minutes.
     require_free(SocketAddr::from((Ipv4Addr::LOCALHOST, port)))?;
     let site = build::site(Kind::Quick)?;
-    let mut command = run::command(run::ours("kvorum")?);
+    let mut command = run::command(run::workspace_bin("kvorum")?);
     command.args(["open", "--port", &port.to_string(), "--site"]).arg(site);
     command.arg("--data-dir").arg(root::path(".kvorum").join(format!("up-{port}")));
     if options.no_open {
@@ -40,7 +40,7 @@ pub(crate) fn up(options: &Options) -> Result<()> {
 pub(crate) fn require_free(address: SocketAddr) -> Result<()> {
     let Err(error) = TcpListener::bind(address) else { return Ok(()) };
     let port = address.port();
-    if is_there(address, "/build.json", "\"build\"") {
+    if responds_with(address, "/build.json", "\"build\"") {
         bail!(
             "port {port} is in use: Kvorum already runs at http://{address}/; for another one \
              choose another port with --port"

@@ -33,7 +33,7 @@ pub(crate) fn vopr(options: &Options) -> Result<ExitCode> {
     let args = match (options.seed, options.minutes) {
         (Some(seed), None) => vec!["one".into(), seed.to_string()],
         (seed, minutes) => {
-            let seed = seed.unwrap_or_else(drawn).to_string();
+            let seed = seed.unwrap_or_else(random_seed).to_string();
             let minutes = minutes.unwrap_or(MINUTES).to_string();
             vec!["minutes".into(), minutes, "from".into(), seed]
         }
@@ -53,7 +53,7 @@ pub(crate) fn command(args: &[String]) -> Command {
 }
 
 /// A random first seed.
-fn drawn() -> u64 {
+fn random_seed() -> u64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     now.as_secs() << 20
 }

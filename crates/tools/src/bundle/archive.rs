@@ -35,8 +35,8 @@ pub(crate) fn tar_with_dirs(files: &[Entry<'_>]) -> Result<Vec<u8>> {
     let mut archive = tar::Builder::new(Vec::new());
     let mut dirs = BTreeSet::new();
     for Entry { path, bytes, is_program } in files {
-        let above: Vec<&Path> = Path::new(path).ancestors().skip(1).collect();
-        for dir in above.into_iter().rev().filter(|dir| *dir != Path::new("")) {
+        let ancestors: Vec<&Path> = Path::new(path).ancestors().skip(1).collect();
+        for dir in ancestors.into_iter().rev().filter(|dir| *dir != Path::new("")) {
             if dirs.insert(dir.to_owned()) {
                 let mut header = tar::Header::new_gnu();
                 header.set_entry_type(tar::EntryType::Directory);

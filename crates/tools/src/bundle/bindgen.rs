@@ -16,12 +16,12 @@ pub(crate) const VERSION: &str = "0.2.130";
 ///
 /// This takes seconds, so it is skipped if neither the module nor an option has changed.
 pub(crate) fn generate(name: &str, wasm: &Path, kind: Kind) -> Result<PathBuf> {
-    let home = root::target().join("wasm-bindgen").join(kind.name());
-    let (out, stamp) = (home.join(name), home.join(format!("{name}.input")));
+    let cache_dir = root::target().join("wasm-bindgen").join(kind.name());
+    let (out, stamp) = (cache_dir.join(name), cache_dir.join(format!("{name}.input")));
     let bytes = fs::read(wasm).with_context(|| format!("cannot read {}", wasm.display()))?;
     let input = Digest::default().add(VERSION, &bytes).hex();
-    let whole = out.join(format!("{name}_bg.wasm")).exists();
-    if whole && fs::read_to_string(&stamp).is_ok_and(|last| last == input) {
+    let has_output = out.join(format!("{name}_bg.wasm")).exists();
+    if has_output && fs::read_to_string(&stamp).is_ok_and(|previous| previous == input) {
         return Ok(out);
     }
     run::step("Binding", name);

@@ -38,7 +38,7 @@ pub(crate) fn dist(program: &Path, site: &Path, package: &Path) -> Result<()> {
     let system = format!("{}-{}", std::env::consts::OS, std::env::consts::ARCH);
     let name = format!("kvorum-{VERSION}-{system}");
     let mut release = Files::new();
-    release.insert(format!("{name}.tar.gz"), tar_gz(&name, &unpacked(&installed))?);
+    release.insert(format!("{name}.tar.gz"), tar_gz(&name, &tarball_files(&installed))?);
     if cfg!(target_os = "linux") {
         if let Some(unit) = installed.get_mut(UNIT) {
             // Packages do not install programs in /usr/local.
@@ -63,7 +63,7 @@ pub(crate) fn dist(program: &Path, site: &Path, package: &Path) -> Result<()> {
         fs::write(dir.join(name), bytes).with_context(|| format!("cannot write {name}"))?;
         run::step(
             "Packed",
-            &format!("{} ({} KB)", root::shown(&dir.join(name)), bytes.len() / 1000),
+            &format!("{} ({} KB)", root::relative(&dir.join(name)), bytes.len() / 1000),
         );
     }
     Ok(())
@@ -98,12 +98,12 @@ const PROGRAM: &str = "usr/bin/kvorum";
 const UNIT: &str = "usr/lib/systemd/system/kvorum.service";
 
 /// Renames the installed files for the tarball, which users can unpack anywhere.
-fn unpacked(installed: &Files) -> Files {
+fn tarball_files(installed: &Files) -> Files {
     let renamed = |path: &str| match path {
         PROGRAM => "kvorum".to_owned(),
         UNIT => "kvorum.service".into(),
         "usr/share/doc/kvorum/copyright" => "LICENSE".into(),
-        path => match SHELLS.iter().find(|(_, own)| path.ends_with(own)) {
+        path => match SHELLS.iter().find(|(_, suffix)| path.ends_with(suffix)) {
             Some((shell, _)) => format!("completions/kvorum.{shell}"),
             None => path.replace("usr/share/man/man1", "man"),
         },
@@ -128,14 +128,14 @@ fn debian(installed: &Files) -> Result<(String, Vec<u8>)> {
     );
     let sums: String =
         installed.iter().map(|(path, bytes)| format!("{}  {path}\n", sha256(bytes))).collect();
-    let about = BTreeMap::from([("control", control), ("sha256sums", sums)]);
+    let metadata = BTreeMap::from([("control", control), ("sha256sums", sums)]);
     let control: Vec<Entry<'_>> =
-        about.iter().map(|(name, text)| plain(name, text.as_bytes())).collect();
+        metadata.iter().map(|(name, text)| regular_file(name, text.as_bytes())).collect();
     let data: Vec<Entry<'_>> = entries("", installed).collect();
     Ok((format!("kvorum_{VERSION}_{architecture}.deb"), deb::package(&control, &data)?))
 }
 
-fn plain<'a>(name: &str, bytes: &'a [u8]) -> Entry<'a> {
+fn regular_file<'a>(name: &str, bytes: &'a [u8]) -> Entry<'a> {
     Entry { path: name.into(), bytes, is_program: false }
 }
 

@@ -23,7 +23,7 @@ pub(crate) fn build(kind: Kind) -> Result<PathBuf> {
     for (module, wasm) in compile::modules(compile::OBJECT_MODULES, kind)? {
         copy(&bindgen::generate(module.name, &wasm, kind)?, &dir)?;
         let glue = dir.join(format!("{}.js", module.name));
-        fs::write(&glue, package::instances(&fs::read_to_string(&glue)?)?)?;
+        fs::write(&glue, package::wrap_glue(&fs::read_to_string(&glue)?)?)?;
     }
     copy(&root::path(PROJECT), &dir)?;
     for shared in SHARED.map(root::path) {

@@ -25,8 +25,8 @@ pub(crate) fn check(site: &Path) -> Result<()> {
 fn compare(module: &BTreeSet<String>, list: &BTreeMap<String, String>) -> Result<()> {
     let listed: BTreeSet<String> = list.keys().cloned().collect();
     let new: Vec<_> = module.difference(&listed).cloned().collect();
-    let gone: Vec<_> = listed.difference(module).cloned().collect();
-    if new.is_empty() && gone.is_empty() {
+    let removed: Vec<_> = listed.difference(module).cloned().collect();
+    if new.is_empty() && removed.is_empty() {
         return Ok(());
     }
     bail!(
@@ -34,12 +34,12 @@ fn compare(module: &BTreeSet<String>, list: &BTreeMap<String, String>) -> Result
          imported by the module, but not in the list: {}\n  \
          in the list, no longer in the module: {}",
         size::NODE_WASM,
-        shown(&new),
-        shown(&gone)
+        format_names(&new),
+        format_names(&removed)
     )
 }
 
-fn shown(names: &[String]) -> String {
+fn format_names(names: &[String]) -> String {
     if names.is_empty() { "none".into() } else { format!("\n    {}", names.join("\n    ")) }
 }
 

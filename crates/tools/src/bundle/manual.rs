@@ -11,7 +11,7 @@ use pulldown_cmark::{CowStr, Event, HeadingLevel, Options, Parser, Tag, TagEnd, 
 use super::site::Files;
 
 /// The start page of the manual.
-const FIRST: &str = "tutorial.md";
+const START_PAGE: &str = "tutorial.md";
 
 /// The only page that has its own directory, together with the files that it describes.
 const DEPLOY: &str = "deploy/README.md";
@@ -43,10 +43,10 @@ pub(super) fn add(files: &mut Files) -> Result<()> {
         .collect();
     for (name, page) in &pages {
         let html = fill(&template, name, page, &pages);
-        if *name == FIRST {
+        if *name == START_PAGE {
             files.insert("docs/index.html".into(), html.clone().into_bytes());
         }
-        files.insert(format!("docs/{}", in_html(name)), html.into_bytes());
+        files.insert(format!("docs/{}", html_name(name)), html.into_bytes());
     }
     Ok(())
 }
@@ -54,11 +54,11 @@ pub(super) fn add(files: &mut Files) -> Result<()> {
 fn fill(template: &str, name: &str, page: &Page, pages: &BTreeMap<&str, Page>) -> String {
     // The first page comes first, and the others follow by their titles.
     let mut links: Vec<(&&str, &Page)> = pages.iter().collect();
-    links.sort_by_key(|(name, page)| (**name != FIRST, page.title.to_lowercase()));
+    links.sort_by_key(|(name, page)| (**name != START_PAGE, page.title.to_lowercase()));
     let link = |(other, page): (&&str, &Page)| {
         let current = if *other == name { " aria-current=\"page\"" } else { "" };
         let title = escaped(&page.title);
-        format!("          <li><a href=\"{}\"{current}>{title}</a></li>", in_html(other))
+        format!("          <li><a href=\"{}\"{current}>{title}</a></li>", html_name(other))
     };
     let links: Vec<String> = links.into_iter().map(link).collect();
     template
@@ -72,7 +72,7 @@ fn escaped(text: &str) -> String {
 }
 
 /// The file name of a page on the site.
-fn in_html(name: &str) -> String {
+fn html_name(name: &str) -> String {
     name.replace("/README.md", ".html").replace(".md", ".html")
 }
 
@@ -88,7 +88,7 @@ fn render(text: &str, is_page: impl Fn(&str) -> bool) -> Page {
                     .by_ref()
                     .take_while(|event| !matches!(event, Event::End(TagEnd::Heading(_))))
                     .collect();
-                let heading: String = inner.iter().filter_map(plain).collect();
+                let heading: String = inner.iter().filter_map(text_of).collect();
                 if level == HeadingLevel::H1 && title.is_empty() {
                     title.clone_from(&heading);
                 }
@@ -109,7 +109,7 @@ fn render(text: &str, is_page: impl Fn(&str) -> bool) -> Page {
     Page { title, text: out }
 }
 
-fn plain<'a>(event: &'a Event<'_>) -> Option<&'a str> {
+fn text_of<'a>(event: &'a Event<'_>) -> Option<&'a str> {
     match event {
         Event::Text(text) | Event::Code(text) => Some(text),
         _ => None,
@@ -130,7 +130,7 @@ fn target(url: &str, is_page: impl Fn(&str) -> bool) -> String {
     // On the site all pages are in the same directory.
     match file.trim_start_matches("../") {
         "" => url.to_owned(),
-        file if is_page(file) => in_html(file) + rest,
+        file if is_page(file) => html_name(file) + rest,
         file if file.contains("://") => url.to_owned(),
         _ => "#".into(),
     }

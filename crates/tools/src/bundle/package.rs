@@ -22,7 +22,7 @@ use anyhow::{Context, Result, bail};
 
 use super::archive::{self, Entry};
 use super::bindgen;
-use super::site::{Files, collect, filled};
+use super::site::{Files, collect, fill_placeholders};
 
 /// The scripts in `worker` that the package contains, each with its name in the package.
 const HOSTS: [(&str, &str); 4] = [
@@ -44,7 +44,7 @@ pub(crate) fn package() -> Result<PathBuf> {
         is_program: name.starts_with("bin/"),
     }))?)?;
     fs::write(&file, &packed).with_context(|| format!("cannot write {}", file.display()))?;
-    run::step("Packed", &format!("{} ({} KB)", root::shown(&file), packed.len() / 1000));
+    run::step("Packed", &format!("{} ({} KB)", root::relative(&file), packed.len() / 1000));
     Ok(file)
 }
 
@@ -67,7 +67,7 @@ fn files() -> Result<Files> {
             collect(&bindgen::generate(module.name, &wasm, Kind::Release)?, "", &mut files)?;
             let glue = format!("{}.js", module.name);
             let text = files.get_mut(&glue).with_context(|| format!("there is no {glue}"))?;
-            *text = instances(str::from_utf8(text)?)?.into_bytes();
+            *text = wrap_glue(str::from_utf8(text)?)?.into_bytes();
         }
     }
     for (from, to) in HOSTS {
@@ -75,7 +75,9 @@ fn files() -> Result<Files> {
     }
     files.insert("LICENSE".into(), fs::read(root::path("LICENSE"))?);
     for (name, bytes) in &mut files {
-        if let Some(text) = filled(name, bytes, &[("version", env!("CARGO_PKG_VERSION"))])? {
+        if let Some(text) =
+            fill_placeholders(name, bytes, &[("version", env!("CARGO_PKG_VERSION"))])?
+        {
             *bytes = text.into_bytes();
         }
     }
@@ -85,7 +87,7 @@ fn files() -> Result<Files> {
 
 /// Puts wasm-bindgen's glue code into a function. The glue code itself allows one instance of its
 /// module. With the function there can be any number, and a panic in one does not affect others.
-pub(crate) fn instances(glue: &str) -> Result<String> {
+pub(crate) fn wrap_glue(glue: &str) -> Result<String> {
     let mut names = Vec::new();
     let mut body = String::new();
     for line in glue.lines() {
@@ -114,15 +116,15 @@ pub(crate) fn instances(glue: &str) -> Result<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::instances;
+    use super::wrap_glue;
 
     #[test]
     fn the_glue_code_becomes_a_function() {
         let glue = "export class Member {\n}\nexport function lastPanic() {}\n\
             async function __wbg_init(a) {}\nexport { initSync, __wbg_init as default };\n";
-        let text = instances(glue).unwrap();
+        let text = wrap_glue(glue).unwrap();
         assert!(text.starts_with("export async function instantiate(module) {\nclass Member {\n"));
         assert!(text.ends_with("return { Member, lastPanic };\n}\n"), "{text}");
-        assert!(instances("export class Other {}").is_err());
+        assert!(wrap_glue("export class Other {}").is_err());
     }
 }

@@ -48,7 +48,7 @@ impl File {
 }
 
 /// The suffix of a compressed file's name.
-const PACKED: &str = ".br";
+const BROTLI_SUFFIX: &str = ".br";
 
 /// The quality of brotli for development, from 0 to 11. It is low, because only a browser on this
 /// machine loads the files.
@@ -69,7 +69,7 @@ pub(crate) fn build(kind: Kind, dir: &Path) -> Result<()> {
     if kind == Kind::Release {
         measure(&files).print();
     }
-    run::step("Built", &format!("{} (build {build})", root::shown(dir)));
+    run::step("Built", &format!("{} (build {build})", root::relative(dir)));
     Ok(())
 }
 
@@ -128,7 +128,9 @@ fn insert(files: &mut Files, name: String, bytes: Vec<u8>) -> Result<()> {
     // Several modules may have the same snippet of a shared crate. Two different files with the
     // same name are an error.
     match files.get(&name) {
-        Some(have) if *have != bytes => bail!("two different files of the site are named {name}"),
+        Some(existing) if *existing != bytes => {
+            bail!("two different files of the site are named {name}")
+        }
         _ => files.insert(name, bytes),
     };
     Ok(())
@@ -145,7 +147,7 @@ fn fill(files: &mut Files) -> Result<String> {
     let build = digest.hex();
     for (name, bytes) in files.iter_mut() {
         let values = [("build", build.as_str()), ("version", env!("CARGO_PKG_VERSION"))];
-        if let Some(filled) = filled(name, bytes, &values)? {
+        if let Some(filled) = fill_placeholders(name, bytes, &values)? {
             if name == "index.html" && filled.contains("{{") {
                 bail!("index.html has a placeholder other than {{{{build}}}} and {{{{version}}}}");
             }
@@ -171,7 +173,11 @@ fn integrity(bytes: &[u8]) -> String {
 
 /// Fills the placeholders of a text file. Returns `None` for other files, because wasm could
 /// contain the same bytes by chance.
-pub(crate) fn filled(name: &str, bytes: &[u8], values: &[(&str, &str)]) -> Result<Option<String>> {
+pub(crate) fn fill_placeholders(
+    name: &str,
+    bytes: &[u8],
+    values: &[(&str, &str)],
+) -> Result<Option<String>> {
     const TEXTS: [&str; 6] = [".html", ".js", ".mjs", ".css", ".json", ".md"];
     if !TEXTS.iter().any(|end| name.ends_with(end)) {
         return Ok(None);
@@ -184,8 +190,8 @@ pub(crate) fn filled(name: &str, bytes: &[u8], values: &[(&str, &str)]) -> Resul
 }
 
 /// Compresses the files in parallel. Unchanged files are taken from the site in `previous_dir`.
-fn pack(files: Files, last: &Path, kind: Kind) -> Result<BTreeMap<String, File>> {
-    let have = read(last).unwrap_or_default();
+fn pack(files: Files, previous_dir: &Path, kind: Kind) -> Result<BTreeMap<String, File>> {
+    let existing = read(previous_dir).unwrap_or_default();
     let mut params = BrotliEncoderParams::default();
     if kind != Kind::Release {
         params.quality = QUICK_QUALITY;
@@ -193,7 +199,7 @@ fn pack(files: Files, last: &Path, kind: Kind) -> Result<BTreeMap<String, File>>
     let params = &params;
     thread::scope(|scope| {
         let packing = files.into_iter().map(|(name, bytes)| {
-            let same = have.get(&name).filter(|file| file.bytes == bytes);
+            let same = existing.get(&name).filter(|file| file.bytes == bytes);
             let known = same.and_then(|file| file.packed.clone());
             let packed = scope.spawn(move || match known {
                 Some(packed) => Ok(File { bytes, packed: Some(packed) }),
@@ -236,7 +242,7 @@ fn write(files: &BTreeMap<String, File>, dir: &Path) -> Result<()> {
     for (name, file) in files {
         write(name, &file.bytes)?;
         if let Some(packed) = &file.packed {
-            write(&format!("{name}{PACKED}"), packed)?;
+            write(&format!("{name}{BROTLI_SUFFIX}"), packed)?;
         }
     }
     if dir.exists() {
@@ -251,10 +257,10 @@ fn read(dir: &Path) -> Result<BTreeMap<String, File>> {
     let mut files = Files::new();
     collect(dir, "", &mut files)?;
     let (packed, plain): (Files, Files) =
-        files.into_iter().partition(|(name, _)| name.ends_with(PACKED));
+        files.into_iter().partition(|(name, _)| name.ends_with(BROTLI_SUFFIX));
     let mut files = unpacked(plain);
     for (name, bytes) in packed {
-        let file = name.strip_suffix(PACKED).and_then(|plain| files.get_mut(plain));
+        let file = name.strip_suffix(BROTLI_SUFFIX).and_then(|plain| files.get_mut(plain));
         file.with_context(|| format!("{name} has no uncompressed file"))?.packed = Some(bytes);
     }
     Ok(files)

@@ -36,20 +36,20 @@ pub(crate) struct Sizes {
     /// The node's module.
     node: usize,
     /// All files of the site, except those that are loaded on demand.
-    load: usize,
+    first_load: usize,
     /// Each wasm, by name.
     wasm: Vec<(String, usize)>,
 }
 
 /// Measures a site's files.
 pub(crate) fn measure<'a>(files: impl Iterator<Item = (&'a str, &'a File)>) -> Sizes {
-    let mut sizes = Sizes { node: 0, load: 0, wasm: Vec::new() };
+    let mut sizes = Sizes { node: 0, first_load: 0, wasm: Vec::new() };
     for (name, file) in files {
         let size = file.sent().len();
         let mut dirs = MODULES.iter().map(|module| module.dir).filter(|dir| !dir.is_empty());
-        let is_later = ON_DEMAND.iter().any(|later| name.starts_with(later));
-        if !is_later && !dirs.any(|dir| name.starts_with(dir)) {
-            sizes.load += size;
+        let is_on_demand = ON_DEMAND.iter().any(|prefix| name.starts_with(prefix));
+        if !is_on_demand && !dirs.any(|dir| name.starts_with(dir)) {
+            sizes.first_load += size;
         }
         if name == NODE_WASM {
             sizes.node = size;
@@ -65,18 +65,19 @@ impl Sizes {
     /// Prints the size of each wasm module and of a first visit, with their limits.
     pub(crate) fn print(&self) {
         for (name, size) in &self.wasm {
-            let budget = if name == NODE_WASM { of(NODE_MAX) } else { String::new() };
+            let budget = if name == NODE_WASM { budget_suffix(NODE_MAX) } else { String::new() };
             run::step("Size", &format!("{name}: {}{budget}", kb(*size)));
         }
-        let budget = of(LOAD_MAX);
-        run::step("Size", &format!("first load: {}{budget}", kb(self.load)));
+        let budget = budget_suffix(LOAD_MAX);
+        run::step("Size", &format!("first load: {}{budget}", kb(self.first_load)));
     }
 
     /// Fails if a limit is exceeded.
     pub(crate) fn check(&self) -> Result<()> {
-        for (what, size, max) in
-            [("the node's wasm", self.node, NODE_MAX), ("the first load", self.load, LOAD_MAX)]
-        {
+        for (what, size, max) in [
+            ("the node's wasm", self.node, NODE_MAX),
+            ("the first load", self.first_load, LOAD_MAX),
+        ] {
             if size > max {
                 bail!("{what} is {}, over its budget of {}", kb(size), kb(max));
             }
@@ -85,7 +86,7 @@ impl Sizes {
     }
 }
 
-fn of(budget: usize) -> String {
+fn budget_suffix(budget: usize) -> String {
     format!(" (budget {})", kb(budget))
 }
 

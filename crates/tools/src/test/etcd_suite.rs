@@ -43,7 +43,7 @@ pub(super) fn short(prepared: &Prepared) -> (Counts, Result<()>) {
         eprintln!("    Skipping etcd-suite: {error:#}");
         return (Counts::default(), Ok(()));
     }
-    run_some(prepared, run::ours("kvorum"), |test| SHORT.contains(&test))
+    run_selected(prepared, run::workspace_bin("kvorum"), |test| SHORT.contains(&test))
 }
 
 /// Runs all tests except for excluded ones. Some have deadlines that a debug build misses.
@@ -54,7 +54,7 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
     };
     let left_out: Vec<&str> = left_out.lines().filter_map(|line| line.split('\t').next()).collect();
     let program = release();
-    run_some(prepared, program, |test| !left_out.contains(&test))
+    run_selected(prepared, program, |test| !left_out.contains(&test))
 }
 
 /// Builds an optimised program without the page.
@@ -64,10 +64,10 @@ fn release() -> Result<PathBuf> {
     Ok(root::target().join("release/kvorum"))
 }
 
-fn run_some(
+fn run_selected(
     prepared: &Prepared,
     program: Result<PathBuf>,
-    chosen: impl Fn(&str) -> bool,
+    is_selected: impl Fn(&str) -> bool,
 ) -> (Counts, Result<()>) {
     let mut counts = Counts::default();
     let dir = match program.and_then(|program| build(prepared, &program)) {
@@ -83,7 +83,7 @@ fn run_some(
             Err(error) => return (counts, Err(error)),
         };
         // Each test runs in a separate process, so that a panic does not end others.
-        for test in list.lines().filter(|test| test.starts_with("Test") && chosen(test)) {
+        for test in list.lines().filter(|test| test.starts_with("Test") && is_selected(test)) {
             let mut command = run::command(&program);
             command.current_dir(&home).arg("--bin-dir").arg(dir.join("bin"));
             command.args(["-test.v", TIMEOUT, "-test.run", &format!("^{test}$")]);
@@ -115,8 +115,8 @@ fn download() -> Result<()> {
 fn build(prepared: &Prepared, kvorum: &PathBuf) -> Result<PathBuf> {
     let (dir, source) = (root::target().join("etcd-suite"), root::path("tests/etcd-suite"));
     let sums = fs::read(source.join("go.sum")).context("tests/etcd-suite/go.sum")?;
-    let last = dir.join(format!("{0}/{0}.test", PACKAGES[1]));
-    tools::when_changed("etcd-suite", &sums, &last, || {
+    let last_binary = dir.join(format!("{0}/{0}.test", PACKAGES[1]));
+    tools::when_changed("etcd-suite", &sums, &last_binary, || {
         run::step("Building", "etcd's own tests with Go");
         let go = |args: &[&str]| tools::go_command(&source, args);
         let module = "go.etcd.io/etcd/tests/v3";
@@ -126,8 +126,8 @@ fn build(prepared: &Prepared, kvorum: &PathBuf) -> Result<PathBuf> {
             let mut build = go(&["test", "-c", "-tags", "e2e", "-o"])?;
             run::run(build.arg(home.join(format!("{package}.test"))).arg(path))?;
         }
-        let of_module = run::output(&mut go(&["list", "-m", "-f", "{{.Dir}}", module])?)?;
-        copy(&Path::new(of_module.trim()).join("fixtures"), &dir.join("fixtures"))
+        let module_dir = run::output(&mut go(&["list", "-m", "-f", "{{.Dir}}", module])?)?;
+        copy(&Path::new(module_dir.trim()).join("fixtures"), &dir.join("fixtures"))
     })?;
     programs(prepared, kvorum, &dir.join("bin"))?;
     Ok(dir)

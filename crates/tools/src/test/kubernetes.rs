@@ -30,13 +30,13 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
         // Some tests read files of their package.
         let package = run::output(&mut go(&["list", "-f", "{{.Dir}}", STORAGE])?)?;
         tests.args(["-test.v", "-test.timeout=900s"]).current_dir(package.trim());
-        tests.env("KVORUM", run::ours("kvorum")?);
+        tests.env("KVORUM", run::workspace_bin("kvorum")?);
         let (mut counts, result) = logged("kubernetes-storage", &mut tests, of_go);
         let mut tests = node_tests(prepared, &test_files(&root::path("tests/kubernetes"))?);
         tests.env("KUBE_APISERVER", server);
-        let (more, other) = logged("kubernetes", &mut tests, Counts::of_node);
+        let (more, server_result) = logged("kubernetes", &mut tests, Counts::of_node);
         counts += more;
-        Ok((counts, result.and(other)))
+        Ok((counts, result.and(server_result)))
     };
     run().unwrap_or_else(|error| (Counts::default(), Err(error)))
 }
@@ -58,21 +58,21 @@ fn build() -> Result<(PathBuf, PathBuf)> {
         let mut build = go(&["build", "-trimpath", "-ldflags=-s -w", "-o"])?;
         run::run(build.arg(&server).arg(API_SERVER))
     })?;
-    let ours = source.join("testserver/testserver.go");
-    let input = [&*sums, &fs::read(&ours)?].concat();
+    let our_testserver = source.join("testserver/testserver.go");
+    let input = [&*sums, &fs::read(&our_testserver)?].concat();
     tools::when_changed("kubernetes-storage", &input, &storage, || {
         run::step("Building", "the tests of Kubernetes' storage");
         let module = run::output(&mut go(&["list", "-m", "-f", "{{.Dir}}", MODULE])?)?;
         let copy = dir.join("apiserver");
         run::run(run::command("cp").args(["-rT", module.trim()]).arg(&copy))?;
         run::run(run::command("chmod").args(["-R", "u+w"]).arg(&copy))?;
-        fs::copy(&ours, copy.join("pkg/storage/etcd3/testserver/test_server.go"))?;
+        fs::copy(&our_testserver, copy.join("pkg/storage/etcd3/testserver/test_server.go"))?;
         // Point go.mod at the copy of this module.
-        let names = fs::read_to_string(source.join("go.mod"))?;
-        let line = names.lines().find(|line| line.contains(&format!("{MODULE} => ")));
+        let go_mod = fs::read_to_string(source.join("go.mod"))?;
+        let line = go_mod.lines().find(|line| line.contains(&format!("{MODULE} => ")));
         let line = line.context("tests/kubernetes/go.mod does not replace the API server")?;
-        let names = names.replace(line, &format!("{MODULE} => {}", copy.display()));
-        fs::write(dir.join("go.mod"), names)?;
+        let go_mod = go_mod.replace(line, &format!("{MODULE} => {}", copy.display()));
+        fs::write(dir.join("go.mod"), go_mod)?;
         fs::write(dir.join("go.sum"), &sums)?;
         let mut build = go(&["test", "-c", "-vet=off", "-modfile"])?;
         run::run(build.arg(dir.join("go.mod")).arg("-o").arg(&storage).arg(STORAGE))

@@ -79,7 +79,7 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
     if let Some(name) = &options.long {
         return long::run(name, options.minutes);
     }
-    let steps = chosen(options.only.as_deref())?;
+    let steps = select_steps(options.only.as_deref())?;
     let prepared = prepare(steps.iter().flat_map(|step| step.needs));
     let start = Instant::now();
     let mut total = Counts::default();
@@ -110,7 +110,7 @@ fn list() {
     }
 }
 
-fn chosen(only: Option<&str>) -> Result<Vec<&'static Step>> {
+fn select_steps(only: Option<&str>) -> Result<Vec<&'static Step>> {
     let steps: Vec<_> = STEPS.iter().filter(|s| only.is_none_or(|name| name == s.name)).collect();
     if steps.is_empty() {
         let names: Vec<_> = STEPS.iter().map(|step| step.name).collect();
@@ -152,14 +152,15 @@ fn prepare_one(need: Need, prepared: &mut Prepared) -> Result<()> {
         Need::Bucket => {
             let build = ["build", "--workspace", "--features", "tools/wasm-tests"];
             run::run(run::cargo().args(build).args(["--example", "bucket"]))?;
-            vec![("KVORUM_BUCKET", run::ours("examples/bucket")?)]
+            vec![("KVORUM_BUCKET", run::workspace_bin("examples/bucket")?)]
         }
         Need::Package => vec![("KVORUM_PACKAGE", package::package()?)],
         Need::Site => {
             // The page is built as for a release. The program is a debug build, because a release
             // build takes longer than many of the steps.
             let site = build::site(Kind::Release)?;
-            let env = vec![("KVORUM_BIN", run::ours("kvorum")?), ("KVORUM_SITE", site.clone())];
+            let env =
+                vec![("KVORUM_BIN", run::workspace_bin("kvorum")?), ("KVORUM_SITE", site.clone())];
             prepared.site = Some(site);
             env
         }
@@ -179,7 +180,7 @@ fn run_step(step: &Step, prepared: &Prepared) -> Result<Counts, (Counts, anyhow:
     } else {
         (Counts::default(), Err(anyhow!("could not run: {}", missing.join("\n"))))
     };
-    let (counts, result) = judge(counts, result);
+    let (counts, result) = reconcile(counts, result);
     println!(
         "{:12} {} passed, {} failed ({} s)",
         step.name,
@@ -192,7 +193,7 @@ fn run_step(step: &Step, prepared: &Prepared) -> Result<Counts, (Counts, anyhow:
 
 /// Makes a step's counts and its result consistent. The step fails if it returned an error, ran no
 /// test, or had a failed test.
-fn judge(mut counts: Counts, result: Result<()>) -> (Counts, Result<()>) {
+fn reconcile(mut counts: Counts, result: Result<()>) -> (Counts, Result<()>) {
     let result = match result {
         Ok(()) if counts.failed > 0 => Err(anyhow!("{} tests failed", counts.failed)),
         Ok(()) if counts.passed == 0 => Err(anyhow!("no test ran")),
@@ -208,21 +209,21 @@ fn judge(mut counts: Counts, result: Result<()>) -> (Counts, Result<()>) {
 mod tests {
     use anyhow::anyhow;
 
-    use super::{Counts, chosen, judge};
+    use super::{Counts, reconcile, select_steps};
 
     #[test]
     fn no_output_is_a_failure() {
-        assert!(judge(Counts::default(), Ok(())).1.is_err());
-        assert!(judge(Counts { passed: 3, failed: 1 }, Ok(())).1.is_err());
-        let (counts, result) = judge(Counts { passed: 3, failed: 0 }, Err(anyhow!("crash")));
+        assert!(reconcile(Counts::default(), Ok(())).1.is_err());
+        assert!(reconcile(Counts { passed: 3, failed: 1 }, Ok(())).1.is_err());
+        let (counts, result) = reconcile(Counts { passed: 3, failed: 0 }, Err(anyhow!("crash")));
         assert_eq!((counts.failed, result.is_err()), (1, true));
-        assert!(judge(Counts::ONE, Ok(())).1.is_ok());
+        assert!(reconcile(Counts::ONE, Ok(())).1.is_ok());
     }
 
     #[test]
     fn a_step_can_be_chosen_by_name() {
-        assert_eq!(chosen(Some("native")).unwrap().len(), 1);
-        assert!(chosen(None).unwrap().len() > 1);
-        assert!(chosen(Some("nativ")).is_err());
+        assert_eq!(select_steps(Some("native")).unwrap().len(), 1);
+        assert!(select_steps(None).unwrap().len() > 1);
+        assert!(select_steps(Some("nativ")).is_err());
     }
 }

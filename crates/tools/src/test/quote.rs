@@ -30,20 +30,20 @@ pub(crate) fn failed(log: &str) -> Vec<Failed<'_>> {
     // result, so they belong to the next `not ok`.
     let mut before = Vec::new();
     // Whether the next lines belong to the last failed test.
-    let mut open = false;
+    let mut in_failure = false;
     for line in log.lines() {
         let cargo = line.strip_prefix("---- ").and_then(|rest| rest.strip_suffix(" ----"));
         let node = line.strip_prefix("not ok ").and_then(|rest| rest.split_once(" - "));
-        if let Some(name) = cargo.and_then(|words| words.rsplit_once(' ')).map(|(name, _)| name) {
+        if let Some(name) = cargo.and_then(|title| title.rsplit_once(' ')).map(|(name, _)| name) {
             failed.push(Failed { name, lines: Vec::new() });
-            open = true;
+            in_failure = true;
         } else if let Some((_, name)) = node {
             failed.push(Failed { name, lines: std::mem::take(&mut before) });
-            open = true;
+            in_failure = true;
         } else if line == "failures:" || line == "  ..." {
             before.clear();
-            open = false;
-        } else if let (true, Some(last)) = (open, failed.last_mut()) {
+            in_failure = false;
+        } else if let (true, Some(last)) = (in_failure, failed.last_mut()) {
             last.lines.push(line);
         } else {
             before.push(line);

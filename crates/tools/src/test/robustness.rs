@@ -24,7 +24,7 @@ use crate::{root, run};
 const MODULE: &str = "go.etcd.io/etcd/tests/v3";
 
 /// The files of this repository that extend or replace those of etcd's packages.
-const OURS: [&str; 2] = ["failpoint/kvorum.go", "report/kvorum.go"];
+const OVERRIDES: [&str; 2] = ["failpoint/kvorum.go", "report/kvorum.go"];
 /// Replacements in etcd's files, as (file, old text, new text).
 const CHANGES: [(&str, &str, &str); 2] = [
     // The tests do not need an etcd with failpoints, and must not use the ports of another run.
@@ -77,17 +77,17 @@ fn histories(
     let run = || {
         let dir = build(prepared)?;
         let (data, failed) = (dir.join("data"), dir.join("failed"));
-        empty(&data)?;
-        empty(&failed)?;
+        clear_dir(&data)?;
+        clear_dir(&failed)?;
         let mut tests = run::command(dir.join("tests"));
         tests.current_dir(dir.join("source/robustness")).arg("--bin-dir").arg(dir.join("bin"));
         tests.arg("-test.v").env("TMPDIR", &data).env("RESULTS_DIR", &failed);
         choose(&mut tests);
         let (counts, result) = logged(log, &mut tests, of_histories);
-        empty(&data)?;
+        clear_dir(&data)?;
         // etcd's tests also succeed if they are skipped.
-        let none = counts == Counts::default() && result.is_ok();
-        Ok((counts, if none { Err(anyhow!("no history was recorded")) } else { result }))
+        let none_ran = counts == Counts::default() && result.is_ok();
+        Ok((counts, if none_ran { Err(anyhow!("no history was recorded")) } else { result }))
     };
     run().unwrap_or_else(|error| (Counts::default(), Err(error)))
 }
@@ -96,13 +96,13 @@ fn histories(
 /// tests repeat the result.
 fn of_histories(log: &str) -> Counts {
     let count = |head| {
-        let names = log.lines().filter_map(|line| line.trim_start().strip_prefix(head));
-        names.filter(|name| name.matches('/').count() == 3).count() as u64
+        let go_mod = log.lines().filter_map(|line| line.trim_start().strip_prefix(head));
+        go_mod.filter(|name| name.matches('/').count() == 3).count() as u64
     };
     Counts { passed: count("--- PASS: "), failed: count("--- FAIL: ") }
 }
 
-fn empty(dir: &Path) -> Result<()> {
+fn clear_dir(dir: &Path) -> Result<()> {
     if dir.exists() {
         fs::remove_dir_all(dir).with_context(|| format!("cannot empty {}", dir.display()))?;
     }
@@ -111,40 +111,40 @@ fn empty(dir: &Path) -> Result<()> {
 
 /// Builds the tests, and installs the programs that they start.
 fn build(prepared: &Prepared) -> Result<PathBuf> {
-    let (dir, ours) = (root::target().join("robustness"), root::path("tests/robustness"));
+    let (dir, our_dir) = (root::target().join("robustness"), root::path("tests/robustness"));
     let mut input = format!("{CHANGES:?}").into_bytes();
-    for name in ["go.mod", "go.sum"].iter().chain(&OURS) {
-        let file = ours.join(name);
+    for name in ["go.mod", "go.sum"].iter().chain(&OVERRIDES) {
+        let file = our_dir.join(name);
         input.extend(fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?);
     }
     let tests = dir.join("tests");
     tools::when_changed("robustness", &input, &tests, || {
         run::step("Building", "etcd's robustness tests with Go, which takes a minute or two");
         let source = dir.join("source");
-        copy(&ours, &source)?;
+        copy(&our_dir, &source)?;
         // Use the go.mod of tests/robustness, with etcd's tests replaced by the copy.
-        let names = fs::read_to_string(ours.join("go.mod"))?;
-        let names = format!("{names}\nreplace {MODULE} => {}\n", source.display());
-        fs::write(dir.join("go.mod"), names)?;
-        fs::copy(ours.join("go.sum"), dir.join("go.sum"))?;
-        let mut build = tools::go_command(&ours, &["test", "-c", "-vet=off", "-modfile"])?;
+        let go_mod = fs::read_to_string(our_dir.join("go.mod"))?;
+        let go_mod = format!("{go_mod}\nreplace {MODULE} => {}\n", source.display());
+        fs::write(dir.join("go.mod"), go_mod)?;
+        fs::copy(our_dir.join("go.sum"), dir.join("go.sum"))?;
+        let mut build = tools::go_command(&our_dir, &["test", "-c", "-vet=off", "-modfile"])?;
         build.arg(dir.join("go.mod")).arg("-o").arg(&tests);
         run::run(build.arg(format!("{MODULE}/robustness")))
     })?;
-    etcd_suite::programs(prepared, &run::ours("kvorum")?, &dir.join("bin"))?;
+    etcd_suite::programs(prepared, &run::workspace_bin("kvorum")?, &dir.join("bin"))?;
     Ok(dir)
 }
 
 /// Copies etcd's tests, and adapts them to Kvorum.
-fn copy(ours: &Path, source: &Path) -> Result<()> {
-    let mut list = tools::go_command(ours, &["list", "-m", "-f", "{{.Dir}}", MODULE])?;
+fn copy(our_dir: &Path, source: &Path) -> Result<()> {
+    let mut list = tools::go_command(our_dir, &["list", "-m", "-f", "{{.Dir}}", MODULE])?;
     let module = run::output(&mut list)?;
-    empty(source)?;
+    clear_dir(source)?;
     run::run(run::command("cp").arg("-R").arg(format!("{}/.", module.trim())).arg(source))?;
     run::run(run::command("chmod").args(["-R", "u+w"]).arg(source))?;
     let package = source.join("robustness");
-    for name in OURS {
-        fs::copy(ours.join(name), package.join(name)).with_context(|| format!("no {name}"))?;
+    for name in OVERRIDES {
+        fs::copy(our_dir.join(name), package.join(name)).with_context(|| format!("no {name}"))?;
     }
     for (name, old, new) in CHANGES {
         let file = package.join(name);

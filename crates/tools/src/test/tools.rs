@@ -52,7 +52,7 @@ pub(crate) fn webkit() -> Result<Env> {
 /// Node.js with the packages of `tests/package-lock.json`.
 pub(crate) fn node() -> Result<Env> {
     let node = find_or_install("NODE", &["node", "nodejs"], "Node.js", &["nodejs", "npm"])?;
-    let version = run::ask(&node, &["--version"]).unwrap_or_default();
+    let version = run::try_output(&node, &["--version"]).unwrap_or_default();
     if major(&version).is_none_or(|major| major < NODE_MIN) {
         bail!(
             "Node.js {NODE_MIN} or newer is needed, and {} is {version:?}; install one and put it \
@@ -62,18 +62,18 @@ pub(crate) fn node() -> Result<Env> {
     }
     let tests = root::path("tests");
     let npm = packages(&tests, "playwright-core")?;
-    let deno = chosen(&tests.join("node_modules/@deno"), "deno")?;
+    let deno = platform_program(&tests.join("node_modules/@deno"), "deno")?;
     Ok(vec![("NODE", node), ("NPM", npm), ("DENO", deno)])
 }
 
 /// Installs the npm packages in a directory's lock file. `name` is one of them, whose absence
 /// triggers a reinstall. Returns the path of npm.
-pub(crate) fn packages(dir: &Path, one: &str) -> Result<PathBuf> {
+pub(crate) fn packages(dir: &Path, name: &str) -> Result<PathBuf> {
     let npm = find_or_install("NPM", &["npm"], "npm", &["npm"])?;
     let lock = dir.join("package-lock.json");
     let lock = fs::read(&lock).with_context(|| format!("cannot read {}", lock.display()))?;
-    when_changed(&format!("npm-{one}"), &lock, &dir.join("node_modules").join(one), || {
-        run::step("Installing", &format!("{one}, by npm"));
+    when_changed(&format!("npm-{name}"), &lock, &dir.join("node_modules").join(name), || {
+        run::step("Installing", &format!("{name}, by npm"));
         let args = ["ci", "--no-audit", "--no-fund", "--ignore-scripts"];
         run::run(run::command(&npm).args(args).current_dir(dir))
     })?;
@@ -82,7 +82,7 @@ pub(crate) fn packages(dir: &Path, one: &str) -> Result<PathBuf> {
 
 /// Finds a program in an npm scope such as `@deno`, which has a package for each platform. npm
 /// installs only the one for this platform.
-pub(crate) fn chosen(scope: &Path, program: &str) -> Result<PathBuf> {
+pub(crate) fn platform_program(scope: &Path, program: &str) -> Result<PathBuf> {
     let packages = fs::read_dir(scope).into_iter().flatten().flatten();
     let mut programs = packages.map(|package| package.path().join(program));
     let found = programs.find(|program| program.is_file());
@@ -137,7 +137,7 @@ fn require_go(go: &Path, module: &str) -> Result<()> {
         .lines()
         .find_map(|line| line.strip_prefix("go "))
         .ok_or_else(|| anyhow!("tests/go.mod names no version of Go"))?;
-    let version = run::ask(go, &["env", "GOVERSION"]).unwrap_or_default();
+    let version = run::try_output(go, &["env", "GOVERSION"]).unwrap_or_default();
     if numbers(version.trim_start_matches("go")) < numbers(wanted) {
         bail!(
             "Go {wanted} or newer is needed to build etcd, and {} is {version:?}; install one \
@@ -205,14 +205,17 @@ fn find_or_install(
 
 /// Whether this program can install packages: it needs root and `apt-get`.
 fn can_install() -> bool {
-    let root = run::ask(Path::new("id"), &["-u"]).is_some_and(|id| id == "0");
+    let root = run::try_output(Path::new("id"), &["-u"]).is_some_and(|id| id == "0");
     root && run::find(&["apt-get"]).is_some()
 }
 
 /// The runner of wasm tests.
 pub(crate) fn wasm_runner() -> Result<Env> {
     crate::compile::add_wasm_target()?;
-    Ok(vec![("CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER", run::ours("wasm-test-runner")?)])
+    Ok(vec![(
+        "CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER",
+        run::workspace_bin("wasm-test-runner")?,
+    )])
 }
 
 /// Sets the environment variables of a command.

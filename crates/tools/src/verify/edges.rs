@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::Result;
 use cargo_metadata::{DependencyKind, Metadata, Package};
 
-use super::none;
+use super::fail_if_any;
 
 /// The allowed dependencies between the crates of this workspace.
 const EDGES: &[(&str, &[&str])] = &[
@@ -98,7 +98,7 @@ const CORE: &[(&str, &[&str])] = &[
 ];
 
 /// External crates, each with the only crates that may use it.
-const ONLY: &[(&str, &[&str])] = &[
+const RESTRICTED: &[(&str, &[&str])] = &[
     ("raft", &["node"]),
     ("raft-proto", &["node"]),
     ("redb", &["storage"]),
@@ -110,41 +110,41 @@ const ONLY: &[(&str, &[&str])] = &[
 ];
 
 /// Dependencies that must not exist, not even indirectly.
-const NEVER: &[(&str, &str)] =
+const FORBIDDEN: &[(&str, &str)] =
     &[("web", "node"), ("web", "mvcc"), ("mvcc", "wal"), ("wal", "mvcc")];
 
 /// Checks the workspace.
 pub(super) fn check(metadata: &Metadata) -> Result<()> {
     let crates: Vec<Crate> = metadata.workspace_packages().into_iter().map(Crate::of).collect();
-    none(findings(&crates))
+    fail_if_any(findings(&crates))
 }
 
 /// A crate of this workspace, with its dependencies.
 #[derive(Debug, Default)]
 struct Crate {
     name: String,
-    ours: BTreeSet<String>,
-    ours_in_tests: BTreeSet<String>,
-    outside: BTreeSet<String>,
+    internal: BTreeSet<String>,
+    internal_in_tests: BTreeSet<String>,
+    external: BTreeSet<String>,
 }
 
 impl Crate {
     fn of(package: &Package) -> Self {
-        let mut this = Self { name: short(&package.name), ..Self::default() };
+        let mut package_deps = Self { name: short(&package.name), ..Self::default() };
         for dependency in &package.dependencies {
             let name = short(&dependency.name);
-            let ours = dependency.path.is_some();
-            if ours && name == this.name {
+            let internal = dependency.path.is_some();
+            if internal && name == package_deps.name {
                 continue; // A crate's tests switch on features of the crate itself.
             }
-            match (ours, dependency.kind) {
-                (true, DependencyKind::Development) => this.ours_in_tests.insert(name),
-                (true, _) => this.ours.insert(name),
-                (false, DependencyKind::Normal) => this.outside.insert(name),
+            match (internal, dependency.kind) {
+                (true, DependencyKind::Development) => package_deps.internal_in_tests.insert(name),
+                (true, _) => package_deps.internal.insert(name),
+                (false, DependencyKind::Normal) => package_deps.external.insert(name),
                 (false, _) => false,
             };
         }
-        this
+        package_deps
     }
 }
 
@@ -154,53 +154,55 @@ fn short(name: &str) -> String {
 
 fn findings(crates: &[Crate]) -> Vec<String> {
     let mut findings = Vec::new();
-    for this in crates {
-        let name = this.name.as_str();
-        let Some(allowed) = row(EDGES, name) else {
+    for krate in crates {
+        let name = krate.name.as_str();
+        let Some(allowed) = lookup(EDGES, name) else {
             findings.push(format!("{name} is not listed in verify/edges.rs"));
             continue;
         };
-        let in_tests = row(TEST_EDGES, name).unwrap_or_default();
-        for other in this.ours.iter().filter(|other| !allowed.contains(&other.as_str())) {
+        let in_tests = lookup(TEST_EDGES, name).unwrap_or_default();
+        for other in krate.internal.iter().filter(|other| !allowed.contains(&other.as_str())) {
             findings.push(format!("{name} may not use {other}"));
         }
-        for other in &this.ours_in_tests {
+        for other in &krate.internal_in_tests {
             if !allowed.contains(&other.as_str()) && !in_tests.contains(&other.as_str()) {
                 findings.push(format!("{name} may not use {other}, not even in tests"));
             }
         }
-        for other in &this.outside {
-            if row(CORE, name).is_some_and(|core| !core.contains(&other.as_str())) {
+        for other in &krate.external {
+            if lookup(CORE, name).is_some_and(|core| !core.contains(&other.as_str())) {
                 findings.push(format!("{name} is core: it may not use {other}"));
             }
-            if row(ONLY, other).is_some_and(|only| !only.contains(&name)) {
-                findings
-                    .push(format!("{name} may not use {other}: only {:?} may", row(ONLY, other)));
+            if lookup(RESTRICTED, other).is_some_and(|only| !only.contains(&name)) {
+                findings.push(format!(
+                    "{name} may not use {other}: only {:?} may",
+                    lookup(RESTRICTED, other)
+                ));
             }
         }
     }
-    for (from, to) in NEVER {
-        if reach(crates, from).contains(*to) {
+    for (from, to) in FORBIDDEN {
+        if reachable(crates, from).contains(*to) {
             findings.push(format!("{from} reaches {to} indirectly"));
         }
     }
     findings
 }
 
-fn row<'a>(table: &[(&str, &'a [&'a str])], name: &str) -> Option<&'a [&'a str]> {
-    table.iter().find(|(who, _)| *who == name).map(|(_, whom)| *whom)
+fn lookup<'a>(table: &[(&str, &'a [&'a str])], name: &str) -> Option<&'a [&'a str]> {
+    table.iter().find(|(key, _)| *key == name).map(|(_, values)| *values)
 }
 
 /// All crates of this workspace on which a crate depends, directly or not.
-fn reach(crates: &[Crate], from: &str) -> BTreeSet<String> {
+fn reachable(crates: &[Crate], from: &str) -> BTreeSet<String> {
     let edges: BTreeMap<&str, &BTreeSet<String>> =
-        crates.iter().map(|this| (this.name.as_str(), &this.ours)).collect();
+        crates.iter().map(|krate| (krate.name.as_str(), &krate.internal)).collect();
     let mut reached = BTreeSet::new();
-    let mut open = vec![from.to_owned()];
-    while let Some(name) = open.pop() {
+    let mut pending = vec![from.to_owned()];
+    while let Some(name) = pending.pop() {
         for next in edges.get(name.as_str()).into_iter().copied().flatten() {
             if reached.insert(next.clone()) {
-                open.push(next.clone());
+                pending.push(next.clone());
             }
         }
     }
@@ -214,11 +216,16 @@ pub(super) fn core() -> impl Iterator<Item = &'static str> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Crate, EDGES, NEVER, findings, reach};
+    use super::{Crate, EDGES, FORBIDDEN, findings, reachable};
 
-    fn named(name: &str, ours: &[&str], outside: &[&str]) -> Crate {
+    fn named(name: &str, internal: &[&str], external: &[&str]) -> Crate {
         let set = |names: &[&str]| names.iter().map(|&name| name.to_owned()).collect();
-        Crate { name: name.into(), ours: set(ours), outside: set(outside), ..Crate::default() }
+        Crate {
+            name: name.into(),
+            internal: set(internal),
+            external: set(external),
+            ..Crate::default()
+        }
     }
 
     #[test]
@@ -233,26 +240,27 @@ mod tests {
             assert!(found.len() == 1 && found[0].contains(message), "{found:?}");
         }
         let mut tests = named("wal", &[], &[]);
-        tests.ours_in_tests.insert("sim".into());
+        tests.internal_in_tests.insert("sim".into());
         assert_eq!(findings(&[tests]).len(), 1);
     }
 
     #[test]
     fn indirect_dependencies_are_found() {
         let crates = [named("web", &["client"], &[]), named("client", &["node"], &[])];
-        assert!(reach(&crates, "web").contains("node"));
+        assert!(reachable(&crates, "web").contains("node"));
         assert!(findings(&crates).iter().any(|finding| finding.contains("web reaches node")));
     }
 
     #[test]
     fn the_list_itself_follows_the_rules() {
-        let crates: Vec<_> = EDGES.iter().map(|(name, ours)| named(name, ours, &[])).collect();
-        for (from, to) in NEVER {
-            assert!(!reach(&crates, from).contains(*to), "{from} reaches {to}");
+        let crates: Vec<_> =
+            EDGES.iter().map(|(name, internal)| named(name, internal, &[])).collect();
+        for (from, to) in FORBIDDEN {
+            assert!(!reachable(&crates, from).contains(*to), "{from} reaches {to}");
         }
         // The allowed dependencies have no cycles.
-        for this in &crates {
-            assert!(!reach(&crates, &this.name).contains(&this.name), "{}", this.name);
+        for krate in &crates {
+            assert!(!reachable(&crates, &krate.name).contains(&krate.name), "{}", krate.name);
         }
     }
 }

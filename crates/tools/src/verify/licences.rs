@@ -3,7 +3,7 @@
 use anyhow::{Result, bail};
 use cargo_metadata::Metadata;
 
-use super::none;
+use super::fail_if_any;
 
 /// Licences that only require attribution.
 const ALLOWED: &[&str] = &[
@@ -32,60 +32,60 @@ pub(super) fn check(metadata: &Metadata) -> Result<()> {
             _ => findings.push(format!("{}: {}", package.name, licence.unwrap_or("no licence"))),
         }
     }
-    none(findings)
+    fail_if_any(findings)
 }
 
 /// Whether an expression such as `(MIT OR GPL-3.0) AND Zlib` can be satisfied.
 fn allowed(expression: &str) -> Result<bool> {
     // The old form of OR is a slash.
     let spaced = expression.replace('/', " OR ").replace('(', " ( ").replace(')', " ) ");
-    let words: Vec<&str> = spaced.split_whitespace().collect();
-    let mut at = 0;
-    let result = either(&words, &mut at)?;
-    if at != words.len() {
+    let tokens: Vec<&str> = spaced.split_whitespace().collect();
+    let mut cursor = 0;
+    let result = eval_or(&tokens, &mut cursor)?;
+    if cursor != tokens.len() {
         bail!("`{expression}` is not a licence expression");
     }
     Ok(result)
 }
 
 /// Evaluates `TERM OR TERM …`.
-fn either(words: &[&str], at: &mut usize) -> Result<bool> {
-    let mut result = both(words, at)?;
-    while words.get(*at) == Some(&"OR") {
-        *at += 1;
-        result |= both(words, at)?;
+fn eval_or(tokens: &[&str], cursor: &mut usize) -> Result<bool> {
+    let mut result = eval_and(tokens, cursor)?;
+    while tokens.get(*cursor) == Some(&"OR") {
+        *cursor += 1;
+        result |= eval_and(tokens, cursor)?;
     }
     Ok(result)
 }
 
 /// Evaluates `ATOM AND ATOM …`, which binds more tightly than `OR`.
-fn both(words: &[&str], at: &mut usize) -> Result<bool> {
-    let mut result = one(words, at)?;
-    while words.get(*at) == Some(&"AND") {
-        *at += 1;
-        result &= one(words, at)?;
+fn eval_and(tokens: &[&str], cursor: &mut usize) -> Result<bool> {
+    let mut result = eval_atom(tokens, cursor)?;
+    while tokens.get(*cursor) == Some(&"AND") {
+        *cursor += 1;
+        result &= eval_atom(tokens, cursor)?;
     }
     Ok(result)
 }
 
 /// Evaluates `( EXPRESSION )`, `NAME` or `NAME WITH EXCEPTION`.
-fn one(words: &[&str], at: &mut usize) -> Result<bool> {
-    let Some(word) = words.get(*at) else { bail!("a licence expression ends too early") };
-    *at += 1;
-    if *word == "(" {
-        let result = either(words, at)?;
-        if words.get(*at) != Some(&")") {
+fn eval_atom(tokens: &[&str], cursor: &mut usize) -> Result<bool> {
+    let Some(token) = tokens.get(*cursor) else { bail!("a licence expression ends too early") };
+    *cursor += 1;
+    if *token == "(" {
+        let result = eval_or(tokens, cursor)?;
+        if tokens.get(*cursor) != Some(&")") {
             bail!("a parenthesis of a licence expression is not closed");
         }
-        *at += 1;
+        *cursor += 1;
         return Ok(result);
     }
-    if words.get(*at) == Some(&"WITH") {
-        let name = words.get(*at..*at + 2).unwrap_or_default().join(" ");
-        *at += 2;
-        return Ok(ALLOWED.contains(&format!("{word} {name}").as_str()));
+    if tokens.get(*cursor) == Some(&"WITH") {
+        let name = tokens.get(*cursor..*cursor + 2).unwrap_or_default().join(" ");
+        *cursor += 2;
+        return Ok(ALLOWED.contains(&format!("{token} {name}").as_str()));
     }
-    Ok(ALLOWED.contains(word))
+    Ok(ALLOWED.contains(token))
 }
 
 #[cfg(test)]

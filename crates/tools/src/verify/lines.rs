@@ -5,11 +5,11 @@ use std::fs;
 
 use anyhow::{Context, Result};
 
-use super::none;
+use super::fail_if_any;
 use crate::{root, run};
 
 /// The names that are allowed in the top directory.
-const TOP: &[&str] = &[
+const TOP_LEVEL_NAMES: &[&str] = &[
     ".cargo",
     ".ci",
     ".dockerignore",
@@ -38,14 +38,14 @@ const LINES_MAX: usize = 1000;
 /// The most columns of a line in Rust.
 const COLUMNS_MAX: usize = 100;
 /// The suffixes of hand-written files.
-const WRITTEN: &[&str] = &[".rs", ".js", ".mjs", ".css", ".html", ".md", ".toml"];
+const SOURCE_SUFFIXES: &[&str] = &[".rs", ".js", ".mjs", ".css", ".html", ".md", ".toml"];
 /// Markers that must not remain in Rust code. They are split, so that this file does not contain
 /// them.
-const LEFT: &[&str] =
+const LEFTOVERS: &[&str] =
     &[concat!("FIX", "ME"), concat!("XX", "X:"), concat!("todo", "!("), concat!("dbg", "!(")];
 
 /// Beginnings of comments that do not name their subject.
-const RIDDLES: &[&str] = &[
+const UNCLEAR_OPENINGS: &[&str] = &[
     "All that ",
     "It does",
     "Nothing that ",
@@ -72,10 +72,10 @@ pub(super) fn check() -> Result<()> {
     let mut findings = Vec::new();
     for path in files()? {
         let top = path.split('/').next().unwrap_or_default();
-        if !TOP.contains(&top) {
+        if !TOP_LEVEL_NAMES.contains(&top) {
             findings.push(format!("{top}: not an allowed top-level name (verify/lines.rs)"));
         }
-        if WRITTEN.iter().any(|end| path.ends_with(end)) {
+        if SOURCE_SUFFIXES.iter().any(|end| path.ends_with(end)) {
             // A file that was just removed may still be in git's list.
             if let Ok(text) = fs::read_to_string(root::path(&path)) {
                 findings.extend(findings_in(&path, &text));
@@ -83,7 +83,7 @@ pub(super) fn check() -> Result<()> {
         }
     }
     findings.dedup();
-    none(findings)
+    fail_if_any(findings)
 }
 
 /// The files of the repository, by their paths.
@@ -103,20 +103,22 @@ fn findings_in(path: &str, text: &str) -> Vec<String> {
     if !path.ends_with(".rs") {
         return findings;
     }
-    let mut before = None;
+    let mut previous_comment = None;
     for (number, line) in (1..).zip(text.lines()) {
         let comment = comment(line);
-        if let Some(opening) = comment.filter(|_| before.is_none()).and_then(unclear_opening) {
+        if let Some(opening) =
+            comment.filter(|_| previous_comment.is_none()).and_then(unclear_opening)
+        {
             let opening = opening.trim_end();
             findings.push(format!("{path}:{number}: the comment lacks a subject: {opening:?} …"));
         }
-        before = comment;
+        previous_comment = comment;
         let columns = line.chars().count();
         if columns > COLUMNS_MAX {
             findings.push(format!("{path}:{number}: {columns} columns, more than {COLUMNS_MAX}"));
         }
-        for left in LEFT.iter().filter(|left| line.contains(**left)) {
-            findings.push(format!("{path}:{number}: `{left}` was left in"));
+        for leftover in LEFTOVERS.iter().filter(|leftover| line.contains(**leftover)) {
+            findings.push(format!("{path}:{number}: `{leftover}` was left in"));
         }
     }
     findings
@@ -129,18 +131,18 @@ fn comment(line: &str) -> Option<&str> {
 }
 
 fn unclear_opening(comment: &str) -> Option<&'static str> {
-    RIDDLES.iter().copied().find(|opening| comment.starts_with(opening))
+    UNCLEAR_OPENINGS.iter().copied().find(|opening| comment.starts_with(opening))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{COLUMNS_MAX, LEFT, LINES_MAX, findings_in};
+    use super::{COLUMNS_MAX, LEFTOVERS, LINES_MAX, findings_in};
 
     #[test]
-    fn riddles_are_found_where_a_comment_begins() {
-        let riddle = ["/// ", "So many members vote.\n"].concat();
-        assert_eq!(findings_in("a.rs", &riddle).len(), 1);
-        assert!(findings_in("a.rs", &format!("/// The majority:\n{riddle}")).is_empty());
+    fn unclear_openings_are_found() {
+        let unclear = ["/// ", "So many members vote.\n"].concat();
+        assert_eq!(findings_in("a.rs", &unclear).len(), 1);
+        assert!(findings_in("a.rs", &format!("/// The majority:\n{unclear}")).is_empty());
     }
 
     #[test]
@@ -154,8 +156,8 @@ mod tests {
 
     #[test]
     fn leftovers_are_found() {
-        for left in LEFT {
-            assert_eq!(findings_in("a.rs", &format!("    {left}x);")).len(), 1, "{left}");
+        for leftover in LEFTOVERS {
+            assert_eq!(findings_in("a.rs", &format!("    {leftover}x);")).len(), 1, "{leftover}");
         }
     }
 }

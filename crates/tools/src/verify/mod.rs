@@ -77,7 +77,7 @@ fn features() -> Result<()> {
     let tree = run::output(run::cargo().args(args))?;
     let for_tests = |line: &&str| line.contains("testing");
     let ours = tree.lines().filter(|line| line.contains("(/"));
-    none(ours.filter(for_tests).map(str::to_owned).collect())
+    fail_if_any(ours.filter(for_tests).map(str::to_owned).collect())
 }
 
 fn clippy() -> Result<()> {
@@ -111,7 +111,7 @@ fn metadata() -> Result<Metadata> {
 }
 
 /// Fails with all findings, one per line, unless there are none.
-fn none(findings: Vec<String>) -> Result<()> {
+fn fail_if_any(findings: Vec<String>) -> Result<()> {
     if findings.is_empty() {
         return Ok(());
     }

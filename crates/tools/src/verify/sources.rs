@@ -4,7 +4,7 @@ use std::fs;
 
 use anyhow::Result;
 
-use super::{edges, lines, none};
+use super::{edges, fail_if_any, lines};
 use crate::root;
 
 /// Code that core crates must not contain.
@@ -30,7 +30,7 @@ const BANNED: &[&str] = &[
 ];
 
 /// The only file of the core that may use the file system. It is behind a cargo feature.
-const FILES: &str = "crates/storage/src/std_fs.rs";
+const STD_FS: &str = "crates/storage/src/std_fs.rs";
 
 /// Checks the sources of the core, without their tests.
 pub(super) fn check() -> Result<()> {
@@ -38,14 +38,14 @@ pub(super) fn check() -> Result<()> {
     let mut findings = Vec::new();
     for path in lines::files()? {
         let inside = core.iter().any(|dir| path.starts_with(dir)) && path.ends_with(".rs");
-        if inside && path != FILES {
+        if inside && path != STD_FS {
             // A file that was just removed may still be in git's list.
             if let Ok(text) = fs::read_to_string(root::path(&path)) {
                 findings.extend(findings_in(&path, &text));
             }
         }
     }
-    none(findings)
+    fail_if_any(findings)
 }
 
 fn findings_in(path: &str, text: &str) -> Vec<String> {

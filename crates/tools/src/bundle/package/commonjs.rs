@@ -44,27 +44,27 @@ pub(super) fn add_package(files: &mut Files) -> Result<()> {
 
 /// Adds copies of a module and all of its imports.
 fn add(files: &mut Files, entry: &str) -> Result<()> {
-    let mut open = vec![entry.to_owned()];
-    while let Some(path) = open.pop() {
-        let copy = renamed(&path);
+    let mut pending = vec![entry.to_owned()];
+    while let Some(path) = pending.pop() {
+        let copy = cjs_name(&path);
         if files.contains_key(&copy) {
             continue;
         }
         let text = files.get(&path).with_context(|| format!("the package has no {path}"))?;
         let (text, imports) = convert(str::from_utf8(text)?).with_context(|| path.clone())?;
         files.insert(copy, text.into_bytes());
-        open.extend(imports.iter().map(|import| beside(&path, import)));
+        pending.extend(imports.iter().map(|import| resolve(&path, import)));
     }
     Ok(())
 }
 
 /// The name of a copy: `files.cjs` for `files.mjs`.
-fn renamed(path: &str) -> String {
+fn cjs_name(path: &str) -> String {
     format!("{}.cjs", path.trim_end_matches(".js").trim_end_matches(".mjs"))
 }
 
 /// Resolves an import `./NAME` or `../NAME` in the module at `path`.
-fn beside(path: &str, import: &str) -> String {
+fn resolve(path: &str, import: &str) -> String {
     let mut parts: Vec<&str> = path.split('/').collect();
     parts.pop();
     for part in import.split('/') {
@@ -107,7 +107,7 @@ fn convert(module: &str) -> Result<(String, Vec<String>)> {
                     return format!("require('{from}')");
                 }
                 imports.push(from.to_owned());
-                format!("require('{}')", renamed(from))
+                format!("require('{}')", cjs_name(from))
             });
             text += &match (is_import, names, source) {
                 (true, names, Some(source)) => {
