@@ -22,7 +22,7 @@ const IDLE_STREAMS: usize = 1000;
 /// The number of connections that stall in the middle of a request.
 const HALF_OPEN: usize = 200;
 
-/// Sends these bytes, and closes the sending direction if `half_close` is set. Returns the response.
+/// Sends these bytes, then shuts down the write half if `half_close` is set. Returns the response.
 async fn send(port: u16, bytes: &[u8], half_close: bool) -> String {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).await.expect("connect");
     // The server may close the connection before it has read everything.
@@ -35,10 +35,10 @@ async fn send(port: u16, bytes: &[u8], half_close: bool) -> String {
     String::from_utf8_lossy(&answer).into_owned()
 }
 
-async fn post(server: &Server, path: &str, content_type: &str, body: &[u8]) -> String {
+async fn post(server: &Server, path: &str, mime: &str, body: &[u8]) -> String {
     let (host, length) = (server.address(), body.len());
     let head = format!(
-        "POST {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nContent-Type: {content_type}\r\n\
+        "POST {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nContent-Type: {mime}\r\n\
          Content-Length: {length}\r\n\r\n"
     );
     send(server.client, &[head.as_bytes(), body].concat(), false).await

@@ -137,7 +137,7 @@ async fn fill_at_once(names: &[&str], mib: u32) {
     let mut servers: Vec<_> =
         servers.map(|(server, name)| mount.place_data_in(name, server)).collect();
     start_all(&mut servers).await;
-    // Enough concurrent writes to exceed the logs' reserved space, but few enough for slow machines.
+    // Enough concurrent writes to exceed the logs' reserves, but few enough for a slow machine.
     let callers = (0..15).map(|caller| {
         let mut kv = servers[caller % servers.len()].kv();
         let value = "v".repeat(1_500_000);

@@ -69,7 +69,7 @@ async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
     wait_until_loaded(&ours).await;
     wait_until_equal(&etcdctl, &etcd, &ours).await;
 
-    // A read on either side sees an earlier write on the other. The replica forwards writes to etcd.
+    // A read on either side sees an earlier write on the other. The replica forwards its writes.
     for n in 0..20 {
         let (writer, reader) = if n % 2 == 0 { (&ours, &etcd) } else { (&etcd, &ours) };
         writer.kv().put(put("turn", &n.to_string())).await.expect("put");

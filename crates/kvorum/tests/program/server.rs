@@ -327,7 +327,7 @@ async fn invalid_directories_are_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_cannot_be_written_stops_the_member() {
     let mut server = members(&["default"]).remove(0);
-    // The file size limit admits the space that the log preallocates at startup, but not twice that.
+    // The file size limit allows the log's initial preallocation, but not twice as much.
     server.file_blocks = Some(12_000);
     server.start();
     server.ready().await;
