@@ -4,7 +4,7 @@
 //!  0000000000000000-0000000000000000.wal   crc, metadata, state, entries 1 … 90
 //!  0000000000000001-000000000000005b.wal   crc, metadata, state, entries 91 … 130, zeros
 //!                                                        │
-//!  the database has entries up to 120 ──► Log::behind ───┴─► 121 … 130
+//!  the database has entries up to 120 ──► Log ───────────┴─► 121 … 130
 //! ```
 //!
 //! This crate does no I/O: the caller passes the names and contents of the files. The logged

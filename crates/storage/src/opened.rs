@@ -41,8 +41,8 @@ where
     D: Directory + Clone,
     D::File: Send + Sync + 'static,
 {
-    /// Opens a directory, which may be empty. `generation_of` extracts the store's current generation
-    /// from the recovered log.
+    /// Opens a directory, which may be empty. `generation_of` extracts the store's current
+    /// generation from the recovered log.
     ///
     /// # Errors
     /// Fails on an I/O error, or if a file is damaged.

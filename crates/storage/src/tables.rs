@@ -163,6 +163,7 @@ pub(crate) fn open_row(key: &[u8], sealed: &[u8]) -> Result<(Revision, Bytes), D
 
 pub(crate) fn damaged(problem: &str) -> Damage {
     Damage(format!(
-        "the store's file is damaged: {problem}. Keep a copy of this directory and replace this member"
+        "the store's file is damaged: {problem}. Keep a copy of this directory and replace this \
+         member"
     ))
 }
