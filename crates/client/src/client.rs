@@ -274,7 +274,7 @@ impl Client {
                 Ok(ServerMessage::Watch(response)) => self.handle_watch_response(response),
                 Ok(ServerMessage::Lost(error)) => self.session_lost(now, error),
                 Ok(ServerMessage::Nothing) => {
-                    self.session_lost(now, invalid_message("it is empty"))
+                    self.session_lost(now, invalid_message("it is empty"));
                 }
                 Err(error) => self.session_lost(now, invalid_message(&error.to_string())),
             }
