@@ -29,7 +29,7 @@ pub struct Permission {
     /// The key, or the first of a range.
     #[prost(bytes = "bytes", tag = "2")]
     pub key: Bytes,
-    /// As in a range request: empty for one key, `\0` for all from `key` on.
+    /// The end of the range, as in a range request: empty for one key, `\0` for no end.
     #[prost(bytes = "bytes", tag = "3")]
     pub range_end: Bytes,
 }
@@ -37,7 +37,7 @@ pub struct Permission {
 /// The options for adding a user.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct UserAddOptions {
-    /// The user has no password, and logs in by its certificate alone.
+    /// Whether the user has no password, and logs in only with a client certificate.
     #[prost(bool, tag = "1")]
     pub no_password: bool,
 }
@@ -51,7 +51,7 @@ pub struct User {
     /// The user's password, hashed by bcrypt.
     #[prost(string, tag = "2")]
     pub password: String,
-    /// The user's roles, in order.
+    /// The user's roles, sorted.
     #[prost(string, repeated, tag = "3")]
     pub roles: Vec<String>,
     /// The options with which the user was added.
@@ -65,7 +65,7 @@ pub struct Role {
     /// The role's name.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// The role's permissions, in the order of keys.
+    /// The role's permissions, sorted by key.
     #[prost(message, repeated, tag = "2")]
     pub key_permission: Vec<Permission>,
 }
@@ -100,7 +100,7 @@ pub struct AuthenticateRequest {
     /// The user.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// The user's password. Logs never contain it.
+    /// The user's password. It is never written to the raft log.
     #[prost(string, tag = "2")]
     pub password: String,
     /// Only in log entries: the hash with which the member has compared the password.
@@ -117,7 +117,7 @@ pub struct AuthUserAddRequest {
     /// The user's name.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// The user's password. Logs never contain it.
+    /// The user's password. It is never written to the raft log.
     #[prost(string, tag = "2")]
     pub password: String,
     /// The options of the user.
@@ -144,13 +144,13 @@ pub struct AuthUserDeleteRequest {
     pub name: String,
 }
 
-/// Gives a user another password.
+/// Changes a user's password.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct AuthUserChangePasswordRequest {
     /// The user.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// The new password. Logs never contain it.
+    /// The new password. It is never written to the raft log.
     #[prost(string, tag = "2")]
     pub password: String,
     /// Only in log entries: the hash of the new password.
@@ -158,7 +158,7 @@ pub struct AuthUserChangePasswordRequest {
     pub hashed_password: String,
 }
 
-/// Gives a user a role.
+/// Grants a role to a user.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct AuthUserGrantRoleRequest {
     /// The user.
@@ -169,7 +169,7 @@ pub struct AuthUserGrantRoleRequest {
     pub role: String,
 }
 
-/// Takes a role from a user.
+/// Revokes a role from a user.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct AuthUserRevokeRoleRequest {
     /// The user.
@@ -196,7 +196,7 @@ pub struct AuthRoleGetRequest {
     pub role: String,
 }
 
-/// Deletes a role, and takes it from all users.
+/// Deletes a role, and revokes it from all users.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct AuthRoleDeleteRequest {
     /// The role's name.
@@ -215,13 +215,13 @@ pub struct AuthRoleGrantPermissionRequest {
     pub perm: Option<Permission>,
 }
 
-/// Takes a permission from a role.
+/// Revokes a permission from a role.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct AuthRoleRevokePermissionRequest {
     /// The role.
     #[prost(string, tag = "1")]
     pub role: String,
-    /// The keys, exactly as they were granted.
+    /// The key, or the first of a range, exactly as it was granted.
     #[prost(bytes = "bytes", tag = "2")]
     pub key: Bytes,
     /// The end of the range, exactly as it was granted.
@@ -289,7 +289,7 @@ pub struct AuthUserGetResponse {
     /// The header, with the store's revision.
     #[prost(message, required, tag = "1")]
     pub header: ResponseHeader,
-    /// The user's roles, in order.
+    /// The user's roles, sorted.
     #[prost(string, repeated, tag = "2")]
     pub roles: Vec<String>,
 }
@@ -300,7 +300,7 @@ pub struct AuthUserListResponse {
     /// The header, with the store's revision.
     #[prost(message, required, tag = "1")]
     pub header: ResponseHeader,
-    /// All names, in order.
+    /// The names of all users, sorted.
     #[prost(string, repeated, tag = "2")]
     pub users: Vec<String>,
 }
@@ -311,7 +311,7 @@ pub struct AuthRoleGetResponse {
     /// The header, with the store's revision.
     #[prost(message, required, tag = "1")]
     pub header: ResponseHeader,
-    /// The role's permissions, in the order of keys.
+    /// The role's permissions, sorted by key.
     #[prost(message, repeated, tag = "2")]
     pub perm: Vec<Permission>,
 }
@@ -322,7 +322,7 @@ pub struct AuthRoleListResponse {
     /// The header, with the store's revision.
     #[prost(message, required, tag = "1")]
     pub header: ResponseHeader,
-    /// All names, in order.
+    /// The names of all roles, sorted.
     #[prost(string, repeated, tag = "2")]
     pub roles: Vec<String>,
 }

@@ -1,14 +1,14 @@
-//! How the initial members agree on the list of members that forms their cluster, by Paxos. Each
-//! directory votes, so two majorities never form two clusters.
+//! Single-decree Paxos, by which the initial members agree on the member list of a new cluster.
+//! Each member keeps its vote in its data directory, so two majorities never form two clusters.
 //!
 //! ```text
-//!  proposer                                 any initial member, itself included
+//!  proposer                                 acceptor: each initial member, the proposer too
 //!  │ Proposal{ballot}                       │
-//!  ├───────────────────────────────────────►│ promises to ignore older ballots; syncs that
+//!  ├───────────────────────────────────────►│ promises to ignore older ballots; syncs the vote
 //!  │           Vote{promised, accepted}     │
 //!  │◄───────────────────────────────────────┤ from a majority: continue with an accepted list
 //!  │ Proposal{ballot, list}                 │
-//!  ├───────────────────────────────────────►│ accepts it, and syncs that
+//!  ├───────────────────────────────────────►│ accepts the list; syncs the vote
 //!  │           Vote{promised, accepted}     │
 //!  │◄───────────────────────────────────────┤ from a majority: the list is decided
 //! ```
@@ -17,7 +17,7 @@ use prost::Message;
 
 use crate::identity::Formation;
 
-/// An attempt to have a list accepted. Later attempts are greater.
+/// Identifies an attempt to have a member list accepted. Later attempts compare greater.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Message)]
 pub struct Ballot {
     /// Counts the attempts.
@@ -28,31 +28,31 @@ pub struct Ballot {
     pub proposer: String,
 }
 
-/// Asks a directory to vote in an attempt.
+/// A request to an acceptor: Paxos's *prepare* without a list, and *accept* with a list.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Proposal {
-    /// The attempt.
+    /// The ballot of the attempt.
     #[prost(message, required, tag = "1")]
     pub ballot: Ballot,
-    /// The list to accept; without one the directory is asked for a promise.
+    /// The member list to accept; `None` asks only for a promise.
     #[prost(message, optional, tag = "2")]
     pub list: Option<Formation>,
 }
 
-/// The votes of a directory so far.
+/// The durable state of an acceptor, which is also its answer to a [`Proposal`].
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Vote {
-    /// The greatest ballot that the directory has promised to follow. It ignores older ones.
+    /// The highest ballot that the acceptor has promised. It ignores lower ballots.
     #[prost(message, required, tag = "1")]
     pub promised: Ballot,
-    /// The last list that the directory has accepted, with its ballot.
+    /// The last accepted list, with its ballot.
     #[prost(message, optional, tag = "2")]
     pub accepted: Option<Proposal>,
 }
 
 impl Vote {
-    /// Votes on a proposal, unless this directory has promised to follow only greater ballots.
-    /// Returns whether the vote has changed. If so, it must be synced before it is sent.
+    /// Votes on a proposal, unless a higher ballot was promised. Returns whether the vote has
+    /// changed. If so, it must be synced before it is sent.
     pub fn vote_on(&mut self, proposal: &Proposal) -> bool {
         let before = self.clone();
         if proposal.ballot >= self.promised {
@@ -64,7 +64,7 @@ impl Vote {
         *self != before
     }
 
-    /// Whether this directory has accepted the list of this ballot.
+    /// Whether the list of this ballot was accepted.
     #[must_use]
     pub fn accepts(&self, ballot: &Ballot) -> bool {
         self.accepted.as_ref().is_some_and(|accepted| accepted.ballot == *ballot)
@@ -87,9 +87,9 @@ mod tests {
         );
         assert!(!vote.accepts(&ballot(1)));
         assert!(vote.vote_on(&Proposal { ballot: ballot(2), list: list.clone() }));
-        assert!(!vote.vote_on(&Proposal { ballot: ballot(2), list }), "it has accepted it before");
+        assert!(!vote.vote_on(&Proposal { ballot: ballot(2), list }), "already accepted");
         assert!(vote.accepts(&ballot(2)));
         assert!(vote.vote_on(&Proposal { ballot: ballot(3), list: None }));
-        assert!(vote.accepts(&ballot(2)), "a promise forgets no list");
+        assert!(vote.accepts(&ballot(2)), "a new promise keeps the accepted list");
     }
 }

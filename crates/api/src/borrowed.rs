@@ -1,5 +1,5 @@
-//! Protobuf messages whose fields may borrow from the bytes from which they were decoded. So the
-//! parts of a frame that are only forwarded are not copied.
+//! A small protobuf codec for messages whose fields borrow from the input buffer. Frames use it
+//! instead of prost's derive, so that forwarding a frame does not copy its body.
 
 use prost::Message;
 use prost::encoding::{WireType, decode_varint, encode_key, encode_varint, encoded_len_varint};
@@ -16,33 +16,34 @@ pub(crate) enum Value<'a> {
 pub(crate) trait Field<'a>: Default {
     /// The length of the encoded field with this number, its key included.
     fn len(&self, number: u32) -> usize;
-    /// Appends the field.
-    fn put(&self, number: u32, out: &mut Vec<u8>);
-    /// Sets the field to a decoded value. Returns `None` if the value has another type.
-    fn take(&mut self, value: Value<'a>) -> Option<()>;
+    /// Appends the encoded field to `out`.
+    fn encode_field(&self, number: u32, out: &mut Vec<u8>);
+    /// Merges a decoded value into the field. Returns `None` if the value has another type.
+    fn merge_value(&mut self, value: Value<'a>) -> Option<()>;
 }
 
-/// Reads the fields of a message, in order.
-pub(crate) fn fields<'a>(
+/// Decodes a message, and calls `visit` with the number and the value of each field.
+pub(crate) fn decode_fields<'a>(
     mut bytes: &'a [u8],
-    mut take: impl FnMut(u32, Value<'a>) -> Option<()>,
+    mut visit: impl FnMut(u32, Value<'a>) -> Option<()>,
 ) -> Result<(), FrameError> {
     while !bytes.is_empty() {
-        field(&mut bytes, &mut take).ok_or_else(|| FrameError::Malformed("a field".into()))?;
+        decode_field(&mut bytes, &mut visit)
+            .ok_or_else(|| FrameError::Malformed("a field".into()))?;
     }
     Ok(())
 }
 
-fn field<'a>(
+fn decode_field<'a>(
     bytes: &mut &'a [u8],
-    take: &mut impl FnMut(u32, Value<'a>) -> Option<()>,
+    visit: &mut impl FnMut(u32, Value<'a>) -> Option<()>,
 ) -> Option<()> {
     let key = decode_varint(bytes).ok()?;
     let number = u32::try_from(key >> 3).ok()?;
     let length = match key & 7 {
         0 => {
             let value = decode_varint(bytes).ok()?;
-            return take(number, Value::Number(value));
+            return visit(number, Value::Number(value));
         }
         1 => 8,
         2 => usize::try_from(decode_varint(bytes).ok()?).ok()?,
@@ -52,19 +53,19 @@ fn field<'a>(
     let (value, rest) = bytes.split_at_checked(length)?;
     *bytes = rest;
     match key & 7 {
-        2 => take(number, Value::Bytes(value)),
-        // This build knows no fields of these types, but a later one may.
+        2 => visit(number, Value::Bytes(value)),
+        // Fixed-width fields are skipped: only a later build can have written them.
         _ => Some(()),
     }
 }
 
-/// Appends the key and the length of a field of bytes.
-pub(crate) fn put_length(number: u32, length: usize, out: &mut Vec<u8>) {
+/// Appends the key and the length of a length-delimited field.
+pub(crate) fn encode_length(number: u32, length: usize, out: &mut Vec<u8>) {
     encode_key(number, WireType::LengthDelimited, out);
     encode_varint(length as u64, out);
 }
 
-fn length(number: u32, bytes: usize) -> usize {
+fn delimited_len(number: u32, bytes: usize) -> usize {
     prost::encoding::key_len(number) + encoded_len_varint(bytes as u64) + bytes
 }
 
@@ -73,12 +74,12 @@ impl Field<'_> for u64 {
         prost::encoding::key_len(number) + encoded_len_varint(*self)
     }
 
-    fn put(&self, number: u32, out: &mut Vec<u8>) {
+    fn encode_field(&self, number: u32, out: &mut Vec<u8>) {
         encode_key(number, WireType::Varint, out);
         encode_varint(*self, out);
     }
 
-    fn take(&mut self, value: Value<'_>) -> Option<()> {
+    fn merge_value(&mut self, value: Value<'_>) -> Option<()> {
         let Value::Number(number) = value else { return None };
         *self = number;
         Some(())
@@ -90,11 +91,11 @@ impl Field<'_> for bool {
         u64::from(*self).len(number)
     }
 
-    fn put(&self, number: u32, out: &mut Vec<u8>) {
-        u64::from(*self).put(number, out);
+    fn encode_field(&self, number: u32, out: &mut Vec<u8>) {
+        u64::from(*self).encode_field(number, out);
     }
 
-    fn take(&mut self, value: Value<'_>) -> Option<()> {
+    fn merge_value(&mut self, value: Value<'_>) -> Option<()> {
         let Value::Number(number) = value else { return None };
         *self = number != 0;
         Some(())
@@ -103,15 +104,15 @@ impl Field<'_> for bool {
 
 impl<'a> Field<'a> for &'a [u8] {
     fn len(&self, number: u32) -> usize {
-        length(number, <[u8]>::len(self))
+        delimited_len(number, <[u8]>::len(self))
     }
 
-    fn put(&self, number: u32, out: &mut Vec<u8>) {
-        put_length(number, <[u8]>::len(self), out);
+    fn encode_field(&self, number: u32, out: &mut Vec<u8>) {
+        encode_length(number, <[u8]>::len(self), out);
         out.extend_from_slice(self);
     }
 
-    fn take(&mut self, value: Value<'a>) -> Option<()> {
+    fn merge_value(&mut self, value: Value<'a>) -> Option<()> {
         let Value::Bytes(bytes) = value else { return None };
         *self = bytes;
         Some(())
@@ -120,14 +121,14 @@ impl<'a> Field<'a> for &'a [u8] {
 
 impl<'a> Field<'a> for String {
     fn len(&self, number: u32) -> usize {
-        length(number, str::len(self))
+        delimited_len(number, str::len(self))
     }
 
-    fn put(&self, number: u32, out: &mut Vec<u8>) {
-        self.as_bytes().put(number, out);
+    fn encode_field(&self, number: u32, out: &mut Vec<u8>) {
+        self.as_bytes().encode_field(number, out);
     }
 
-    fn take(&mut self, value: Value<'a>) -> Option<()> {
+    fn merge_value(&mut self, value: Value<'a>) -> Option<()> {
         let Value::Bytes(bytes) = value else { return None };
         *self = std::str::from_utf8(bytes).ok()?.to_owned();
         Some(())
@@ -140,14 +141,14 @@ impl<'a, T: Field<'a>> Field<'a> for Option<T> {
         self.as_ref().map_or(0, |value| value.len(number))
     }
 
-    fn put(&self, number: u32, out: &mut Vec<u8>) {
+    fn encode_field(&self, number: u32, out: &mut Vec<u8>) {
         if let Some(value) = self {
-            value.put(number, out);
+            value.encode_field(number, out);
         }
     }
 
-    fn take(&mut self, value: Value<'a>) -> Option<()> {
-        self.get_or_insert_with(T::default).take(value)
+    fn merge_value(&mut self, value: Value<'a>) -> Option<()> {
+        self.get_or_insert_with(T::default).merge_value(value)
     }
 }
 
@@ -157,20 +158,20 @@ impl<'a, T: Field<'a>> Field<'a> for Vec<T> {
         self.iter().map(|value| value.len(number)).sum()
     }
 
-    fn put(&self, number: u32, out: &mut Vec<u8>) {
-        self.iter().for_each(|value| value.put(number, out));
+    fn encode_field(&self, number: u32, out: &mut Vec<u8>) {
+        self.iter().for_each(|value| value.encode_field(number, out));
     }
 
-    fn take(&mut self, value: Value<'a>) -> Option<()> {
+    fn merge_value(&mut self, value: Value<'a>) -> Option<()> {
         let mut next = T::default();
-        next.take(value)?;
+        next.merge_value(value)?;
         self.push(next);
         Some(())
     }
 }
 
-/// A message as a field.
-pub(crate) fn take_message(message: &mut impl Message, value: Value<'_>) -> Option<()> {
+/// Merges a length-delimited value into a nested message.
+pub(crate) fn merge_message(message: &mut impl Message, value: Value<'_>) -> Option<()> {
     let Value::Bytes(bytes) = value else { return None };
     message.merge(bytes).ok()
 }
@@ -183,12 +184,12 @@ macro_rules! message_fields {
                 prost::encoding::message::encoded_len(number, self)
             }
 
-            fn put(&self, number: u32, out: &mut Vec<u8>) {
+            fn encode_field(&self, number: u32, out: &mut Vec<u8>) {
                 prost::encoding::message::encode(number, self, out);
             }
 
-            fn take(&mut self, value: crate::borrowed::Value<'_>) -> Option<()> {
-                crate::borrowed::take_message(self, value)
+            fn merge_value(&mut self, value: crate::borrowed::Value<'_>) -> Option<()> {
+                crate::borrowed::merge_message(self, value)
             }
         })*
     };
@@ -204,13 +205,13 @@ macro_rules! pair_field {
                 $message { $a: self.0.clone(), $b: self.1 }.len(number)
             }
 
-            fn put(&self, number: u32, out: &mut Vec<u8>) {
-                $message { $a: self.0.clone(), $b: self.1 }.put(number, out);
+            fn encode_field(&self, number: u32, out: &mut Vec<u8>) {
+                $message { $a: self.0.clone(), $b: self.1 }.encode_field(number, out);
             }
 
-            fn take(&mut self, value: crate::borrowed::Value<'_>) -> Option<()> {
+            fn merge_value(&mut self, value: crate::borrowed::Value<'_>) -> Option<()> {
                 let mut message = $message::default();
-                message.take(value)?;
+                message.merge_value(value)?;
                 *self = (message.$a, message.$b);
                 Some(())
             }
@@ -218,67 +219,67 @@ macro_rules! pair_field {
     };
 }
 
-/// Like [`one_of!`](crate::one_of::one_of), for an enum that borrows: first the variants that hold
-/// one value, then those whose fields make a message of their own.
+/// Like [`one_of!`](crate::one_of::one_of), for an enum that borrows from its input. Tuple variants
+/// are listed first. Struct variants follow in braces, and are encoded as nested messages.
 macro_rules! borrowed_one_of {
-    ($(#[$about:meta])* $name:ident<$life:lifetime> {
-        $($(#[$doc:meta])* $whole:ident($value:ty) = $tag:literal,)*
-        $({ $($(#[$part_doc:meta])* $part:ident {
-            $($(#[$field_doc:meta])* $field:ident: $kind:ty = $number:literal,)*
-        } = $part_tag:literal,)* })?
+    ($(#[$enum_doc:meta])* $name:ident<$lt:lifetime> {
+        $($(#[$doc:meta])* $tuple:ident($value:ty) = $tag:literal,)*
+        $({ $($(#[$record_doc:meta])* $record:ident {
+            $($(#[$field_doc:meta])* $field:ident: $type:ty = $number:literal,)*
+        } = $record_tag:literal,)* })?
     }) => {
-        $(#[$about])*
+        $(#[$enum_doc])*
         #[derive(Clone, Debug, Default, PartialEq, Eq)]
-        #[allow(clippy::large_enum_variant, reason = "it is decoded, looked at and gone")]
-        pub enum $name<$life> {
-            /// A kind that this build does not know. It is ignored.
+        #[allow(clippy::large_enum_variant, reason = "values are short-lived")]
+        pub enum $name<$lt> {
+            /// A variant of a later build. Receivers ignore it.
             #[default]
             Unknown,
-            $($(#[$doc])* $whole($value),)*
-            $($($(#[$part_doc])* $part { $($(#[$field_doc])* $field: $kind,)* },)*)?
+            $($(#[$doc])* $tuple($value),)*
+            $($($(#[$record_doc])* $record { $($(#[$field_doc])* $field: $type,)* },)*)?
         }
 
-        impl<$life> $name<$life> {
+        impl<$lt> $name<$lt> {
             fn write(&self, out: &mut Vec<u8>) {
                 use crate::borrowed::Field;
                 match self {
                     Self::Unknown => {}
-                    $(Self::$whole(value) => Field::put(value, $tag, out),)*
-                    $($(Self::$part { $($field),* } => {
+                    $(Self::$tuple(value) => Field::encode_field(value, $tag, out),)*
+                    $($(Self::$record { $($field),* } => {
                         let length = 0 $(+ Field::len($field, $number))*;
-                        crate::borrowed::put_length($part_tag, length, out);
-                        $(Field::put($field, $number, out);)*
+                        crate::borrowed::encode_length($record_tag, length, out);
+                        $(Field::encode_field($field, $number, out);)*
                     })*)?
                 }
             }
 
-            fn read(bytes: &$life [u8]) -> Result<Self, FrameError> {
-                use crate::borrowed::{Field, Value, fields};
-                let mut read = Self::Unknown;
-                fields(bytes, |number, value| {
+            fn read(bytes: &$lt [u8]) -> Result<Self, FrameError> {
+                use crate::borrowed::{Field, Value, decode_fields};
+                let mut decoded = Self::Unknown;
+                decode_fields(bytes, |number, value| {
                     match (number, value) {
                         $(($tag, value) => {
-                            let mut whole = match std::mem::take(&mut read) {
-                                Self::$whole(whole) => whole,
+                            let mut inner = match std::mem::take(&mut decoded) {
+                                Self::$tuple(inner) => inner,
                                 _ => <$value>::default(),
                             };
-                            Field::take(&mut whole, value)?;
-                            read = Self::$whole(whole);
+                            Field::merge_value(&mut inner, value)?;
+                            decoded = Self::$tuple(inner);
                         })*
-                        $($(($part_tag, Value::Bytes(part)) => {
-                            $(let mut $field = <$kind>::default();)*
-                            let taken = fields(part, |number, value| match number {
-                                $($number => Field::take(&mut $field, value),)*
+                        $($(($record_tag, Value::Bytes(nested)) => {
+                            $(let mut $field = <$type>::default();)*
+                            let result = decode_fields(nested, |number, value| match number {
+                                $($number => Field::merge_value(&mut $field, value),)*
                                 _ => Some(()),
                             });
-                            taken.ok()?;
-                            read = Self::$part { $($field),* };
+                            result.ok()?;
+                            decoded = Self::$record { $($field),* };
                         })*)?
                         _ => {}
                     }
                     Some(())
                 })?;
-                Ok(read)
+                Ok(decoded)
             }
         }
     };

@@ -1,5 +1,5 @@
-//! Members and their state, as etcd's Cluster and Maintenance services show them. Messages, fields
-//! and numbers are etcd's.
+//! The messages of etcd's Cluster service, with etcd's fields and numbers. Fields from number 100
+//! on are Kvorum's extensions, mostly for [invitations](Invitation).
 
 use bytes::Bytes;
 use prost::Message;
@@ -35,7 +35,7 @@ pub struct Member {
 /// Lists the members.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct MemberListRequest {
-    /// Whether to ask the leader. Otherwise the answer is what this member knows.
+    /// Whether to read linearizably. Otherwise the member answers from its local state.
     #[prost(bool, tag = "1")]
     pub linearizable: bool,
 }
@@ -54,28 +54,28 @@ pub struct MemberListResponse {
     pub invitations: Vec<Invitation>,
 }
 
-/// An invitation: any directory that proves to know its key can become a member. Not in etcd, where
-/// each member is added beforehand.
+/// An invitation: a secret key with which new members can join. Not in etcd, where each member is
+/// added beforehand.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Invitation {
     /// The id, which the cluster assigns. `member remove` with this id removes the invitation.
     #[prost(uint64, tag = "1")]
     pub id: u64,
     /// The secret key, of [`KEY_BYTES`](Self::KEY_BYTES) bytes. If it is empty in a request, the
-    /// cluster makes one. In the answer of a private cluster, the key of the cluster follows.
+    /// cluster generates one. A private cluster appends its own key in the answer.
     #[prost(bytes = "bytes", tag = "2")]
     pub key: Bytes,
     /// The number of members that can still join with this invitation; 0 counts as 1.
     #[prost(uint32, tag = "3")]
     pub uses: u32,
-    /// The lease with which the invitation ends; 0 if it never ends.
+    /// The lease with which the invitation expires; 0 if it never expires.
     #[prost(int64, tag = "4")]
     pub lease: i64,
     /// Whether all members that join with this invitation, servers included, are learners.
     #[prost(bool, tag = "5")]
     pub is_learner: bool,
-    /// Whether guests that join with this invitation get a vote. They lose it while the other
-    /// voters are too few to keep the cluster safe without them.
+    /// Whether guests that join with this invitation become voters. They lose their votes while the
+    /// other voters are too few to keep the cluster safe without them.
     #[prost(bool, tag = "6")]
     pub votes: bool,
 }
@@ -84,28 +84,27 @@ impl Invitation {
     /// The length of a key.
     pub const KEY_BYTES: usize = 16;
 
-    /// A key as text, for links.
+    /// Formats a key as hex, for the URL of an invitation.
     #[must_use]
     pub fn text(key: &[u8]) -> String {
         key.iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// Parses such a text. A private cluster's own key may follow the invitation's.
+    /// Parses the hex key of an invitation, and the key of a private cluster if one follows.
     #[must_use]
     pub fn read(text: &str) -> Option<(u128, Option<u128>)> {
-        let key = |text: &str| {
-            let is_whole = text.len() == 2 * Self::KEY_BYTES;
-            is_whole.then(|| u128::from_str_radix(text, 16).ok()).flatten()
+        let parse = |hex: &str| {
+            let has_key_length = hex.len() == 2 * Self::KEY_BYTES;
+            has_key_length.then(|| u128::from_str_radix(hex, 16).ok()).flatten()
         };
-        let (own, cluster) = text.split_at_checked(2 * Self::KEY_BYTES)?;
+        let (invitation, cluster) = text.split_at_checked(2 * Self::KEY_BYTES)?;
         match cluster {
-            "" => Some((key(own)?, None)),
-            cluster => Some((key(own)?, Some(key(cluster)?))),
+            "" => Some((parse(invitation)?, None)),
+            cluster => Some((parse(invitation)?, Some(parse(cluster)?))),
         }
     }
 
-    /// The proof that a directory knows the key. It answers a challenge, and does not reveal the
-    /// key.
+    /// The response to a challenge, which proves knowledge of the key without revealing it.
     #[must_use]
     pub fn proof(key: &[u8], challenge: u64, incarnation: Incarnation) -> [u8; 32] {
         let mut hash = Sha256::new();
@@ -113,7 +112,7 @@ impl Invitation {
         hash.update(key);
         hash.update(challenge.to_be_bytes());
         hash.update(incarnation.0.to_be_bytes());
-        // Hashing twice prevents attacks by length extension.
+        // Hashing twice prevents length extension attacks.
         Sha256::digest(hash.finalize()).into()
     }
 }
@@ -121,18 +120,17 @@ impl Invitation {
 /// Adds a member.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct MemberAddRequest {
-    /// The URLs at which peers will reach it.
+    /// The URLs at which peers will reach the new member.
     #[prost(string, repeated, tag = "1")]
     pub peer_urls: Vec<String>,
     /// Whether the new member is a learner.
     #[prost(bool, tag = "2")]
     pub is_learner: bool,
-    /// The invitation to make, instead of adding a known member. Not in etcd.
+    /// The invitation to create, instead of adding a known member. Not in etcd.
     #[prost(message, optional, tag = "100")]
     pub invitation: Option<Invitation>,
-    /// The most learners that the cluster may then have, from the flags of the member that was
-    /// asked; 0 stands for [`LEARNERS`](crate::limits::LEARNERS). Not in etcd, and ignored if a
-    /// client sets it.
+    /// The limit on learners, from the flags of the member that received the request; 0 stands for
+    /// [`LEARNERS`](crate::limits::LEARNERS). Not in etcd, and ignored if a client sets it.
     #[prost(uint32, tag = "101")]
     pub max_learners: u32,
 }
@@ -195,7 +193,7 @@ pub struct MemberUpdateResponse {
     pub members: Vec<Member>,
 }
 
-/// Gives a learner its vote.
+/// Promotes a learner to a voter.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct MemberPromoteRequest {
     /// The member's raft id.

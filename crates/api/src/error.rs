@@ -80,8 +80,8 @@ macro_rules! catalogue {
             Invalid(String),
             /// This version of Kvorum does not support the request. The text says what is missing.
             Unimplemented(String),
-            /// Data of this member can no longer be read. The text says which. Other members may be
-            /// healthy.
+            /// Data of this member is corrupt or unreadable; the text says which data. Other
+            /// members may be healthy.
             Damaged(String),
             /// Any other error, such as one of a newer member.
             Other(Code, String),
@@ -152,7 +152,7 @@ catalogue! {
     NoSpace => ResourceExhausted, "etcdserver: mvcc: database space exceeded";
     /// A lease that does not exist.
     LeaseNotFound => NotFound, "etcdserver: requested lease not found";
-    /// A lease with this number exists.
+    /// A lease with this id exists already.
     LeaseExist => FailedPrecondition, "etcdserver: lease already exists";
     /// A lease longer than [`LEASE_SECONDS`](crate::limits::LEASE_SECONDS).
     LeaseTtlTooLarge => OutOfRange, "etcdserver: too large lease TTL";
@@ -172,15 +172,15 @@ catalogue! {
     RoleNotFound => FailedPrecondition, "etcdserver: role name not found";
     /// A role without a name.
     RoleEmpty => InvalidArgument, "etcdserver: role name is empty";
-    /// Not this user's password, or no such user.
+    /// A wrong password, or a user that does not exist.
     AuthFailed => InvalidArgument,
         "etcdserver: authentication failed, invalid user ID or password";
-    /// A user that logs in by its certificate alone.
+    /// A password login of a user that has only a certificate.
     NoPasswordUser => Unknown,
         "auth: authentication failed, password was given for no password user";
     /// A password that is longer than bcrypt can hash.
     PasswordTooLong => Unknown, "bcrypt: password length exceeds 72 bytes";
-    /// A request to grant a permission that does not contain one.
+    /// A request to grant a permission, without the permission.
     PermissionNotGiven => InvalidArgument, "etcdserver: permission not given";
     /// The user may not do this.
     PermissionDenied => PermissionDenied, "etcdserver: permission denied";
@@ -216,9 +216,9 @@ catalogue! {
     /// The change would leave fewer started members than a majority needs.
     MemberNotEnoughStarted => FailedPrecondition,
         "etcdserver: re-configuration failed due to not enough started members";
-    /// The member to promote has a vote already.
+    /// The member to promote is a voter already.
     MemberNotLearner => FailedPrecondition, "etcdserver: can only promote a learner member";
-    /// The learner to promote lacks too much of the log.
+    /// The learner to promote is too far behind the leader.
     LearnerNotReady => FailedPrecondition,
         "etcdserver: can only promote a learner member which is in sync with leader";
     /// More than [`LEARNERS`](crate::limits::LEARNERS).
@@ -233,7 +233,7 @@ catalogue! {
     NoLeader => Unavailable, "etcdserver: no leader";
     /// A request that only the leader can answer, sent to another member.
     NotLeader => FailedPrecondition, "etcdserver: not leader";
-    /// Leadership cannot go to a member without a vote, or to one that does not exist.
+    /// The target of a leadership transfer is not a voter, or does not exist.
     BadLeaderTransferee => FailedPrecondition, "etcdserver: bad leader transferee";
     /// The leader changed while a read waited.
     LeaderChanged => Unavailable, "etcdserver: leader changed";

@@ -21,7 +21,7 @@
 //! [`Frame::Client`], [`ServerMessage`](crate::session::ServerMessage) in [`Frame::Server`], each
 //! in protobuf.
 //!
-//! A later build may add fields and kinds of frames. This build ignores those.
+//! A later build may add fields and kinds of frames, which this build ignores.
 
 use prost::Message;
 
@@ -84,22 +84,21 @@ borrowed_one_of! {
                 last: bool = 3,
             } = 10,
             /// A console asks the relay to release the cluster's name, so that a new cluster can
-            /// use it. `hosted` lists the old cluster's members in the console's page, which the
-            /// relay then disconnects. Their connections must prove that they belong to this page.
-            /// The relay refuses if any other member of the cluster is connected. The relay of a
-            /// server always refuses.
+            /// use it. The relay disconnects the `hosted` members, whose connections must prove
+            /// that they belong to the console's page. It refuses if any other member of the
+            /// cluster is connected. The relay of a server always refuses.
             Rebind {
-                /// The members of the console's page.
+                /// The old cluster's members that run in the console's page.
                 hosted: Vec<(String, Boot)> = 1,
             } = 11,
             /// The answer to `Rebind`.
             Rebound {
-                /// Why the relay refuses; empty if it has given the name to the new cluster.
+                /// The reason for a refusal; empty if the relay has released the name.
                 reason: String = 1,
             } = 6,
             /// The relay refuses the link and is about to close it.
             Refused {
-                /// The reason as a code, with which the WebSocket is closed.
+                /// The close code for the WebSocket.
                 code: CloseCode = 1,
                 /// The reason, as text.
                 reason: String = 2,
@@ -147,8 +146,8 @@ struct ClientKindWire {
 }
 
 impl From<&ClientKind> for ClientKindWire {
-    fn from(who: &ClientKind) -> Self {
-        match who {
+    fn from(kind: &ClientKind) -> Self {
+        match kind {
             ClientKind::Member(member) => Self { member: Some(member.clone()) },
             ClientKind::Console => Self { member: None },
         }
@@ -220,8 +219,8 @@ pub struct Attached {
     pub bound: Option<ClusterId>,
 }
 
-/// The sender and the receiver of a frame. Only handshakes use names: before the first hello a
-/// member knows nothing but the name of a peer.
+/// The sender and the receiver of a frame. Only handshakes are routed by name, because a member
+/// does not know a peer's ids before the first hello.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Route {
     /// By name.
@@ -231,20 +230,20 @@ pub enum Route {
         /// The receiver.
         to: String,
     },
-    /// Between two runs that have completed their handshake.
+    /// By ids, between two members that have completed their handshake.
     Members {
         /// The members' cluster.
         cluster: ClusterId,
         /// The sender.
         from: RaftId,
-        /// The sender's run.
+        /// The sender's boot.
         from_boot: Boot,
         /// The receiver.
         to: RaftId,
-        /// The receiver's run.
+        /// The receiver's boot.
         to_boot: Boot,
-        /// Counts the frames from this sender's run to this receiver's run, from 1. The receiver
-        /// accepts each number once.
+        /// The sequence number of the frame between these two boots, from 1. The receiver accepts
+        /// each number only once.
         counter: u64,
     },
 }
@@ -328,11 +327,11 @@ impl Field<'_> for CloseCode {
         (*self as u64).len(number)
     }
 
-    fn put(&self, number: u32, out: &mut Vec<u8>) {
-        (*self as u64).put(number, out);
+    fn encode_field(&self, number: u32, out: &mut Vec<u8>) {
+        (*self as u64).encode_field(number, out);
     }
 
-    fn take(&mut self, value: Value<'_>) -> Option<()> {
+    fn merge_value(&mut self, value: Value<'_>) -> Option<()> {
         let Value::Number(number) = value else { return None };
         *self = Self::ALL.into_iter().find(|code| *code as u64 == number).unwrap_or_default();
         Some(())
@@ -343,7 +342,7 @@ impl Field<'_> for CloseCode {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[repr(u16)]
 pub enum CloseCode {
-    /// A frame is invalid, or not allowed here. Unknown codes of later builds also become this one.
+    /// A frame is invalid, or not allowed here. Unknown codes also decode to this variant.
     #[default]
     Malformed = 4001,
     /// A frame is larger than [`limits::FRAME_BYTES`].
@@ -354,7 +353,7 @@ pub enum CloseCode {
     NameTaken = 4004,
     /// The page's build differs from the hub's, so the page must be reloaded.
     Reload = 4005,
-    /// A newer socket of the same run has replaced this one.
+    /// A newer connection of the same boot has replaced this connection.
     Replaced = 4006,
     /// The cluster's name was given to a new cluster.
     Rebound = 4007,
@@ -362,9 +361,9 @@ pub enum CloseCode {
     Slow = 4008,
     /// The relay cannot serve more connections.
     Full = 4009,
-    /// The relay cannot save which cluster owns the name.
+    /// The relay cannot persist which cluster owns the name.
     Unsaved = 4010,
-    /// The relay belongs to a server whose cluster has invited nobody.
+    /// The relay belongs to a server whose cluster has no invitations.
     Uninvited = 4011,
 }
 
@@ -480,12 +479,12 @@ mod tests {
     fn invalid_frames_are_refused() {
         assert_eq!(Frame::decode(&[]).unwrap_err().close_code(), CloseCode::Malformed);
         assert_eq!(Frame::decode(&[9, 1]).unwrap_err(), FrameError::Version(9));
-        let mut cut = Frame::Present(identity()).encode();
-        cut.pop();
-        assert_eq!(Frame::decode(&cut).unwrap_err().close_code(), CloseCode::Malformed);
+        let mut truncated = Frame::Present(identity()).encode();
+        truncated.pop();
+        assert_eq!(Frame::decode(&truncated).unwrap_err().close_code(), CloseCode::Malformed);
         let large = vec![VERSION; limits::FRAME_BYTES + 1];
         assert_eq!(Frame::decode(&large).unwrap_err().close_code(), CloseCode::TooLarge);
-        let edge = vec![VERSION; limits::FRAME_BYTES];
-        assert!(!matches!(Frame::decode(&edge), Err(FrameError::TooLarge(_))));
+        let at_limit = vec![VERSION; limits::FRAME_BYTES];
+        assert!(!matches!(Frame::decode(&at_limit), Err(FrameError::TooLarge(_))));
     }
 }

@@ -1,4 +1,4 @@
-//! The history of a store as rows, in the order of revisions. Backups are made from it.
+//! Paged reads of a store's history, as rows in revision order. Backups are made from these rows.
 //!
 //! etcd has no such messages. A `Snapshot` request is served by reading one part after another, so
 //! that only one part is in memory.
@@ -18,16 +18,16 @@ pub struct HistoryPartRequest {
     /// The revision at which the part begins.
     #[prost(int64, tag = "2")]
     pub main: i64,
-    /// The first change to read in that revision: a transaction makes several.
+    /// The sub revision at which the part begins. A transaction makes several changes at `main`.
     #[prost(uint32, tag = "3")]
     pub sub: u32,
-    /// Whether to answer although this cluster follows another one, and lacks a part of its
-    /// history. Only the server that brings the missing part asks so.
+    /// Whether a replica answers even while its history has a gap. Only the sidecar that fills the
+    /// gap sets this.
     #[prost(bool, tag = "4")]
     pub incomplete: bool,
-    /// Names the run of the member and the purges that it had done when the reading began; 0 in a
-    /// first request. A purge in between could remove a deletion, and leave the deleted key in the
-    /// parts that were read before.
+    /// A token for the member's boot and its number of purges when the read began; 0 in the first
+    /// request. If it changes, the read fails: a purge could remove a tombstone, and the deleted
+    /// key would survive in the earlier parts.
     #[prost(uint64, tag = "5")]
     pub purges: u64,
 }
@@ -47,7 +47,7 @@ pub struct HistoryPartResponse {
     /// The store's compact revision.
     #[prost(int64, tag = "4")]
     pub compact_revision: i64,
-    /// All leases, if the request named no revision.
+    /// All leases, if the request's revision was 0.
     #[prost(message, repeated, tag = "5")]
     pub leases: Vec<GrantedLease>,
     /// Users and roles.
@@ -55,10 +55,10 @@ pub struct HistoryPartResponse {
     pub auth: Option<StoredAuth>,
 }
 
-/// Asks for keys as they were at a moment in the archive, about a megabyte of them.
+/// Asks for about a megabyte of keys, as they were at a point in the archived history.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct ArchiveRangeRequest {
-    /// The moment, as `archive restore --at` takes it.
+    /// The point in history, in the syntax of `archive restore --at`.
     #[prost(string, tag = "1")]
     pub at: String,
     /// The prefix of the keys.
@@ -72,7 +72,7 @@ pub struct ArchiveRangeRequest {
 /// The answer to an [`ArchiveRangeRequest`].
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct ArchiveRangeResponse {
-    /// The standard header, with the revision of the moment.
+    /// The standard header, with the revision that was read.
     #[prost(message, required, tag = "1")]
     pub header: ResponseHeader,
     /// The pairs, in the order of their keys.

@@ -1,5 +1,5 @@
-//! The identity of a member. A wiped, copied or rolled-back directory must never act as the member
-//! that it was, so an identity is more than a name:
+//! The identity of a member. A data directory that was wiped, copied or rolled back must never act
+//! as the original member, so an identity is more than a name:
 //!
 //! ```text
 //!  name "2" ──┐
@@ -8,8 +8,8 @@
 //!   (random, of   incarnations)    Incarnation ┘
 //!   a directory)
 //!
-//!  Boot = (counter, nonce): one run of one directory. A directory keeps the nonces of its
-//!  boots, so a copy that was started separately is distinguished from the original.
+//!  Boot = (counter, nonce): one run of a member on its directory. A directory keeps the nonces
+//!  of its boots, so a copy that was started separately is distinguished from the original.
 //! ```
 
 use prost::Message;
@@ -18,8 +18,8 @@ use sha2::{Digest, Sha256};
 
 use crate::through::message_through;
 
-/// The random number of a data directory, drawn when the directory is created. A member with
-/// another directory is another member.
+/// The random id of a data directory, generated when the directory is created. A member with a new
+/// directory counts as a different member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Incarnation(pub u128);
 
@@ -49,10 +49,10 @@ message_through!(Incarnation, WireIncarnation);
 /// One run of a member.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message, Serialize, Deserialize)]
 pub struct Boot {
-    /// Counts the runs of a directory, from 1.
+    /// Counts the boots on a data directory, from 1.
     #[prost(uint64, tag = "1")]
     pub counter: u64,
-    /// Random, drawn at the start of the run.
+    /// A random number, generated at the start of the boot.
     #[prost(fixed64, tag = "2")]
     pub nonce: u64,
 }
@@ -85,11 +85,10 @@ pub struct InitialMember {
     /// The member's name.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// The member's directory when the cluster formed.
+    /// The id of the member's data directory when the cluster formed.
     #[prost(message, required, tag = "2")]
     pub incarnation: Incarnation,
-    /// The URLs at which peers reach the member, as far as the member that made the list knows
-    /// them.
+    /// The URLs at which peers reach the member, if the proposer of the list knew them.
     #[prost(string, repeated, tag = "3")]
     #[serde(default)]
     pub peer_urls: Vec<String>,
@@ -106,12 +105,12 @@ pub struct Formation {
     /// The initial members that form the cluster. Invariant: sorted by name, each name once.
     #[prost(message, repeated, tag = "2")]
     pub members: Vec<InitialMember>,
-    /// The level with which the cluster begins. The builds of all members know it.
+    /// The cluster's initial level (like etcd's cluster version). All members support it.
     #[prost(uint32, tag = "3")]
     #[serde(default)]
     pub level: u32,
-    /// The key of a private cluster, of 16 bytes, or empty. Its members encrypt what they send each
-    /// other through relays, and answer no clients there.
+    /// The key of a private cluster, of 16 bytes, or empty. Members of a private cluster encrypt
+    /// their frames through relays, and serve no clients through relays.
     #[prost(bytes = "vec", tag = "4")]
     #[serde(default)]
     pub key: Vec<u8>,
@@ -135,7 +134,7 @@ impl Formation {
         ClusterId(first_u64(hash))
     }
 
-    /// The raft id of one of its members.
+    /// The raft id of an initial member.
     pub fn raft_id(&self, member: &InitialMember) -> RaftId {
         let mut hash = Sha256::new();
         hash.update(b"kvorum member 1");
@@ -150,15 +149,14 @@ impl Formation {
         self.key.as_slice().try_into().ok().map(u128::from_be_bytes)
     }
 
-    /// The member of this name.
+    /// The initial member with this name.
     pub fn member(&self, name: &str) -> Option<&InitialMember> {
         self.members.iter().find(|m| m.name == name)
     }
 }
 
 impl ClusterId {
-    /// The raft id of a member that was added later, from the unique id of the request that added
-    /// it.
+    /// The raft id of a member that was added later, derived from the id of the adding request.
     pub fn added_member(self, request: (RaftId, u64, u64)) -> RaftId {
         let mut hash = Sha256::new();
         hash.update(b"kvorum member 2");
@@ -169,7 +167,7 @@ impl ClusterId {
         RaftId(first_u64(hash))
     }
 
-    /// The raft id of a member that has joined by an invitation: each directory has its own.
+    /// The raft id of a member that has joined by an invitation, derived from its incarnation.
     pub fn invited_member(self, incarnation: Incarnation) -> RaftId {
         let mut hash = Sha256::new();
         hash.update(b"kvorum member 3");
@@ -179,14 +177,13 @@ impl ClusterId {
     }
 }
 
-/// Hashes the length of a string, then the string, so that no two lists of strings have the same
-/// hash.
+/// Hashes a string with a length prefix, so that different lists of strings hash differently.
 fn update_str(hash: &mut Sha256, s: &str) {
     hash.update((s.len() as u64).to_be_bytes());
     hash.update(s.as_bytes());
 }
 
-/// The id that a hash gives. It is never 0, because 0 means "nobody" to raft and to etcd's clients.
+/// Truncates a hash to an id. It is never 0, which means "none" to raft and to etcd's clients.
 fn first_u64(hash: Sha256) -> u64 {
     let digest = hash.finalize();
     let bytes = digest.first_chunk::<8>().expect("SHA-256 gives 32 bytes");

@@ -29,7 +29,7 @@ pub struct KeyValue {
     /// The value.
     #[prost(bytes = "bytes", tag = "5")]
     pub value: Bytes,
-    /// The lease that holds the key, or 0.
+    /// The lease to which the key is attached, or 0.
     #[prost(int64, tag = "6")]
     pub lease: i64,
 }
@@ -55,7 +55,7 @@ pub struct ResponseHeader {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Enumeration)]
 #[repr(i32)]
 pub enum SortOrder {
-    /// Ascending, by the target.
+    /// No explicit order: ascending by the sort target.
     None = 0,
     /// Smallest first.
     Ascend = 1,
@@ -102,7 +102,7 @@ pub struct RangeRequest {
     /// The property by which to sort: a [`SortTarget`].
     #[prost(enumeration = "SortTarget", tag = "6")]
     pub sort_target: i32,
-    /// Whether to read this member's own state, which may be old.
+    /// Whether to read the member's local state, which may be stale.
     #[prost(bool, tag = "7")]
     pub serializable: bool,
     /// Whether to leave out the values.
@@ -267,9 +267,9 @@ one_of! {
 pub enum CompareResult {
     /// Both sides are equal.
     Equal = 0,
-    /// The key's side is larger.
+    /// The key's property is greater than the operand.
     Greater = 1,
-    /// The key's side is smaller.
+    /// The key's property is less than the operand.
     Less = 2,
     /// The two sides differ.
     NotEqual = 3,

@@ -35,7 +35,7 @@ pub struct LeaseGrantResponse {
     pub error: String,
 }
 
-/// Ends a lease, and deletes the keys that it holds.
+/// Revokes a lease, and deletes its keys.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct LeaseRevokeRequest {
     /// The id of the lease.
@@ -123,7 +123,7 @@ pub struct LeaseLeasesResponse {
     /// The header, with the store's revision.
     #[prost(message, required, tag = "1")]
     pub header: ResponseHeader,
-    /// All leases that the member knows. The leader sorts them by expiry, other members by id.
+    /// All leases. The leader sorts them by expiry, other members by id.
     #[prost(message, repeated, tag = "2")]
     pub leases: Vec<LeaseStatus>,
 }

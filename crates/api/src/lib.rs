@@ -9,13 +9,14 @@
 //! * [`lock`]: the messages of locks and elections.
 //! * [`error`]: etcd's errors, each with its code and text, and Kvorum's own.
 //! * [`session`]: the messages between a client and the member that serves it.
-//! * [`identity`]: who a member is, across wipes, copies and restarts.
+//! * [`identity`]: the identity of a member across restarts, and wiped or copied directories.
 //! * [`bootstrap`]: how the initial members agree on the list of members.
 //! * [`frame`]: the frames that carry all of this between processes.
-//! * [`report`]: what a member reports about itself.
-//! * [`follow`]: what a cluster takes over from another one that it follows.
-//! * [`sidecar`]: the messages between a node and the code that follows and archives for it.
-//! * [`limits`]: the limits on the size of everything.
+//! * [`report`]: the status report of a member.
+//! * [`history`]: paged reads of the history and the archive.
+//! * [`follow`]: the changes that a replica copies from the cluster that it follows.
+//! * [`sidecar`]: the messages between a node and its sidecar.
+//! * [`limits`]: limits on sizes and counts.
 
 pub mod auth;
 pub mod bootstrap;
@@ -47,5 +48,5 @@ pub use prost::Message;
 
 /// The version of etcd whose API and behaviour Kvorum implements.
 pub const ETCD_VERSION: &str = "3.7.3";
-/// The version of a cluster of such members, in which etcd counts only minor versions.
+/// The matching cluster version, which in etcd always has patch level 0.
 pub const ETCD_CLUSTER_VERSION: &str = "3.7.0";

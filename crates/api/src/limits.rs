@@ -1,5 +1,4 @@
-//! Limits for requests, answers, connections and clusters. Each limit has a test with its exact
-//! value.
+//! Limits for requests, answers, connections and clusters. Each is tested at its boundary.
 
 /// The largest request, measured as in etcd: 1.5 MiB, unless `--max-request-bytes` changes it.
 pub const REQUEST_BYTES: usize = 1536 * 1024;
@@ -14,52 +13,50 @@ pub const REQUEST_OVERHEAD_BYTES: usize = 512 * 1024;
 /// changes it.
 pub const TXN_OPS: usize = 128;
 
-/// The maximum for `--max-txn-ops`. To compare the keys of so many operations takes a few
-/// milliseconds.
+/// The maximum for `--max-txn-ops`. At this size the duplicate key check takes milliseconds.
 pub const TXN_OPS_MAX: usize = 10_000;
 
 /// The deepest nesting of transactions. Protobuf decoders allow about 50 levels, and the log must
 /// not contain anything that they cannot decode.
 pub const TXN_DEPTH: usize = 32;
 
-/// The largest frame. The largest request fits with its overhead, and so does a batch of raft
-/// messages of two [`RAFT_BATCH_BYTES`] after it.
+/// The largest frame. It fits the largest request with its overhead, plus raft messages of twice
+/// [`RAFT_BATCH_BYTES`].
 pub const FRAME_BYTES: usize = 16 * 1024 * 1024;
 
 /// Bytes of log entries in one raft append message. A larger entry is sent whole.
 pub const RAFT_BATCH_BYTES: usize = 1024 * 1024;
 
-/// The most append messages to one peer that may be unanswered.
+/// The most append messages in flight to one peer.
 pub const PEER_INFLIGHT_MESSAGES: usize = 64;
 
-/// The approximate size of a snapshot's part in one frame. A larger row is sent whole.
+/// The approximate size of a piece of a snapshot. A larger row is sent whole.
 pub const SNAPSHOT_PIECE_BYTES: usize = 512 * 1024;
 
-/// The longest time for which a lease is granted, as in etcd.
+/// The longest TTL of a lease, as in etcd.
 pub const LEASE_SECONDS: i64 = 9_000_000_000;
 
-/// The most leases of a cluster. A store keeps all leases in one record, of at most 13 bytes each,
-/// which a snapshot sends in one frame.
+/// The most leases of a cluster. A lease takes up to 13 bytes, and the list of all leases must fit
+/// into one frame of a snapshot.
 pub const LEASES: usize = 1_000_000;
 
 /// The most bytes of users, roles and permissions of a cluster. A store keeps them in one record,
 /// which a snapshot sends in one frame.
 pub const USERS_BYTES: usize = 512 * 1024;
 
-/// The most requests with a password that wait on one member. Each takes a tenth of a second to
-/// hash.
+/// The most pending requests with a password on one member. Hashing takes about 100 ms each.
 pub const PASSWORDS_IN_FLIGHT: usize = 100;
 
-/// The most writes that wait on one member until they are applied.
+/// The most writes on one member that are proposed but not yet applied.
 pub const PROPOSALS_IN_FLIGHT: usize = 5000;
 
-/// The most linearizable reads that wait on one member.
+/// The most pending linearizable reads on one member.
 pub const READS_IN_FLIGHT: usize = 20_000;
 
 /// The most watches of one console's session.
 pub const WATCHES_PER_SESSION: usize = 10_000;
 
-/// The most watches of one member. So many take some gigabytes of memory.
+/// The most watches of one member. This many take a few gigabytes of memory.
 pub const WATCHES: usize = 10_000_000;
 
 /// The most sessions of consoles behind relays on one member. The sessions of clients that are
@@ -75,8 +72,8 @@ pub const ANSWER_BYTES: usize = 32 * 1024 * 1024;
 /// The size of the parts in which an answer is sent over a link.
 pub const PIECE_BYTES: usize = 1024 * 1024;
 
-/// The most bytes that may wait to be sent on a link. If there are more, the other end reads too
-/// slowly, and the link is closed. A few of the largest answers fit.
+/// The most bytes queued on a link; a few of the largest answers fit. Above this limit the other
+/// end counts as too slow, and the link is closed.
 pub const LINK_QUEUE_BYTES: usize = 128 * 1024 * 1024;
 
 /// The most connections of a relay.
@@ -88,13 +85,13 @@ pub const CONSOLE_SESSIONS: usize = 4096;
 /// The most characters in a cluster's name.
 pub const NAME_CHARS: usize = 64;
 
-/// The most characters in a member's name. etcd has no limit; host names have this one.
+/// The most characters in a member's name, as for host names. etcd has no limit.
 pub const MEMBER_NAME_CHARS: usize = 255;
 
 /// The most members of a cluster, including learners.
 pub const MEMBERS: usize = 40;
 
-/// The most members that have a vote, or are to get one.
+/// The most voters, including members that will become voters.
 pub const VOTERS: usize = 9;
 
 /// With this many voters, members that join by invitation get no vote, because each further vote
@@ -113,11 +110,11 @@ pub const REMOVED_MEMBERS: usize = 1024;
 /// The most URLs of a member.
 pub const MEMBER_URLS: usize = 16;
 
-/// The most runs whose nonces a directory remembers.
+/// The most boots whose nonces a data directory keeps.
 pub const BOOTS_KEPT: usize = 1024;
 
-/// The limits for requests of a member's own clients. For requests that other members have accepted
-/// only the maximum counts, because all members must apply the same log.
+/// The limits that a member applies to its own clients. Requests that other members have accepted
+/// are checked only against [`Self::MAX`], because all members must apply the same log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestLimits {
     /// Bytes of one request (`--max-request-bytes`), up to [`REQUEST_BYTES_MAX`].

@@ -6,13 +6,13 @@ use prost::Message;
 
 use crate::kv::{KeyValue, ResponseHeader};
 
-/// Takes a lock, or waits for it.
+/// Acquires a lock, and waits if it is held.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct LockRequest {
     /// The lock's name.
     #[prost(bytes = "bytes", tag = "1")]
     pub name: Bytes,
-    /// The lease with which the lock ends; for 0 a new one is granted, of a minute.
+    /// The lease that holds the lock; for 0, a new lease of 60 seconds is granted.
     #[prost(int64, tag = "2")]
     pub lease: i64,
 }
@@ -31,7 +31,7 @@ pub struct LockResponse {
 /// Releases a lock.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct UnlockRequest {
-    /// The key that [`LockResponse`] named.
+    /// The key from the [`LockResponse`].
     #[prost(bytes = "bytes", tag = "1")]
     pub key: Bytes,
 }
@@ -44,13 +44,13 @@ pub struct UnlockResponse {
     pub header: ResponseHeader,
 }
 
-/// Stands for election, and waits until elected.
+/// Campaigns in an election, and waits until the caller is elected.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct CampaignRequest {
     /// The election's name.
     #[prost(bytes = "bytes", tag = "1")]
     pub name: Bytes,
-    /// The lease with which leadership ends; for 0 a new one is granted, of a minute.
+    /// The lease that holds the leadership; for 0, a new lease of 60 seconds is granted.
     #[prost(int64, tag = "2")]
     pub lease: i64,
     /// The value that the leader proclaims.

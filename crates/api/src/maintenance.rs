@@ -115,7 +115,7 @@ pub struct StatusResponse {
     /// Whether the member has no vote.
     #[prost(bool, tag = "10")]
     pub is_learner: bool,
-    /// The version of etcd whose data format the store has: a minor version.
+    /// The etcd minor version whose data format the store has.
     #[prost(string, tag = "11")]
     pub storage_version: String,
     /// The quota of the store, in bytes; 0 means no limit.

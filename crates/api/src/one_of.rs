@@ -1,15 +1,13 @@
-//! Protobuf messages that consist of one `oneof`.
+//! A macro for protobuf messages that consist of one `oneof`.
 
 /// Defines an enum that is encoded as a protobuf message with one `oneof` in it. etcd has a message
 /// around each `oneof` (`RequestOp { oneof request { … } }`); here both are one type, with the same
 /// encoding.
-///
-/// `Nothing` means that no field is set, or one that this build does not know.
 macro_rules! one_of {
-    ($(#[$about:meta])* $name:ident {
+    ($(#[$enum_doc:meta])* $name:ident {
         $($(#[$doc:meta])* $variant:ident($message:ty) = $tag:literal,)*
     }) => {
-        $(#[$about])*
+        $(#[$enum_doc])*
         #[derive(Clone, Debug, Default, PartialEq, Eq)]
         pub enum $name {
             /// No field is set, or one that this build does not know.

@@ -11,9 +11,9 @@ use crate::identity::{Boot, Formation, Incarnation};
 borrowed_one_of! {
     /// A message from member to member. Relays do not read it.
     ///
-    /// `Hello`, `Formation`, `Proposal`, `Vote`, `Refused` and `Admitted` are routed by names, all
-    /// others by members. When a follower's log is too far behind to be caught up, it gets a
-    /// snapshot of the store in pieces:
+    /// `Hello`, `Formation`, `Proposal`, `Vote`, `Refused` and `Admitted` are routed by name, all
+    /// others by id. A follower that is too far behind to catch up from the log gets a snapshot of
+    /// the store in pieces:
     ///
     /// ```text
     ///  leader                                   follower
@@ -27,22 +27,22 @@ borrowed_one_of! {
     PeerBody<'a> {
         /// See [`Hello`].
         Hello(Hello) = 1,
-        /// The list that forms the cluster.
+        /// The agreed list of initial members.
         Formation(Formation) = 2,
-        /// Asks an initial member for its vote on that list.
+        /// Asks an initial member to vote on the list of initial members.
         Proposal(Proposal) = 15,
         /// The answer to a `Proposal`.
         Vote(Vote) = 16,
         /// Messages of raft, each in raft's own protobuf.
         Raft(Vec<&'a [u8]>) = 4,
         {
-            /// The receiver's directory does not belong to the member that it claims to be.
+            /// Rejects the receiver: its data directory is not that of the member it claims to be.
             Refused {
-                /// The directory that is refused.
+                /// The id of the rejected directory.
                 incarnation: Incarnation = 1,
-                /// The run that is refused.
+                /// The rejected boot.
                 boot: Boot = 2,
-                /// What happened and what can be done.
+                /// The cause and the remedy, for the user.
                 reason: String = 3,
                 /// Whether the member was removed from the cluster. It then stops, and cannot
                 /// return.
@@ -50,16 +50,16 @@ borrowed_one_of! {
             } = 3,
             /// Writes for the leader to propose, if it still leads in `term`.
             Forward {
-                /// The term in which the sender believes the receiver to lead.
+                /// The term in which the sender saw the receiver as the leader.
                 term: u64 = 1,
-                /// The commands, each in the node's own form.
+                /// The encoded commands.
                 commands: Vec<&'a [u8]> = 2,
             } = 5,
             /// Offers a snapshot of the store, whose pieces the receiver can request.
             Offer {
-                /// The leader's term, which is unique to this run of this member.
+                /// The id of the offer: the leader's term, which is unique to its boot.
                 id: u64 = 1,
-                /// raft's own message, without data.
+                /// raft's snapshot message, without data.
                 message: &'a [u8] = 2,
             } = 6,
             /// Requests the pieces of a snapshot from a position on. The sender has all earlier
@@ -69,7 +69,7 @@ borrowed_one_of! {
                 id: u64 = 1,
                 /// The position: main and sub revision.
                 from: (i64, u32) = 2,
-                /// Whether to send again from this position, because pieces were lost.
+                /// Whether to resend from this position, because pieces were lost.
                 anew: bool = 3,
             } = 7,
             /// A piece of a snapshot.
@@ -90,19 +90,19 @@ borrowed_one_of! {
             NoSpace {
                 /// The term in which the write was forwarded.
                 term: u64 = 1,
-                /// The nonce of the run that forwarded the write.
+                /// The nonce of the boot that forwarded the write.
                 nonce: u64 = 2,
-                /// The number of the write.
+                /// The sequence number of the write.
                 sequence: u64 = 3,
             } = 9,
-            /// The free space of the sender's log: little, or again enough. A leader accepts no
-            /// write for which a member has no space. This is repeated while space is short.
+            /// Reports that the sender's log is low on space, or has enough again. It is repeated
+            /// while space is low. A leader accepts no write for which a member has no space.
             FreeSpace {
-                /// The number of bytes that certainly fit.
+                /// The number of bytes that are guaranteed to fit.
                 bytes: u64 = 1,
             } = 10,
-            /// Requests that only the leader can answer although they need no log entry. The sender
-            /// repeats those that are not answered.
+            /// Requests that only the leader can answer, although they need no log entry. The
+            /// sender retries unanswered requests.
             LeaderRequests {
                 /// The requests, each encoded as a [`Call`](crate::session::Call) with an id that
                 /// the sender has chosen.
@@ -124,9 +124,9 @@ borrowed_one_of! {
             Declined {
                 /// The term in which the command was forwarded.
                 term: u64 = 1,
-                /// The nonce of the run that forwarded the command.
+                /// The nonce of the boot that forwarded the command.
                 nonce: u64 = 2,
-                /// The number of the command.
+                /// The sequence number of the command.
                 sequence: u64 = 3,
                 /// The reason.
                 error: Error = 4,
@@ -137,19 +137,19 @@ borrowed_one_of! {
 
 message_fields!(Error, Formation, Hello, Proposal, Vote);
 
-/// A position in the store's history.
+/// A position in the store's history: main and sub revision.
 #[derive(Clone, PartialEq, Message)]
-struct LogPosition {
+struct WireRevision {
     #[prost(int64, tag = "1")]
     main: i64,
     #[prost(uint32, tag = "2")]
     sub: u32,
 }
 
-pair_field!(i64, u32, LogPosition { main, sub });
+pair_field!(i64, u32, WireRevision { main, sub });
 
 /// A message of the handshake between two members. Each member answers the other's challenge, so a
-/// late or copied hello has no effect.
+/// delayed or replayed hello has no effect.
 ///
 /// ```text
 ///  A                                        B
@@ -165,17 +165,16 @@ pair_field!(i64, u32, LogPosition { main, sub });
 /// ```
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Hello {
-    /// The cluster's name, for members that have not formed.
+    /// The cluster's name. With the token, it identifies a cluster that has not formed yet.
     #[prost(string, tag = "1")]
     pub cluster_name: String,
-    /// The token, for members that have not formed.
+    /// The token with which the sender was started.
     #[prost(string, tag = "2")]
     pub token: String,
     /// The sender.
     #[prost(message, required, tag = "3")]
     pub me: MemberIdentity,
-    /// The run of the receiver, if the sender knows it. A member and a copy of its directory have
-    /// the same name.
+    /// The receiver's boot, if known. The name alone would also match a copy of its directory.
     #[prost(message, optional, tag = "4")]
     pub to: Option<Boot>,
     /// The URLs at which clients reach the sender, for the list of members; empty in a tab.
@@ -194,37 +193,38 @@ pub struct Hello {
     /// The answer to the receiver's last challenge.
     #[prost(message, optional, tag = "9")]
     pub answer: Option<Answer>,
-    /// The run of the receiver that the sender has accepted.
+    /// The receiver's boot that the sender has accepted.
     #[prost(message, optional, tag = "10")]
     pub accepted: Option<Boot>,
-    /// Whether the sender knows that the receiver has accepted it. This hello then needs no answer.
+    /// Whether the sender has seen that the receiver accepted it. If so, no reply is needed.
     #[prost(bool, tag = "11")]
     pub sure: bool,
     /// The level of the sender's build: which logs and stores it can read.
     #[prost(uint32, tag = "12")]
     pub level: u32,
-    /// The URLs at which peers reach the sender. By them the cluster recognises a member that was
-    /// added and has not started yet.
+    /// The URLs at which peers reach the sender. They identify a member that was added, but has not
+    /// started before.
     #[prost(string, repeated, tag = "13")]
     pub peer_urls: Vec<String>,
-    /// Whether the sender belongs to no cluster, and wants to join one that has formed.
+    /// Whether the sender has no cluster yet, and asks to join an existing cluster.
     #[prost(bool, tag = "14")]
     pub joins: bool,
-    /// The answer to the receiver's challenge with the key of an invitation: see
-    /// [`Invitation::proof`](crate::cluster::Invitation::proof). Empty without an invitation.
-    /// Before the challenge is known, any bytes show that there is one.
+    /// The [proof](crate::cluster::Invitation::proof) of an invitation's key, for the receiver's
+    /// challenge; empty without an invitation. Until the challenge arrives, any non-empty value
+    /// announces an invitation.
     #[prost(bytes = "vec", tag = "15")]
     pub invitation: Vec<u8>,
     /// Whether a sender that joins by invitation is a permanent member, as a server is, or a guest,
     /// which may leave at any time.
     #[prost(bool, tag = "16")]
     pub is_permanent: bool,
-    /// The name of the sender that clients see, if its host has given it another name.
+    /// The sender's display name for clients, if its host has set one.
     #[prost(string, tag = "17")]
     pub shown_name: String,
 }
 
-/// Proves that the hello is recent, and that the directory had the boot that the receiver knows.
+/// The response to a challenge. It proves that the hello is recent, and that the sender's directory
+/// has gone through the boot that the receiver saw last.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct Answer {
     /// The challenge that is answered.

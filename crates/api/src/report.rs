@@ -74,7 +74,7 @@ pub struct MemberReport {
     pub synced: u64,
     /// The store's revision.
     pub revision: i64,
-    /// The cluster's level, which tells what operations and fields its log may contain.
+    /// The cluster's level, which determines the operations and fields that its log may contain.
     pub level: u32,
     /// Every other member.
     pub peers: Vec<PeerReport>,
@@ -91,7 +91,7 @@ pub enum MessageKind {
     HeartbeatAnswer,
     /// A heartbeat of the leader.
     Heartbeat,
-    /// The answer of a follower that its log has the entries durably.
+    /// A follower's acknowledgement that entries are durable in its log.
     AppendAnswer,
     /// Entries for the log.
     Append,
@@ -105,7 +105,7 @@ pub enum MessageKind {
     Vote,
 }
 
-/// A report on the wire. `role` is 1 for the first of [`Role`], and so on.
+/// A report on the wire. `role` numbers the variants of [`Role`] from 1.
 #[derive(Clone, PartialEq, Message)]
 struct Wire {
     #[prost(string, tag = "1")]
@@ -143,7 +143,7 @@ struct Wire {
     observers: Vec<String>,
 }
 
-/// `link` is 1 for the first of [`LinkState`], and so on.
+/// A peer on the wire. `link` numbers the variants of [`LinkState`] from 1.
 #[derive(Clone, PartialEq, Message)]
 struct PeerWire {
     #[prost(string, tag = "1")]

@@ -57,11 +57,11 @@ use crate::maintenance::{
 use crate::one_of::one_of;
 use crate::watch::{WatchRequest, WatchResponse};
 
-/// Defines [`Request`] and [`Response`]: each call of etcd that has one answer, by its number.
+/// Defines [`Request`] and [`Response`], with a variant and a field number for each unary call.
 macro_rules! calls {
     ($($(#[$doc:meta])* $name:ident($request:ty) -> $response:ty = $tag:literal,)*) => {
         one_of! {
-            /// A request that has one answer. Its numbers never change, because logs have them.
+            /// A unary request. Its field numbers never change, because logs contain them.
             Request { $($(#[$doc])* $name($request) = $tag,)* }
         }
 
@@ -71,8 +71,8 @@ macro_rules! calls {
         }
 
         impl Request {
-            /// The request of the call that has this name in etcd's services, from its own message.
-            /// `None` if the message cannot be read, or no call with one answer has this name.
+            /// Decodes the request of a unary call, given its method name in etcd's services.
+            /// Returns `None` if the name is unknown or the message is invalid.
             #[must_use]
             pub fn named(call: &str, message: &[u8]) -> Option<Self> {
                 $(if call.eq_ignore_ascii_case(stringify!($name)) {
@@ -81,8 +81,7 @@ macro_rules! calls {
                 None
             }
 
-            /// The name of the call and the bytes of its own message: the reverse of
-            /// [`named`](Self::named).
+            /// The method name and the encoded request: the inverse of [`Self::named`].
             #[must_use]
             pub fn to_named(&self) -> (&'static str, Vec<u8>) {
                 match self {
@@ -93,7 +92,7 @@ macro_rules! calls {
         }
 
         impl Response {
-            /// The answer of the call that has this name, from its own message.
+            /// Decodes the response of a unary call, given its method name.
             #[must_use]
             pub fn named(call: &str, message: Bytes) -> Option<Self> {
                 match call {
@@ -102,7 +101,7 @@ macro_rules! calls {
                 }
             }
 
-            /// The bytes of the answer's own message.
+            /// Encodes the inner message, without the tag of the variant.
             #[must_use]
             pub fn to_message(&self) -> Vec<u8> {
                 match self {
@@ -162,7 +161,7 @@ calls! {
     Alarm(AlarmRequest) -> AlarmResponse = 8,
     /// Hashes the keys of the member that answers.
     HashKv(HashKvRequest) -> HashKvResponse = 9,
-    /// Gives back the space that the store of the member that answers does not use.
+    /// Frees the unused disk space of the member that answers.
     Defragment(DefragmentRequest) -> DefragmentResponse = 10,
     /// Transfers leadership to another member.
     MoveLeader(MoveLeaderRequest) -> MoveLeaderResponse = 11,
@@ -172,11 +171,11 @@ calls! {
     HistoryPart(HistoryPartRequest) -> HistoryPartResponse = 13,
     /// Grants a lease.
     LeaseGrant(LeaseGrantRequest) -> LeaseGrantResponse = 20,
-    /// Ends a lease.
+    /// Revokes a lease.
     LeaseRevoke(LeaseRevokeRequest) -> LeaseRevokeResponse = 21,
     /// Renews a lease.
     LeaseKeepAlive(LeaseKeepAliveRequest) -> LeaseKeepAliveResponse = 22,
-    /// Shows how long a lease lives.
+    /// Shows the remaining time of a lease.
     LeaseTimeToLive(LeaseTimeToLiveRequest) -> LeaseTimeToLiveResponse = 23,
     /// Lists the leases.
     LeaseLeases(LeaseLeasesRequest) -> LeaseLeasesResponse = 24,
@@ -196,11 +195,11 @@ calls! {
     UserList(AuthUserListRequest) -> AuthUserListResponse = 36,
     /// Deletes a user.
     UserDelete(AuthUserDeleteRequest) -> AuthUserDeleteResponse = 37,
-    /// Gives a user another password.
+    /// Changes a user's password.
     UserChangePassword(AuthUserChangePasswordRequest) -> AuthUserChangePasswordResponse = 38,
-    /// Gives a user a role.
+    /// Grants a role to a user.
     UserGrantRole(AuthUserGrantRoleRequest) -> AuthUserGrantRoleResponse = 39,
-    /// Takes a role from a user.
+    /// Revokes a role from a user.
     UserRevokeRole(AuthUserRevokeRoleRequest) -> AuthUserRevokeRoleResponse = 40,
     /// Adds a role.
     RoleAdd(AuthRoleAddRequest) -> AuthRoleAddResponse = 41,
@@ -210,9 +209,9 @@ calls! {
     RoleList(AuthRoleListRequest) -> AuthRoleListResponse = 43,
     /// Deletes a role.
     RoleDelete(AuthRoleDeleteRequest) -> AuthRoleDeleteResponse = 44,
-    /// Gives a role a permission.
+    /// Grants a permission to a role.
     RoleGrantPermission(AuthRoleGrantPermissionRequest) -> AuthRoleGrantPermissionResponse = 45,
-    /// Takes a permission from a role.
+    /// Revokes a permission from a role.
     RoleRevokePermission(AuthRoleRevokePermissionRequest) -> AuthRoleRevokePermissionResponse = 46,
     /// Adds a member.
     MemberAdd(MemberAddRequest) -> MemberAddResponse = 50,
@@ -220,13 +219,13 @@ calls! {
     MemberRemove(MemberRemoveRequest) -> MemberRemoveResponse = 51,
     /// Changes the URLs at which peers reach a member.
     MemberUpdate(MemberUpdateRequest) -> MemberUpdateResponse = 52,
-    /// Gives a learner its vote.
+    /// Promotes a learner to a voter.
     MemberPromote(MemberPromoteRequest) -> MemberPromoteResponse = 53,
-    /// Takes over changes of the followed cluster.
+    /// Applies changes of the followed cluster.
     Follow(FollowRequest) -> FollowResponse = 60,
-    /// Stops following another cluster, and takes over its writes.
+    /// Stops following another cluster, and accepts writes in its place.
     Finish(FinishRequest) -> FinishResponse = 61,
-    /// Reads keys of a moment in the archive.
+    /// Reads keys at a point in the archived history.
     ArchiveRange(ArchiveRangeRequest) -> ArchiveRangeResponse = 62,
 }
 
@@ -271,7 +270,7 @@ impl Request {
         )
     }
 
-    /// Whether the request changes nothing that matters, so that it may be sent twice.
+    /// Whether the request is a read, or is just as safe to retry.
     #[must_use]
     pub fn is_read(&self) -> bool {
         match self {
@@ -310,7 +309,7 @@ fn only_reads(txn: &TxnRequest) -> bool {
 
 /// Asks for the first part of a range, of about a megabyte. etcd has no such message. A
 /// `RangeStream` is served by reading one part after the other, so that only one of them is in
-/// memory, and a slow reader holds up nobody.
+/// memory, and a slow reader blocks no other request.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct RangePartRequest {
     /// The range, in the order of keys and without bounds on revisions.
@@ -341,7 +340,7 @@ pub struct RangePartResponse {
 one_of! {
     /// A message from a client to a member.
     ClientMessage {
-        /// A request that has one answer.
+        /// A unary request.
         Request(Call) = 1,
         /// A request about watches.
         Watch(WatchCall) = 2,
@@ -364,7 +363,7 @@ impl ClientMessage {
 /// A request and its id.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Call {
-    /// The id that the client has chosen for it. The answer has the same one.
+    /// The id that the client has chosen for the request. The answer repeats it.
     #[prost(uint64, tag = "1")]
     pub id: u64,
     /// The request.
@@ -443,12 +442,12 @@ pub struct Credentials {
     /// The token that the user got when it logged in.
     #[prost(string, tag = "1")]
     pub token: String,
-    /// The user, if the member's own host vouches for it, for example because it has checked a
-    /// certificate. From anybody else this has no effect.
+    /// The user's name, if the member's host has authenticated the user, for example by a
+    /// certificate. It is ignored unless the host has set it.
     #[prost(string, tag = "2")]
     pub user: String,
-    /// Whether the member's own process makes the call. The member answers it itself, also while
-    /// it follows another cluster. From anybody but the host this has no effect.
+    /// Whether the call comes from the member's own process. Even a replica then answers it
+    /// locally. It is ignored unless the host has set it.
     #[prost(bool, tag = "3")]
     pub is_own: bool,
 }
@@ -460,7 +459,7 @@ impl Credentials {
         Self { token, ..Self::default() }
     }
 
-    /// Credentials of a user for which the host vouches.
+    /// Credentials of a user that the host has authenticated.
     #[must_use]
     pub fn user(user: String) -> Self {
         Self { user, ..Self::default() }
@@ -485,8 +484,7 @@ one_of! {
         Response(Answer) = 1,
         /// A response of a watch.
         Watch(WatchResponse) = 2,
-        /// The member behind this session is gone. Requests without an answer may or may not have
-        /// taken effect.
+        /// The session's member is gone. Pending requests may or may not have taken effect.
         Lost(Error) = 3,
     }
 }
@@ -496,7 +494,7 @@ one_of! {
 pub struct Answer {
     /// The id of the request.
     pub id: u64,
-    /// The response, or why there is none.
+    /// The response, or the error.
     pub result: Result<Response, Error>,
 }
 

@@ -20,8 +20,8 @@ one_of! {
         State(MemberState) = 1,
         /// The answer to a call of the sidecar.
         Answer(Answer) = 2,
-        /// A message of a client, while the cluster follows another one. The node has not checked
-        /// it. The sidecar replies to it, or passes it back.
+        /// A client's message to a replica, which the node has not checked. The sidecar replies to
+        /// it, or passes it back.
         Route(SessionMessage) = 3,
         /// A call that only the sidecar can answer. The node has checked the user's permission.
         Serve(SessionCall) = 4,
@@ -31,11 +31,11 @@ one_of! {
 one_of! {
     /// A message from a sidecar to its node.
     FromSidecar {
-        /// The first message, which says what the sidecar does. Without any duty it is the last.
+        /// The first message, with the sidecar's tasks. If it has none, no other message follows.
         SidecarTasks(SidecarTasks) = 1,
         /// A call of the sidecar itself.
         Call(Call) = 2,
-        /// A routed message that the node is to answer.
+        /// A message from `Route`, passed back for the node to answer.
         Pass(SessionMessage) = 3,
         /// The answer for a client.
         Reply(SessionAnswer) = 4,
@@ -49,10 +49,10 @@ one_of! {
 /// The tasks of a sidecar.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct SidecarTasks {
-    /// Whether it follows another cluster, and routes the requests of clients.
+    /// Whether the sidecar follows another cluster, and routes the requests of clients.
     #[prost(bool, tag = "1")]
     pub follows: bool,
-    /// Whether it writes an archive. The node then keeps compacted history until that is archived.
+    /// Whether the sidecar writes an archive. The node then purges only archived history.
     #[prost(bool, tag = "2")]
     pub archives: bool,
 }
@@ -66,7 +66,7 @@ pub struct MemberState {
     /// Whether the member is the leader.
     #[prost(bool, tag = "2")]
     pub leads: bool,
-    /// Whether the cluster follows another one now; `None` if it has never followed one.
+    /// Whether the cluster is following another cluster; `None` if it never has.
     #[prost(bool, optional, tag = "3")]
     pub follows: Option<bool>,
     /// The revision of the followed cluster that the member has reached. It is 0 while a part of
@@ -79,7 +79,7 @@ pub struct MemberState {
     /// The cluster that the token names after [`RESTORED_FROM`]; 0 if it names none.
     #[prost(uint64, tag = "6")]
     pub restored_from: u64,
-    /// Whether the replicated state says that clients have to log in.
+    /// Whether authentication is enabled in the replicated state.
     #[prost(bool, tag = "7")]
     pub has_auth: bool,
 }
@@ -118,11 +118,11 @@ pub struct SessionAnswer {
 }
 
 impl SessionAnswer {
-    /// The id of an answer that refuses a watch.
+    /// The call id for an answer that rejects a watch, because watch requests have no call id.
     pub const WATCH: u64 = u64::MAX;
 }
 
-/// The end of the archive.
+/// The progress of the archive.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct Archived {
     /// The history up to this revision is in the archive.
@@ -133,10 +133,10 @@ pub struct Archived {
 /// Lines for `endpoint status`. Empty ones are left out.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct StatusLines {
-    /// Which cluster the member follows, and how far behind it is. It begins with `follows`.
+    /// The followed cluster and the replication lag. The line begins with `follows`.
     #[prost(string, tag = "1")]
     pub follow: String,
-    /// How recent the archive is. It begins with `archived`.
+    /// The age of the archive. The line begins with `archived`.
     #[prost(string, tag = "2")]
     pub archive: String,
 }

@@ -1,8 +1,7 @@
-//! Types whose fields are not those of a protobuf message.
+//! A macro for types that are encoded through a separate wire struct.
 
-/// Makes a type a protobuf message by converting it to another one, which has the fields on the
-/// wire. A message is read field by field. So at any time, the fields that were read must survive
-/// the conversion to the type and back.
+/// Implements `prost::Message` for `$type` by converting it to and from `$wire`. Decoding converts
+/// after each field, so a partly decoded `$wire` must survive the round trip through `$type`.
 macro_rules! message_through {
     ($type:ty, $wire:ty) => {
         impl prost::Message for $type {

@@ -72,8 +72,8 @@ pub struct WatchCreateRequest {
 }
 
 impl WatchCreateRequest {
-    /// Whether the watch leaves out these events.
-    pub fn leaves_out(&self, filter: FilterType) -> bool {
+    /// Whether the watch has this filter.
+    pub fn has_filter(&self, filter: FilterType) -> bool {
         self.filters.contains(&filter.into())
     }
 }
