@@ -11,11 +11,11 @@ use std::path::{Path, PathBuf};
 use tonic_build::CodeGenBuilder;
 use tonic_build::manual::Method;
 
-/// etcd's definitions, and those of calls that etcd does not have.
+/// The directories with etcd's definitions and Kvorum's own.
 const DEFINITIONS: [&str; 2] = ["proto/etcd", "proto/kvorum"];
 
-/// The answers of these calls are empty in etcd, without a header, and some clients rely on it.
-const EMPTY: [&str; 2] = ["DefragmentResponse", "MoveLeaderResponse"];
+/// etcd sends these responses without a header, and some clients rely on that.
+const EMPTY_RESPONSES: [&str; 2] = ["DefragmentResponse", "MoveLeaderResponse"];
 
 /// The codec for messages.
 const CODEC: &str = "crate::codec::ProtobufCodec";
@@ -106,7 +106,7 @@ fn services(text: &str) -> Result<(String, Vec<Service>), String> {
                 }
             }
             services.push(Service {
-                name: in_rust(&route),
+                name: rust_name(&route),
                 route,
                 package: package.clone(),
                 methods,
@@ -123,14 +123,14 @@ fn method(rpc: &str, package: &str) -> Option<Method> {
     let response = rest.split_once('(')?.1.split_once(')')?.0;
     let message = |text: &str| {
         let stream = text.strip_prefix("stream ");
-        let name = in_rust(stream.unwrap_or(text));
-        let path = match EMPTY.contains(&name.as_str()) {
+        let name = rust_name(stream.unwrap_or(text));
+        let path = match EMPTY_RESPONSES.contains(&name.as_str()) {
             true => "crate::Empty".to_owned(),
             false => format!("crate::{package}::{name}"),
         };
         (path, stream.is_some())
     };
-    let ((request, takes_many), (response, is_server_streaming)) =
+    let ((request, is_client_streaming), (response, is_server_streaming)) =
         (message(request), message(response));
     let mut method = Method::builder()
         .name(snake_case(name))
@@ -138,7 +138,7 @@ fn method(rpc: &str, package: &str) -> Option<Method> {
         .input_type(request)
         .output_type(response)
         .codec_path(CODEC);
-    if takes_many {
+    if is_client_streaming {
         method = method.client_streaming();
     }
     if is_server_streaming {
@@ -148,7 +148,7 @@ fn method(rpc: &str, package: &str) -> Option<Method> {
 }
 
 /// Converts a name to Rust's style, in which only the first letter of an abbreviation is a capital.
-fn in_rust(name: &str) -> String {
+fn rust_name(name: &str) -> String {
     name.replace("KV", "Kv")
 }
 

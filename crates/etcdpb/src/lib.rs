@@ -11,7 +11,7 @@ pub use error::to_status;
 /// The answer of calls that return an empty message without a header.
 pub type Empty = ();
 
-/// Services, their clients and their messages.
+/// etcd's main services, with their clients and messages.
 pub mod etcdserverpb {
     pub use api::auth::*;
     pub use api::cluster::*;

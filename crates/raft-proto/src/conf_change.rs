@@ -1,4 +1,4 @@
-//! Both forms of a change of members, as one.
+//! A common interface for `ConfChange` and `ConfChangeV2`, raft's two forms of membership change.
 
 use std::borrow::Cow;
 
@@ -6,15 +6,15 @@ use crate::eraftpb::{
     ConfChange, ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2,
 };
 
-/// A change of members in either form.
+/// A membership change in either form.
 pub trait ConfChangeI {
-    /// As one that can have several changes.
+    /// Converts the change to the form that can hold several changes.
     fn into_v2(self) -> ConfChangeV2;
 
-    /// As [`into_v2`](Self::into_v2), borrowed where that is possible.
+    /// Like [`into_v2`](Self::into_v2), but borrows if possible.
     fn as_v2(&self) -> Cow<'_, ConfChangeV2>;
 
-    /// As one with a single change, if it was made as one.
+    /// The change in the single-change form, if it has that form.
     fn as_v1(&self) -> Option<&ConfChange>;
 }
 
@@ -48,7 +48,7 @@ impl ConfChangeI for ConfChangeV2 {
 }
 
 impl ConfChangeV2 {
-    /// Whether joint consensus begins with this change, and if so, whether it ends by itself.
+    /// `Some(auto_leave)` if this change enters joint consensus.
     #[must_use]
     pub fn enter_joint(&self) -> Option<bool> {
         match self.transition() {
@@ -58,7 +58,7 @@ impl ConfChangeV2 {
         }
     }
 
-    /// Whether joint consensus ends with this change: it has nothing but perhaps a context.
+    /// Whether this change leaves joint consensus: it does if it is empty except for a context.
     #[must_use]
     pub fn leave_joint(&self) -> bool {
         self.transition() == ConfChangeTransition::Auto && self.changes.is_empty()

@@ -1,12 +1,12 @@
 //! Raft's messages, entries and states, with the field numbers of `raft`'s own definitions.
 //!
-//! Logs and peers hold these bytes: a number that is here keeps its meaning.
+//! Logs and peers depend on this encoding, so field numbers must never change.
 
 use std::sync::LazyLock;
 
 use bytes::Bytes;
 
-/// What an entry of the log holds.
+/// The kind of a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, prost::Enumeration)]
 #[repr(i32)]
 pub enum EntryType {
@@ -18,7 +18,7 @@ pub enum EntryType {
     EntryConfChangeV2 = 2,
 }
 
-/// What a message between two members is for.
+/// The kind of a raft message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, prost::Enumeration)]
 #[repr(i32)]
 #[expect(missing_docs, reason = "the names are those of the raft paper and of `raft`")]
@@ -56,15 +56,15 @@ pub enum ConfChangeTransition {
     Explicit = 2,
 }
 
-/// What happens to a member.
+/// The kind of a membership change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, prost::Enumeration)]
 #[repr(i32)]
 pub enum ConfChangeType {
-    /// It becomes a voter.
+    /// The member becomes a voter.
     AddNode = 0,
-    /// It is removed.
+    /// The member is removed.
     RemoveNode = 1,
-    /// It becomes a learner.
+    /// The member becomes a learner.
     AddLearnerNode = 2,
 }
 
@@ -87,7 +87,7 @@ pub struct Entry {
     pub sync_log: bool,
 }
 
-/// Where a snapshot was taken.
+/// The membership, index and term at which a snapshot was taken.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 #[expect(missing_docs, reason = "the names are those of the raft paper and of `raft`")]
 pub struct SnapshotMetadata {
@@ -99,7 +99,7 @@ pub struct SnapshotMetadata {
     pub term: u64,
 }
 
-/// A state of the state machine.
+/// A snapshot of the state machine.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 #[expect(missing_docs, reason = "the names are those of the raft paper and of `raft`")]
 pub struct Snapshot {
@@ -109,7 +109,7 @@ pub struct Snapshot {
     pub metadata: Option<SnapshotMetadata>,
 }
 
-/// What one member sends another.
+/// A raft message.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 #[expect(missing_docs, reason = "the names are those of the raft paper and of `raft`")]
 pub struct Message {
@@ -147,7 +147,7 @@ pub struct Message {
     pub priority: i64,
 }
 
-/// What a member must not forget: its term, its vote, and what it knows to be committed.
+/// The state that a member must persist: its term, vote and commit index.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 #[expect(missing_docs, reason = "the names are those of the raft paper and of `raft`")]
 pub struct HardState {
@@ -159,22 +159,22 @@ pub struct HardState {
     pub commit: u64,
 }
 
-/// Who the members are.
+/// The membership of the cluster.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct ConfState {
-    /// Those who vote.
+    /// The ids of the voters.
     #[prost(uint64, repeated, tag = "1")]
     pub voters: Vec<u64>,
-    /// Those who only get the log.
+    /// The ids of the learners.
     #[prost(uint64, repeated, tag = "2")]
     pub learners: Vec<u64>,
-    /// In joint consensus the voters before the change.
+    /// The voters of the old configuration, during joint consensus.
     #[prost(uint64, repeated, tag = "3")]
     pub voters_outgoing: Vec<u64>,
-    /// Voters before the change who become learners after it.
+    /// Old voters that become learners when joint consensus ends.
     #[prost(uint64, repeated, tag = "4")]
     pub learners_next: Vec<u64>,
-    /// Whether joint consensus ends by itself.
+    /// Whether joint consensus ends automatically.
     #[prost(bool, tag = "5")]
     pub auto_leave: bool,
 }
@@ -215,7 +215,7 @@ pub struct ConfChangeV2 {
     pub context: Bytes,
 }
 
-/// Getters and setters by the names that `raft` calls.
+/// Defines the getters and setters that `raft` calls.
 macro_rules! accessors {
     ($($message:ident { $($accessor:tt)* })*) => {
         $(impl $message { accessors!(@ $($accessor)*); })*
@@ -233,7 +233,7 @@ macro_rules! accessors {
         pub fn $name(&self) -> $type { self.$field }
         accessors!(@ $($rest)*);
     };
-    // An enumeration, whose getter prost has made under the field's name.
+    // An enumeration. prost generates a getter with the field's name.
     (@ kind $name:ident = $field:ident: $type:ty; $($rest:tt)*) => {
         #[doc = concat!("The field `", stringify!($field), "`.")]
         #[must_use]
@@ -256,7 +256,7 @@ macro_rules! accessors {
         pub fn $name(&mut self) -> &mut $type { &mut self.$field }
         accessors!(@ $($rest)*);
     };
-    // A message within the message: one that is missing is as good as an empty one.
+    // A nested message. If it is missing, it reads as the default.
     (@ message $get:ident $set:ident $take:ident $mut:ident = $field:ident: $type:ty;
         $($rest:tt)*) => {
         #[doc = concat!("The field `", stringify!($field), "`, empty if it is missing.")]

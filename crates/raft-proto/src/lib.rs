@@ -1,8 +1,8 @@
 //! The messages of the crate `raft`, without `protoc`.
 //!
-//! `raft` gets its messages from a crate of this name, whose build script runs `protoc`. This one
-//! takes its place: the same messages with the same field numbers, defined in Rust. So
-//! `cargo install --git` works on a machine that has nothing but Rust.
+//! `raft` gets its messages from a crate of this name, whose build script runs `protoc`. This crate
+//! replaces it with the same messages and field numbers, defined in Rust. So `cargo install --git`
+//! needs only a Rust toolchain.
 
 mod conf_change;
 pub mod eraftpb;
@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 pub use conf_change::{ConfChangeI, new_conf_change_single};
 use eraftpb::ConfState;
 
-/// What users of `raft` import together.
+/// The commonly used types.
 pub mod prelude {
     pub use crate::eraftpb::{
         ConfChange, ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2,
@@ -20,7 +20,7 @@ pub mod prelude {
     };
 }
 
-/// Whether both name the same members, in whatever order.
+/// Whether two configurations have the same members, in any order.
 #[must_use]
 pub fn conf_state_eq(a: &ConfState, b: &ConfState) -> bool {
     fn sets(state: &ConfState) -> [BTreeSet<u64>; 4] {
