@@ -8,8 +8,7 @@
 //!   revision    40 .. 52                    21 .. 39                            2 .. 20
 //! ```
 //!
-//! A [`Base`] never changes: each job makes a new one. [`base_writer`](crate::base_writer) has the
-//! jobs.
+//! A [`Base`] is immutable: each job (see [`base_writer`](crate::base_writer)) makes a new one.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -36,13 +35,13 @@ pub struct Summary {
     /// `revision`.
     #[prost(int64, tag = "2")]
     pub compact_revision: i64,
-    /// The progress in removing compacted versions.
+    /// The progress in purging compacted versions.
     #[prost(message, required, tag = "3")]
     pub purge: Purge,
     /// Bytes of all rows, as etcd encodes them.
     #[prost(uint64, tag = "4")]
     pub bytes: u64,
-    /// State of the store's owner, which is saved with the base. The store does not read it.
+    /// Opaque state of the node, such as its applied index, which is saved with the base.
     #[prost(bytes = "bytes", tag = "5")]
     pub applied_state: Bytes,
     /// The leases that existed at `revision`.
@@ -68,14 +67,14 @@ impl Summary {
         }
     }
 
-    /// A copy without leases and counts, which only the last piece of a snapshot contains.
+    /// A copy without leases and counts. A snapshot sends these only with its last piece.
     #[must_use]
     pub fn without_leases(&self) -> Self {
         let (leases, counts) = (LeaseList::default(), Bytes::new());
         Self { leases, counts, applied_state: self.applied_state.clone(), ..*self }
     }
 
-    /// The compact revision of the purge that is under way, or else of the next one.
+    /// The compact revision of the purge in progress, or else of the next purge.
     #[must_use]
     pub fn next_purge(&self) -> i64 {
         match self.purge.next {
@@ -95,7 +94,7 @@ impl Summary {
 }
 
 /// The progress in purging compacted versions. One compaction is purged completely before the next,
-/// because each treats changes at its own revision differently.
+/// because a purge keeps the tombstones at exactly its compact revision.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct Purge {
     /// The compact revision of the current purge, or of the last one.
@@ -106,7 +105,7 @@ pub struct Purge {
     pub next: Option<Revision>,
 }
 
-/// Items in order. An item is an error if the base cannot be read.
+/// A sorted iterator over a base. It yields an error if the base cannot be read.
 pub type Items<'a, T> = Box<dyn Iterator<Item = Result<T, Damage>> + 'a>;
 
 /// The older part of a store's history, as of the last finished job. Readers keep this state while
@@ -119,9 +118,6 @@ pub trait Base: Debug + Send + Sync {
     fn size(&self) -> u64;
 
     /// The newest version of a key at or before `at`, tombstones included.
-    ///
-    /// # Errors
-    /// If the base cannot be read.
     fn version(&self, key: &[u8], at: Revision) -> Result<Option<KeyVersion>, Damage>;
 
     /// The keys of a range, in order, each with its newest version at or before `at`. A key without
@@ -133,23 +129,13 @@ pub trait Base: Debug + Send + Sync {
     fn versions(&self, key: &[u8], from: Revision) -> Items<'_, KeyVersion>;
 
     /// The first key after `after` that has a version with this lease.
-    ///
-    /// # Errors
-    /// If the base cannot be read.
     fn attached(&self, lease: i64, after: &[u8]) -> Result<Option<Bytes>, Damage>;
 
-    /// The row of a change, as [`encode`](crate::encode) lays it out.
-    ///
-    /// # Errors
-    /// If the base cannot be read.
+    /// The row of a change, in the format of [`encode`](crate::encode).
     fn row(&self, at: Revision) -> Result<Option<Bytes>, Damage>;
 
-    /// As [`row`](Self::row), for an answer that is sent at once: the bytes of a large row may be
-    /// those of the base, not a copy. While they are held, the base cannot reuse the space of older
-    /// states.
-    ///
-    /// # Errors
-    /// If the base cannot be read.
+    /// Like [`row`](Self::row), but a large row may share memory with the base. Use it only for
+    /// answers that are sent at once: while the bytes are held, the base cannot reuse freed space.
     fn row_zero_copy(&self, at: Revision) -> Result<Option<Bytes>, Damage> {
         self.row(at)
     }
@@ -161,8 +147,7 @@ pub trait Base: Debug + Send + Sync {
 /// A base that the store shares with its readers.
 pub type SharedBase = Arc<dyn Base>;
 
-/// The reason why the base cannot be read: the disk failed, or its bytes have changed. The owner of
-/// the store must stop.
+/// The reason why the base cannot be read: an I/O error or corruption. The node must stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Damage(pub String);
 

@@ -24,40 +24,30 @@ use crate::lease_list::LeaseList;
 
 type Result<T> = std::result::Result<T, Damage>;
 
-/// A base that is being changed.
+/// A write transaction on a base. All methods fail if the base cannot be read or written.
 pub trait BaseWriter {
     /// The first change at or after `from`.
-    ///
-    /// # Errors
-    /// All methods here fail if the base cannot be read or written.
     fn row_from(&self, from: Revision) -> Result<Option<(Revision, Bytes)>>;
 
     /// The newest version of a key before a revision.
-    #[allow(missing_docs)]
     fn version_before(&self, key: &[u8], before: Revision) -> Result<Option<KeyVersion>>;
 
     /// Adds a change.
-    #[allow(missing_docs)]
     fn insert_row(&mut self, at: Revision, row: &[u8]) -> Result<()>;
 
     /// Adds a version to the index.
-    #[allow(missing_docs)]
     fn insert_version(&mut self, key: &[u8], version: KeyVersion) -> Result<()>;
 
     /// Records that a version belongs to a lease.
-    #[allow(missing_docs)]
     fn attach(&mut self, lease: i64, key: &[u8], at: Revision) -> Result<()>;
 
     /// Removes a change, and returns its row if it was there.
-    #[allow(missing_docs)]
     fn remove_row(&mut self, at: Revision) -> Result<Option<Bytes>>;
 
     /// Removes a version from the index.
-    #[allow(missing_docs)]
     fn remove_version(&mut self, key: &[u8], at: Revision) -> Result<()>;
 
     /// Removes the record that a version belongs to a lease.
-    #[allow(missing_docs)]
     fn detach(&mut self, lease: i64, key: &[u8], at: Revision) -> Result<()>;
 }
 
@@ -80,7 +70,7 @@ impl FrozenLayer {
         self.changes.len()
     }
 
-    /// Whether both are handles of the same layer.
+    /// Whether `self` and `other` share the same changes in memory.
     #[must_use]
     pub fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.changes, &other.changes)
@@ -92,7 +82,7 @@ impl FrozenLayer {
         self.changes.is_empty()
     }
 
-    /// The summary of a base after the flush of this layer. `before` is its summary until then.
+    /// The summary of the base after this layer is flushed, given its summary `before` the flush.
     #[must_use]
     pub fn summary(&self, before: &Summary) -> Summary {
         Summary {
@@ -107,14 +97,14 @@ impl FrozenLayer {
     }
 }
 
-/// Bytes of rows that one step writes, approximately.
+/// The approximate limit on the bytes of rows that one step writes.
 pub(crate) const SLICE_BYTES: usize = 1024 * 1024;
 
 /// A flush in progress. Each step writes a part of the layer.
 #[derive(Clone, Debug)]
 pub struct Flush {
     layer: FrozenLayer,
-    /// The number of rows that are written.
+    /// The number of rows written so far.
     rows: usize,
     /// The next version to write: a key, and the position in its list of versions; `None` after the
     /// last. Versions are written in the order of keys, so that the index is written sequentially.
@@ -143,18 +133,16 @@ impl Flush {
     }
 
     /// Writes up to `limit` rows and versions.
-    ///
-    /// # Errors
-    /// If the base cannot be written.
     pub fn step(&mut self, writer: &mut impl BaseWriter, limit: usize) -> Result<()> {
         let rows = self.layer.changes.rows(Revision::first(0));
-        let (mut left, mut bytes) = (limit, 0);
-        while let Some((at, row)) = rows.get(self.rows).filter(|_| left > 0) {
+        let (mut remaining, mut bytes) = (limit, 0);
+        while let Some((at, row)) = rows.get(self.rows).filter(|_| remaining > 0) {
             self.buffer.clear();
             encode::row_value(row, &mut self.buffer);
             writer.insert_row(*at, &self.buffer)?;
             attach(writer, *at, row)?;
-            (self.rows, left, bytes) = (self.rows + 1, left - 1, bytes + self.buffer.len());
+            (self.rows, remaining, bytes) =
+                (self.rows + 1, remaining - 1, bytes + self.buffer.len());
             if bytes >= SLICE_BYTES {
                 return Ok(());
             }
@@ -162,12 +150,12 @@ impl Flush {
         let Some((first, mut from)) = self.version.clone() else { return Ok(()) };
         for (key, versions) in self.layer.changes.keys_from(first) {
             for (at, version) in versions.iter().enumerate().skip(std::mem::take(&mut from)) {
-                if left == 0 {
+                if remaining == 0 {
                     self.version = Some((key.clone(), at));
                     return Ok(());
                 }
                 writer.insert_version(key, *version)?;
-                left -= 1;
+                remaining -= 1;
             }
         }
         self.version = None;
@@ -178,10 +166,10 @@ impl Flush {
 /// Visits up to `limit` changes since the last compaction, removes the versions that no read and no
 /// watch can reach any more, and updates the summary.
 ///
-/// Of a key's versions up to the compact revision only the newest is kept. A deletion is removed,
-/// too, unless it is exactly at the compact revision, where a watch may start. Each removed version
-/// is found from the next one of its key, so the work depends on the number of changes since the
-/// last compaction, not on the number of keys.
+/// Of a key's versions up to the compact revision only the newest is kept. If that is a tombstone,
+/// it is removed too, unless it is exactly at the compact revision, where a watch may start. Each
+/// visited change removes the previous version of its key, so the work depends on the number of
+/// changes since the last compaction, not on the number of keys.
 ///
 /// ```text
 ///  compact 9:   4.0 a   5.0 b   6.0 a   7.0 b del   9.0 c
@@ -189,9 +177,6 @@ impl Flush {
 ///                 └──────────────┘     each row removes the previous one of its key;
 ///                                      7.0 is a deletion below 9, and is removed too
 /// ```
-///
-/// # Errors
-/// If the base cannot be read or written.
 pub fn purge(writer: &mut impl BaseWriter, summary: &mut Summary, limit: usize) -> Result<()> {
     let Purge { target, next } = summary.purge;
     let (target, mut next) = match next {
@@ -202,17 +187,17 @@ pub fn purge(writer: &mut impl BaseWriter, summary: &mut Summary, limit: usize) 
     let end = target.min(summary.revision);
     for _ in 0..limit {
         let Some((at, row)) = writer.row_from(next)?.filter(|(at, _)| at.main <= end) else {
-            let all = end == target;
-            let next = (!all).then(|| Revision::first(end + 1).max(next));
+            let is_complete = end == target;
+            let next = (!is_complete).then(|| Revision::first(end + 1).max(next));
             summary.purge = Purge { target, next };
             return Ok(());
         };
         let row = encode::read_row(at, row)?;
         if is_tombstone(&row) && at.main < target {
-            drop_version(writer, summary, &row.key, KeyVersion::tombstone(at))?;
+            purge_version(writer, summary, &row.key, KeyVersion::tombstone(at))?;
         }
         if let Some(before) = writer.version_before(&row.key, at)? {
-            drop_version(writer, summary, &row.key, before)?;
+            purge_version(writer, summary, &row.key, before)?;
         }
         next = Revision { main: at.main, sub: at.sub + 1 };
     }
@@ -220,7 +205,7 @@ pub fn purge(writer: &mut impl BaseWriter, summary: &mut Summary, limit: usize) 
     Ok(())
 }
 
-fn drop_version(
+fn purge_version(
     writer: &mut impl BaseWriter,
     summary: &mut Summary,
     key: &[u8],
@@ -237,10 +222,7 @@ fn attach(writer: &mut impl BaseWriter, at: Revision, row: &KeyValue) -> Result<
     if row.lease == 0 { Ok(()) } else { writer.attach(row.lease, &row.key, at) }
 }
 
-/// Adds rows of another base, in order.
-///
-/// # Errors
-/// If a row is invalid, or the base cannot be written.
+/// Adds rows of another base, in order. Fails if a row is invalid.
 pub fn fill(
     writer: &mut impl BaseWriter,
     summary: &mut Summary,

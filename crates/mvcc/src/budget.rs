@@ -1,6 +1,6 @@
 //! A budget, which limits the work of one turn.
 
-/// Bytes of key-value pairs that one turn reads, estimated.
+/// The estimated bytes of key-value pairs that one turn may read.
 const BYTES: usize = 1024 * 1024;
 
 /// The work that one turn may still do. Large work pauses when the budget is spent, and continues
@@ -18,7 +18,7 @@ impl Budget {
         Self { keys: keys.max(1), bytes: BYTES }
     }
 
-    /// A budget that is never spent.
+    /// A budget without limits.
     pub(crate) fn unlimited() -> Self {
         Self { keys: usize::MAX, bytes: usize::MAX }
     }
@@ -29,7 +29,7 @@ impl Budget {
         self.keys == 0 || self.bytes == 0
     }
 
-    /// Ends the turn, whatever is left.
+    /// Spends the rest of the budget, which ends the turn.
     pub fn exhaust(&mut self) {
         self.keys = 0;
     }

@@ -32,7 +32,7 @@ pub fn request(request: &Request, allowed: &RequestLimits) -> Result<()> {
         Request::Txn(request) => txn(request, allowed.txn_ops)?,
         Request::Alarm(request) => alarm(request)?,
         Request::RangePart(part) => range_part(&part.range)?,
-        Request::Nothing => return Err(unknown("a request", 0)),
+        Request::Nothing => return Err(unknown_value("a request", 0)),
         Request::RoleGrantPermission(grant) => permission(grant.perm.as_ref())?,
         Request::LeaseGrant(grant) if grant.ttl > LEASE_SECONDS => {
             return Err(Error::LeaseTtlTooLarge);
@@ -40,19 +40,18 @@ pub fn request(request: &Request, allowed: &RequestLimits) -> Result<()> {
         // Other requests have nothing that can be checked without a store.
         _ => {}
     }
-    let most = match request {
+    let max_bytes = match request {
         // The followed cluster may allow larger writes than this one.
         Request::Follow(_) => limits::REQUEST_BYTES_MAX + limits::REQUEST_OVERHEAD_BYTES,
         _ => allowed.bytes,
     };
-    if request_bytes(request) > most {
+    if request_bytes(request) > max_bytes {
         return Err(Error::RequestTooLarge);
     }
     Ok(())
 }
 
-/// Whether a valid request exceeds etcd's default limits. Members with older builds refuse such
-/// requests.
+/// Whether a valid request exceeds etcd's default limits, so that older builds would refuse it.
 pub fn is_beyond_defaults(request: &Request) -> bool {
     let RequestLimits { bytes, txn_ops } = RequestLimits::DEFAULT;
     let has_many_ops = match request {
@@ -62,8 +61,8 @@ pub fn is_beyond_defaults(request: &Request) -> bool {
     has_many_ops || request_bytes(request) > bytes
 }
 
-/// The number of operations, as `--max-txn-ops` counts them: on each level the length of the
-/// longest of the three lists.
+/// The number of operations, as `--max-txn-ops` counts them: on each level of nesting, the length
+/// of the longest of `compare`, `success` and `failure`.
 fn count_ops(txn: &TxnRequest) -> usize {
     let longest = txn.compare.len().max(txn.success.len()).max(txn.failure.len());
     let nested = ops(txn).map(|op| match op {
@@ -75,7 +74,7 @@ fn count_ops(txn: &TxnRequest) -> usize {
 
 fn permission(permission: Option<&Permission>) -> Result<()> {
     match permission.map(|permission| permission.perm_type) {
-        Some(kind) if !PermissionType::is_valid(kind) => Err(unknown("a permission", kind)),
+        Some(kind) if !PermissionType::is_valid(kind) => Err(unknown_value("a permission", kind)),
         _ => Ok(()),
     }
 }
@@ -92,7 +91,8 @@ pub fn range(request: &RangeRequest) -> Result<()> {
 /// Checks a read in parts. The errors have the texts of etcd's `RangeStream`.
 fn range_part(request: &RangeRequest) -> Result<()> {
     range(request)?;
-    let refuse = |what| Err(Error::Unimplemented(format!("RangeStream does not support {what}")));
+    let refuse =
+        |subject| Err(Error::Unimplemented(format!("RangeStream does not support {subject}")));
     // As in etcd, a sort target without a direction is allowed, and each part is sorted by itself.
     let by_key =
         request.sort_order() == SortOrder::Ascend && request.sort_target() == SortTarget::Key;
@@ -119,7 +119,7 @@ pub fn delete_range(request: &DeleteRangeRequest) -> Result<()> {
     key(&request.key)
 }
 
-/// Checks a transaction with the ones nested in it. It may have up to `max_ops` operations.
+/// Checks a transaction and its nested transactions. It may have up to `max_ops` operations.
 pub fn txn(request: &TxnRequest, max_ops: usize) -> Result<()> {
     txn_ops(request, max_ops, limits::TXN_DEPTH)?;
     // This comes last, because it needs a bounded number of operations.
@@ -127,14 +127,13 @@ pub fn txn(request: &TxnRequest, max_ops: usize) -> Result<()> {
     overlap::check(&request.failure)
 }
 
-/// Whether a transaction only reads, so that it needs no log entry. One with a nested transaction
-/// always needs an entry.
+/// Whether a transaction only reads, so that it needs no log entry. With a nested transaction it
+/// never counts as read-only.
 pub fn is_read_only(request: &TxnRequest) -> bool {
     ops(request).all(|op| matches!(op, RequestOp::Range(_)))
 }
 
-/// Whether a request that only reads may be answered from this member's own state, which may be
-/// old.
+/// Whether a read may be answered from this member's local state, which may be stale.
 pub fn is_local(request: &Request) -> bool {
     match request {
         Request::Range(range) => range.serializable,
@@ -167,12 +166,12 @@ fn key(key: &Bytes) -> Result<()> {
     if key.is_empty() { Err(Error::EmptyKey) } else { Ok(()) }
 }
 
-/// Checks the operations of a transaction. The longest of its three lists counts against `limit`; a
-/// nested transaction gets what is left.
+/// Checks the operations of a transaction. The longest of `compare`, `success` and `failure` counts
+/// against `limit`; a nested transaction gets the remainder.
 fn txn_ops(request: &TxnRequest, limit: usize, depth: usize) -> Result<()> {
     let longest = request.compare.len().max(request.success.len()).max(request.failure.len());
-    let left = limit.checked_sub(longest).ok_or(Error::TooManyOps)?;
-    let below = depth.checked_sub(1).ok_or_else(|| {
+    let remaining = limit.checked_sub(longest).ok_or(Error::TooManyOps)?;
+    let nested_depth = depth.checked_sub(1).ok_or_else(|| {
         let max_depth = limits::TXN_DEPTH;
         Error::Invalid(format!("kvorum: transactions nest no deeper than {max_depth}"))
     })?;
@@ -182,7 +181,7 @@ fn txn_ops(request: &TxnRequest, limit: usize, depth: usize) -> Result<()> {
             RequestOp::Range(request) => range(request)?,
             RequestOp::Put(request) => put(request)?,
             RequestOp::DeleteRange(request) => delete_range(request)?,
-            RequestOp::Txn(request) => txn_ops(request, left, below)?,
+            RequestOp::Txn(request) => txn_ops(request, remaining, nested_depth)?,
             // etcd answers an empty operation with this error.
             RequestOp::Nothing => return Err(Error::KeyNotFound),
         }
@@ -193,25 +192,25 @@ fn txn_ops(request: &TxnRequest, limit: usize, depth: usize) -> Result<()> {
 fn compare(compare: &Compare) -> Result<()> {
     key(&compare.key)?;
     if !CompareResult::is_valid(compare.result) {
-        return Err(unknown("a result of a comparison", compare.result));
+        return Err(unknown_value("a result of a comparison", compare.result));
     }
     match CompareTarget::is_valid(compare.target) {
         true => Ok(()),
-        false => Err(unknown("a target of a comparison", compare.target)),
+        false => Err(unknown_value("a target of a comparison", compare.target)),
     }
 }
 
 fn alarm(request: &AlarmRequest) -> Result<()> {
     if !AlarmAction::is_valid(request.action) {
-        return Err(unknown("an action on alarms", request.action));
+        return Err(unknown_value("an action on alarms", request.action));
     }
     match AlarmType::is_valid(request.alarm) {
         true => Ok(()),
-        false => Err(unknown("a kind of alarm", request.alarm)),
+        false => Err(unknown_value("a kind of alarm", request.alarm)),
     }
 }
 
-/// The error for a number that has no meaning in this version.
-fn unknown(what: &str, number: i32) -> Error {
-    Error::Invalid(format!("kvorum: {what} that this version does not know: {number}"))
+/// The error for an unknown enumeration value.
+fn unknown_value(subject: &str, number: i32) -> Error {
+    Error::Invalid(format!("kvorum: {subject} that this version does not know: {number}"))
 }

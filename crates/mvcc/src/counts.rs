@@ -1,13 +1,13 @@
 //! Counts of the keys in each part of the key space, so that a request to count need not visit all
 //! keys.
 //!
-//! The key space is divided into stretches of at most a few hundred keys, and each has its count. A
-//! request to count adds up the stretches that lie completely in its range. It visits only the keys
-//! at the ends of the range, and stretches where a key was created or deleted after the requested
+//! The key space is divided into buckets of at most a few hundred keys, and each has its count. A
+//! request to count adds up the buckets that lie completely in its range. It visits only the keys
+//! at the ends of the range, and buckets where a key was created or deleted after the requested
 //! revision. Updates of keys do not change counts.
 //!
 //! ```text
-//!  stretches   \0 ─────── 200 ───────► f ──── 212 ────► pods/7 ──── 180 ───► …
+//!  buckets     \0 ─────── 200 ───────► f ──── 212 ────► pods/7 ──── 180 ───► …
 //!  count of              c..z:   ▓▓▓▓▓▓ + 212 + 180 + … ▓▓     ▓ visited
 //! ```
 //!
@@ -23,34 +23,33 @@ use crate::budget::Budget;
 use crate::key_range::KeyRange;
 use crate::store::Store;
 
-/// The number of keys above which a stretch is split in two.
+/// The number of keys above which a bucket is split in two.
 const KEYS_MAX: u64 = 256;
 
 /// The size above which counts are not saved: the summary of the base contains them, and has to fit
 /// in one frame. Only very long keys with long common prefixes need so much.
 const SAVED_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// The lowest key. The first stretch begins here, and so do requests for all keys.
+/// The lowest key. The first bucket begins here, and so do requests for all keys.
 const FIRST: Bytes = Bytes::from_static(&[0]);
 
-/// The keys from the beginning of a stretch up to the next one.
+/// A range of keys, from its start key up to that of the next bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Stretch {
+struct Bucket {
     /// The number of keys; `None` until they are counted.
     keys: Option<u64>,
-    /// The last revision at which a key was created or deleted here, or a later one. `keys` is
-    /// correct from this revision on.
+    /// `keys` is valid from this revision on. No key was created or deleted here after it.
     changed: i64,
 }
 
-/// The number of keys in each stretch.
+/// The number of keys in each bucket.
 #[derive(Clone, Debug)]
 pub(crate) struct Counts {
-    /// Each stretch, by where it begins. Invariant: the first one begins at [`FIRST`].
-    stretches: BTreeMap<Bytes, Stretch>,
-    /// The first keys of stretches that have to be counted or split.
-    todo: Vec<Bytes>,
-    /// The number of keys above which a stretch is split: [`KEYS_MAX`], or less in tests.
+    /// The buckets by their start keys. Invariant: the first bucket starts at [`FIRST`].
+    buckets: BTreeMap<Bytes, Bucket>,
+    /// The start keys of buckets that have to be counted or split.
+    pending: Vec<Bytes>,
+    /// The number of keys above which a bucket is split: [`KEYS_MAX`], or less in tests.
     max_keys: u64,
 }
 
@@ -58,12 +57,12 @@ pub(crate) struct Counts {
 #[derive(Clone, PartialEq, Message)]
 struct SavedCounts {
     #[prost(message, repeated, tag = "1")]
-    stretches: Vec<SavedStretch>,
+    buckets: Vec<SavedBucket>,
 }
 
-/// A stretch in the form in which a base saves it.
+/// A bucket in the form in which a base saves it.
 #[derive(Clone, PartialEq, Message)]
-struct SavedStretch {
+struct SavedBucket {
     #[prost(bytes = "bytes", tag = "1")]
     first: Bytes,
     #[prost(uint64, tag = "2")]
@@ -75,75 +74,76 @@ struct SavedStretch {
 impl Counts {
     /// Counts of an empty store.
     pub(crate) fn empty() -> Self {
-        let none = Stretch { keys: Some(0), changed: 0 };
-        Self { stretches: BTreeMap::from([(FIRST, none)]), todo: Vec::new(), max_keys: KEYS_MAX }
+        let bucket = Bucket { keys: Some(0), changed: 0 };
+        Self { buckets: BTreeMap::from([(FIRST, bucket)]), pending: Vec::new(), max_keys: KEYS_MAX }
     }
 
-    /// Reads the counts that a base has saved. If it has none, nothing is counted yet.
-    pub(crate) fn read(noted: &Bytes) -> Self {
-        let stretches =
-            SavedCounts::decode(noted.clone()).unwrap_or_default().stretches.into_iter();
-        let stretches: BTreeMap<Bytes, Stretch> = stretches
-            .map(|it| (it.first, Stretch { keys: Some(it.keys), changed: it.changed }))
+    /// Decodes the counts that a base has saved. If it has none, all keys have to be counted.
+    pub(crate) fn decode(bytes: &Bytes) -> Self {
+        let saved = SavedCounts::decode(bytes.clone()).unwrap_or_default().buckets.into_iter();
+        let buckets: BTreeMap<Bytes, Bucket> = saved
+            .map(|SavedBucket { first, keys, changed }| {
+                (first, Bucket { keys: Some(keys), changed })
+            })
             .collect();
-        if stretches.contains_key(&FIRST) {
-            return Self { stretches, ..Self::empty() };
+        if buckets.contains_key(&FIRST) {
+            return Self { buckets, ..Self::empty() };
         }
-        let unknown = Stretch { keys: None, changed: 0 };
+        let unknown = Bucket { keys: None, changed: 0 };
         Self {
-            stretches: BTreeMap::from([(FIRST, unknown)]),
-            todo: vec![FIRST],
+            buckets: BTreeMap::from([(FIRST, unknown)]),
+            pending: vec![FIRST],
             max_keys: KEYS_MAX,
         }
     }
 
-    /// The counts for a base to save; empty while some keys are not counted.
-    pub(crate) fn note(&self) -> Bytes {
-        let noted = self.stretches.iter().map(|(first, stretch)| {
-            let (first, changed) = (first.clone(), stretch.changed);
-            stretch.keys.map(|keys| SavedStretch { first, keys, changed })
+    /// Encodes the counts for a base to save; empty while some keys are not counted.
+    pub(crate) fn encode(&self) -> Bytes {
+        let saved = self.buckets.iter().map(|(first, bucket)| {
+            let (first, changed) = (first.clone(), bucket.changed);
+            bucket.keys.map(|keys| SavedBucket { first, keys, changed })
         });
-        let noted: Option<Vec<SavedStretch>> = noted.collect();
-        let note =
-            noted.map_or_else(Vec::new, |stretches| SavedCounts { stretches }.encode_to_vec());
-        if note.len() > SAVED_BYTES_MAX { Bytes::new() } else { note.into() }
+        let Some(buckets) = saved.collect() else { return Bytes::new() };
+        let bytes = SavedCounts { buckets }.encode_to_vec();
+        if bytes.len() > SAVED_BYTES_MAX { Bytes::new() } else { bytes.into() }
     }
 
     /// Records that a key was created or deleted at revision `at`.
     pub(crate) fn change(&mut self, key: &[u8], created: bool, at: i64) {
-        let all = (Bound::Unbounded, Bound::Included(key));
-        let Some((first, stretch)) = self.stretches.range_mut::<[u8], _>(all).next_back() else {
+        let up_to_key = (Bound::Unbounded, Bound::Included(key));
+        let Some((first, bucket)) = self.buckets.range_mut::<[u8], _>(up_to_key).next_back() else {
             return;
         };
-        let Some(keys) = &mut stretch.keys else { return };
+        let Some(keys) = &mut bucket.keys else { return };
         *keys = if created { *keys + 1 } else { keys.saturating_sub(1) };
-        stretch.changed = stretch.changed.max(at);
+        bucket.changed = bucket.changed.max(at);
         if created && *keys == self.max_keys + 1 {
-            self.todo.push(first.clone());
+            self.pending.push(first.clone());
         } else if !created && *keys < self.max_keys / 8 {
             let first = first.clone();
             self.merge_with_next(&first);
         }
     }
 
-    /// Joins a stretch with the next one, if together they have at most half of [`KEYS_MAX`] keys.
+    /// Merges a bucket with the next, if together they have at most half of `max_keys` keys.
     fn merge_with_next(&mut self, first: &Bytes) {
-        let behind = (Bound::Excluded(first.clone()), Bound::Unbounded);
-        let next =
-            self.stretches.range(behind).next().map(|(next, stretch)| (next.clone(), *stretch));
-        let (Some((next, other)), Some(stretch)) = (next, self.stretches.get_mut(first)) else {
+        let after = (Bound::Excluded(first.clone()), Bound::Unbounded);
+        let next = self.buckets.range(after).next().map(|(next, bucket)| (next.clone(), *bucket));
+        let (Some((next, other)), Some(bucket)) = (next, self.buckets.get_mut(first)) else {
             return;
         };
-        if let (Some(keys), Some(more)) = (stretch.keys, other.keys)
-            && keys + more <= self.max_keys / 2
+        if let (Some(keys), Some(other_keys)) = (bucket.keys, other.keys)
+            && keys + other_keys <= self.max_keys / 2
         {
-            *stretch =
-                Stretch { keys: Some(keys + more), changed: stretch.changed.max(other.changed) };
-            self.stretches.remove(&next);
+            *bucket = Bucket {
+                keys: Some(keys + other_keys),
+                changed: bucket.changed.max(other.changed),
+            };
+            self.buckets.remove(&next);
         }
     }
 
-    /// Adds up the stretches at the beginning of a range, as long as they lie completely in it and
+    /// Adds up the buckets at the beginning of a range, as long as they lie completely in it and
     /// their counts are correct for revision `at`. Returns the sum, and where the rest of the range
     /// begins; `None` if there is no rest.
     fn sum(&self, range: &KeyRange, at: i64) -> (u64, Option<Bytes>) {
@@ -152,15 +152,15 @@ impl Counts {
             KeyRange::Range(start, end) => (start, Some(end)),
             KeyRange::From(start) => (start, None),
         };
-        if !self.stretches.contains_key(start) {
+        if !self.buckets.contains_key(start) {
             return (0, Some(start.clone()));
         }
         let mut sum = 0;
-        let mut stretches = self.stretches.range(start.clone()..).peekable();
-        while let Some((first, stretch)) = stretches.next() {
-            let next = stretches.peek().map(|(next, _)| *next);
-            let is_whole = end.is_none_or(|end| next.is_some_and(|next| next <= end));
-            match stretch.keys.filter(|_| is_whole && stretch.changed <= at) {
+        let mut buckets = self.buckets.range(start.clone()..).peekable();
+        while let Some((first, bucket)) = buckets.next() {
+            let next = buckets.peek().map(|(next, _)| *next);
+            let is_inside = end.is_none_or(|end| next.is_some_and(|next| next <= end));
+            match bucket.keys.filter(|_| is_inside && bucket.changed <= at) {
                 Some(keys) => sum += keys,
                 None => return (sum, Some(first.clone())),
             }
@@ -168,16 +168,16 @@ impl Counts {
         (sum, None)
     }
 
-    /// The beginning of the first stretch after a key.
-    fn next(&self, from: &[u8]) -> Option<&Bytes> {
-        let behind = (Bound::Excluded(from), Bound::Unbounded);
-        self.stretches.range::<[u8], _>(behind).next().map(|(next, _)| next)
+    /// The start key of the first bucket after `from`.
+    fn next_start(&self, from: &[u8]) -> Option<&Bytes> {
+        let after = (Bound::Excluded(from), Bound::Unbounded);
+        self.buckets.range::<[u8], _>(after).next().map(|(next, _)| next)
     }
 }
 
 impl Store {
     /// Counts the keys of a range at revision `at`, as far as the budget allows. Returns the count,
-    /// and the part of the range that is left, if there is one.
+    /// and the rest of the range if the budget ran out.
     pub(crate) fn count(
         &self,
         mut range: KeyRange,
@@ -189,7 +189,7 @@ impl Store {
             let (sum, rest) = self.counts.sum(&range, at);
             count += i64::try_from(sum).unwrap_or(i64::MAX);
             let Some(from) = rest else { return Ok((count, None)) };
-            let next = self.counts.next(&from).filter(|next| range.contains(next)).cloned();
+            let next = self.counts.next_start(&from).filter(|next| range.contains(next)).cloned();
             range = range.from(from.clone());
             let visited = match &next {
                 Some(next) => KeyRange::Range(from, next.clone()),
@@ -208,39 +208,38 @@ impl Store {
         }
     }
 
-    /// Sets the number of keys above which a stretch is split.
+    /// Sets the number of keys above which a bucket is split.
     #[cfg(feature = "testing")]
     pub fn split_counts_above(&mut self, keys: u64) {
         self.counts.max_keys = keys;
     }
 
-    /// Whether stretches have to be counted or split. This waits while a write is in progress.
+    /// Whether a bucket has to be counted or split. Always false while a write is in progress.
     #[must_use]
     pub fn wants_count(&self) -> bool {
-        self.written == 0 && !self.counts.todo.is_empty()
+        self.written == 0 && !self.counts.pending.is_empty()
     }
 
-    /// Counts or splits one stretch that needs it, as far as the budget allows.
-    ///
-    /// # Errors
-    /// If the store is damaged.
+    /// Counts or splits the next pending bucket, as far as the budget allows.
     pub fn count_on(&mut self, budget: &mut Budget) -> Result<()> {
-        let Some(first) = (self.written == 0).then(|| self.counts.todo.pop()).flatten() else {
+        let Some(first) = (self.written == 0).then(|| self.counts.pending.pop()).flatten() else {
             return Ok(());
         };
-        let Some(stretch) = self.counts.stretches.get(&first).copied() else { return Ok(()) };
-        if stretch.keys.is_some_and(|keys| keys <= self.counts.max_keys) {
+        let Some(bucket) = self.counts.buckets.get(&first).copied() else { return Ok(()) };
+        if bucket.keys.is_some_and(|keys| keys <= self.counts.max_keys) {
             return Ok(());
         }
-        let next = self.counts.next(&first).cloned();
-        let range = next
-            .map_or_else(|| KeyRange::From(first.clone()), |it| KeyRange::Range(first.clone(), it));
+        let next = self.counts.next_start(&first).cloned();
+        let range = match next {
+            Some(end) => KeyRange::Range(first.clone(), end),
+            None => KeyRange::From(first.clone()),
+        };
         let max_keys = self.counts.max_keys;
         let (mut keys, mut last, mut rest) = (0, Bytes::new(), None);
         for item in self.keys(&range, self.revision) {
             let (key, version) = item?;
             if (keys == max_keys / 2 || budget.is_spent()) && !last.is_empty() {
-                rest = Some(between(&last, &key));
+                rest = Some(separator(&last, &key));
                 break;
             }
             budget.spend(0);
@@ -249,25 +248,27 @@ impl Store {
         }
         // If the keys were not counted before, some may have been deleted at any older revision, so
         // the new count is correct only from now on.
-        let changed = stretch.keys.map_or(self.revision, |_| stretch.changed);
-        let Counts { stretches, todo, .. } = &mut self.counts;
-        stretches.insert(first.clone(), Stretch { keys: Some(keys), changed });
+        let changed = bucket.keys.map_or(self.revision, |_| bucket.changed);
+        let Counts { buckets, pending, .. } = &mut self.counts;
+        buckets.insert(first.clone(), Bucket { keys: Some(keys), changed });
         if let Some(rest) = rest {
-            let left = stretch.keys.map(|all| all.saturating_sub(keys));
-            if left.is_none_or(|left| left > max_keys) {
-                todo.push(rest.clone());
+            let remaining = bucket.keys.map(|total| total.saturating_sub(keys));
+            if remaining.is_none_or(|remaining| remaining > max_keys) {
+                pending.push(rest.clone());
             }
-            stretches.insert(rest, Stretch { keys: left, changed: stretch.changed });
+            buckets.insert(rest, Bucket { keys: remaining, changed: bucket.changed });
         }
-        // The stretch may be small, because the budget was small or its keys were deleted.
-        let before = stretches.range::<Bytes, _>(..&first).next_back().map(|(it, _)| it.clone());
-        before.into_iter().for_each(|before| self.counts.merge_with_next(&before));
+        // The bucket may be small, because the budget was small or its keys were deleted.
+        let previous = buckets.range::<Bytes, _>(..&first).next_back();
+        if let Some(previous) = previous.map(|(start, _)| start.clone()) {
+            self.counts.merge_with_next(&previous);
+        }
         Ok(())
     }
 }
 
 /// The shortest key that is above `key`, and not above `next`.
-fn between(key: &[u8], next: &Bytes) -> Bytes {
+fn separator(key: &[u8], next: &Bytes) -> Bytes {
     let same = key.iter().zip(next.iter()).take_while(|(a, b)| a == b).count();
     next.slice(..=same.min(next.len() - 1))
 }
@@ -280,13 +281,13 @@ mod tests {
 
     fn put(store: &mut Store, number: u32) {
         let key = format!("key-{number:05}").into();
-        store.put(&PutRequest { key, ..PutRequest::default() }).expect("it can be written");
+        store.put(&PutRequest { key, ..PutRequest::default() }).unwrap();
     }
 
     fn delete(store: &mut Store, from: u32, to: u32) {
         let key = |number| format!("key-{number:05}").into();
         let request = DeleteRangeRequest { key: key(from), range_end: key(to), prev_kv: false };
-        store.delete_range(&request).expect("it can be written");
+        store.delete_range(&request).unwrap();
     }
 
     /// Compares the counts at a revision with a scan of all keys.
@@ -298,14 +299,13 @@ mod tests {
             ranges.chain([KeyRange::From(key(*from)), KeyRange::Key(key(*from))])
         });
         for range in ranges.chain([KeyRange::From(FIRST)]) {
-            let walked =
-                store.keys(&range, at).filter(|it| it.as_ref().is_ok_and(|it| it.1.is_some()));
-            let (mut counted, mut left) = (0, Some(range.clone()));
-            while let Some(range) = left {
-                let part = store.count(range, at, &mut Budget::new(100)).expect("it is whole");
-                (counted, left) = (counted + part.0, part.1);
+            let live_keys = store.keys(&range, at).filter(|item| matches!(item, Ok((_, Some(_)))));
+            let (mut total, mut remaining) = (0, Some(range.clone()));
+            while let Some(range) = remaining {
+                let (count, rest) = store.count(range, at, &mut Budget::new(100)).unwrap();
+                (total, remaining) = (total + count, rest);
             }
-            assert_eq!(counted, walked.count() as i64, "{range:?} at {at}");
+            assert_eq!(total, live_keys.count() as i64, "{range:?} at {at}");
         }
     }
 
@@ -325,14 +325,14 @@ mod tests {
             revisions.push(store.revision);
             revisions.iter().for_each(|at| check(&store, *at));
             while store.wants_count() {
-                store.count_on(&mut Budget::new(60)).expect("it is whole");
+                store.count_on(&mut Budget::new(60)).unwrap();
                 check(&store, store.revision);
             }
             revisions.iter().for_each(|at| check(&store, *at));
-            let max_keys = store.counts.stretches.values().filter_map(|it| it.keys).max();
-            assert!(max_keys.is_some_and(|max_keys| max_keys <= KEYS_MAX), "{max_keys:?}");
+            let largest = store.counts.buckets.values().filter_map(|bucket| bucket.keys).max();
+            assert!(largest.is_some_and(|keys| keys <= KEYS_MAX), "{largest:?}");
         }
-        assert!(store.counts.stretches.len() < 20, "small ones are joined");
+        assert!(store.counts.buckets.len() < 20, "small buckets are merged");
     }
 
     #[test]
@@ -340,30 +340,30 @@ mod tests {
         let mut store = Store::new();
         (0..2000).for_each(|number| put(&mut store, number));
         while store.wants_count() {
-            store.count_on(&mut Budget::new(100)).expect("it is whole");
+            store.count_on(&mut Budget::new(100)).unwrap();
         }
-        assert_eq!(Counts::read(&store.counts.note()).stretches, store.counts.stretches);
-        store.counts = Counts::read(&Bytes::new());
-        assert!(store.wants_count() && store.counts.note().is_empty());
+        assert_eq!(Counts::decode(&store.counts.encode()).buckets, store.counts.buckets);
+        store.counts = Counts::decode(&Bytes::new());
+        assert!(store.wants_count() && store.counts.encode().is_empty());
         check(&store, store.revision);
         let mut number = 2000;
         while store.wants_count() {
-            store.count_on(&mut Budget::new(100)).expect("it is whole");
+            store.count_on(&mut Budget::new(100)).unwrap();
             // Keys are written while the count is in progress.
             put(&mut store, number % 2500);
             number += 997;
             check(&store, store.revision);
         }
-        assert!(!store.counts.note().is_empty());
+        assert!(!store.counts.encode().is_empty());
         check(&store, store.revision - 1);
     }
 
     #[test]
     fn a_separator_of_two_keys_is_short() {
-        let between =
-            |a: &str, b: &'static str| between(a.as_bytes(), &Bytes::from_static(b.as_bytes()));
-        assert_eq!(between("pods/a/1", "pods/b/22"), "pods/b");
-        assert_eq!(between("a", "ab"), "ab");
-        assert_eq!(between("a", "a\0"), "a\0");
+        let separator =
+            |a: &str, b: &'static str| separator(a.as_bytes(), &Bytes::from_static(b.as_bytes()));
+        assert_eq!(separator("pods/a/1", "pods/b/22"), "pods/b");
+        assert_eq!(separator("a", "ab"), "ab");
+        assert_eq!(separator("a", "a\0"), "a\0");
     }
 }

@@ -46,23 +46,23 @@ pub(crate) fn row_value(row: &KeyValue, out: &mut Vec<u8>) {
     }
 }
 
-/// The row of a deletion, as it is stored.
+/// The stored form of a deletion: only its key.
 fn tombstone(row: &KeyValue) -> KeyValue {
     KeyValue { key: row.key.clone(), ..KeyValue::default() }
 }
 
-/// Reads a row's value. Key and value share the memory of `bytes`.
+/// Decodes a row's value. Key and value share the memory of `bytes`.
 pub(crate) fn read_row(at: Revision, bytes: Bytes) -> Result<KeyValue, Damage> {
-    let damaged = |what: &str| {
+    let damaged = |reason: &str| {
         let Revision { main, sub } = at;
-        Damage(format!("the change at revision {main}.{sub} cannot be read: {what}"))
+        Damage(format!("the change at revision {main}.{sub} cannot be read: {reason}"))
     };
     let mut row = KeyValue::decode(bytes).map_err(|error| damaged(&error.to_string()))?;
     if is_tombstone(&row) && row.mod_revision == 0 {
         row.mod_revision = at.main;
     }
     match row.key.is_empty() || row.mod_revision != at.main {
-        true => Err(damaged("it is of another place")),
+        true => Err(damaged("its key is empty, or it has another revision")),
         false => Ok(row),
     }
 }

@@ -1,4 +1,4 @@
-//! Takes over the history of another cluster, with its revisions and versions.
+//! Applies the history of a followed cluster to a replica's store, with the same revisions.
 //!
 //! ```text
 //!  rows   5.0 a   5.1 b   9.0 c      revisions 6, 7 and 8 are empty: they were compacted, or
@@ -17,27 +17,24 @@ use crate::key_version::{KeyVersion, Revision, is_tombstone};
 use crate::store::Store;
 
 impl Store {
-    /// Takes over a part of another cluster's history. Changes of complete revisions that this
-    /// store has are skipped, so a part may come twice.
-    ///
-    /// # Errors
-    /// If a row cannot be read: then nothing has changed.
+    /// Applies a part of another cluster's history. Revisions that this store has completed are
+    /// skipped, so a part may be applied twice. If a row is invalid, nothing is changed.
     pub fn follow(&mut self, part: &FollowRequest) -> Result<()> {
-        let rows: Result<Vec<_>, Damage> = part.rows.iter().map(read).collect();
+        let rows: Result<Vec<_>, Damage> = part.rows.iter().map(decode_row).collect();
         let rows = rows.map_err(|damage| Error::Invalid(format!("kvorum: {}", damage.0)))?;
-        let known = rows.partition_point(|(at, _)| at.main <= self.revision);
-        let next = rows.get(known).map(|(at, _)| at.main);
-        // A request may also be about leases or compactions alone.
+        let applied_rows = rows.partition_point(|(at, _)| at.main <= self.revision);
+        let next = rows.get(applied_rows).map(|(at, _)| at.main);
+        // A request may also contain only leases or a compaction.
         let advances = next.is_some() || part.revision > self.revision;
         if advances {
-            let continues = known == 0 && next == Some(self.revision + 1);
-            self.keep_pending(if continues { part.before } else { 0 })?;
+            let continues = applied_rows == 0 && next == Some(self.revision + 1);
+            self.truncate_pending(if continues { part.before } else { 0 })?;
         }
-        for (at, row) in rows.into_iter().skip(known) {
+        for (at, row) in rows.into_iter().skip(applied_rows) {
             if at.main > self.current() {
                 (self.revision, self.written) = (at.main - 1, 0);
             }
-            self.take_over(KeyVersion::of(at, &row), row)?;
+            self.apply_change(KeyVersion::of(at, &row), row)?;
         }
         if advances && !part.more {
             (self.revision, self.written) = (self.current().max(part.revision), 0);
@@ -53,19 +50,19 @@ impl Store {
         Ok(())
     }
 
-    /// Adds a change. Where history is compacted, a key may appear with any version.
-    fn take_over(&mut self, new: KeyVersion, row: KeyValue) -> Result<()> {
-        let is_there = self.now(&row.key)?.is_some();
-        if is_there != new.is_live() {
+    /// Adds a change. After a compacted gap, a key may first appear with any version.
+    fn apply_change(&mut self, new: KeyVersion, row: KeyValue) -> Result<()> {
+        let exists = self.current_version(&row.key)?.is_some();
+        if exists != new.is_live() {
             self.counts.change(&row.key, new.is_live(), new.at.main);
         }
         self.append(new, row);
         Ok(())
     }
 
-    /// Removes the changes of an incomplete revision, except the first ones: the server that has
-    /// sent the others may have been restarted.
-    fn keep_pending(&mut self, count: u32) -> Result<()> {
+    /// Rolls the incomplete revision back to its first `count` changes. A sender that was restarted
+    /// sends the later changes again.
+    fn truncate_pending(&mut self, count: u32) -> Result<()> {
         if self.written < count {
             let text = "kvorum: earlier changes of this revision are missing here";
             return Err(Error::Unavailable(text.into()));
@@ -73,16 +70,16 @@ impl Store {
         while self.written > count {
             let Some(row) = self.recent.pop() else { break };
             self.written -= 1;
-            let is_there = self.now(&row.key)?.is_some();
-            if is_there == is_tombstone(&row) {
-                self.counts.change(&row.key, is_there, row.mod_revision);
+            let exists = self.current_version(&row.key)?.is_some();
+            if exists == is_tombstone(&row) {
+                self.counts.change(&row.key, exists, row.mod_revision);
             }
         }
         Ok(())
     }
 }
 
-fn read(row: &HistoryRow) -> Result<(Revision, KeyValue), Damage> {
+fn decode_row(row: &HistoryRow) -> Result<(Revision, KeyValue), Damage> {
     let at = read_key(&row.key)?;
     Ok((at, encode::read_row(at, row.value.clone())?))
 }
@@ -102,32 +99,32 @@ mod tests {
         PutRequest { key: key.to_owned().into(), value: value.to_owned().into(), ..<_>::default() }
     }
 
-    /// A store whose keys were created, changed and deleted, also several at one revision.
+    /// A store whose keys were created, changed and deleted, some of them at the same revision.
     fn source() -> Store {
         let mut store = Store::new();
         for round in 0..4 {
             for key in ["a", "b", "c"] {
-                store.put(&put(key, &format!("{key}{round}"))).expect("it is right");
+                store.put(&put(key, &format!("{key}{round}"))).unwrap();
             }
             let both = ["d", "e"].map(|key| put(key, "x").into()).to_vec();
-            store.txn(&TxnRequest { success: both, ..<_>::default() }).expect("it is right");
-            let all = Bytes::from_static(b"c");
-            let delete = DeleteRangeRequest { key: all, range_end: "e".into(), ..<_>::default() };
-            store.delete_range(&delete).expect("it is right");
+            store.txn(&TxnRequest { success: both, ..<_>::default() }).unwrap();
+            let delete =
+                DeleteRangeRequest { key: "c".into(), range_end: "e".into(), prev_kv: false };
+            store.delete_range(&delete).unwrap();
         }
         store
     }
 
     fn rows(store: &Store) -> Vec<HistoryRow> {
-        let mut reading = HistoryReading::new(store, &<_>::default()).expect("it is right");
-        let part = reading.step(store, &mut Budget::unlimited()).expect("it is whole");
-        part.expect("it is small").rows
+        let mut cursor = HistoryReading::new(store, &<_>::default()).unwrap();
+        let part = cursor.step(store, &mut Budget::unlimited()).unwrap();
+        part.unwrap().rows
     }
 
     fn hash(store: &Store) -> u32 {
-        let mut hashing = Hashing::new(store, 0).expect("it is right");
-        let hash = hashing.step(store, &mut Budget::unlimited()).expect("it is whole");
-        hash.expect("it is small").hash
+        let mut hashing = Hashing::new(store, 0).unwrap();
+        let hash = hashing.step(store, &mut Budget::unlimited()).unwrap();
+        hash.unwrap().hash
     }
 
     fn part(rows: &[HistoryRow], more: bool) -> FollowRequest {
@@ -142,28 +139,22 @@ mod tests {
             let mut store = Store::new();
             for from in (0..rows.len()).step_by(size) {
                 let end = (from + size).min(rows.len());
-                let main = |at: usize| read_key(&rows[at].key).expect("it is a row").main;
+                let main = |at: usize| read_key(&rows[at].key).unwrap().main;
                 let more = end < rows.len() && main(end) == main(end - 1);
-                let in_revision = |from: usize| {
-                    let earlier = rows[..from].iter().rev();
-                    let same = |row: &&HistoryRow| {
-                        read_key(&row.key).expect("it is a row").main == main(from)
-                    };
-                    u32::try_from(earlier.take_while(same).count()).expect("few")
-                };
-                let before = in_revision(from);
+                let in_revision = |index: &usize| main(*index) == main(from);
+                let before = (0..from).rev().take_while(in_revision).count() as u32;
                 // After a crash a replica may get changes again, or only a part of a revision.
-                // What is said of leases in between changes nothing.
+                // A request without rows in between changes nothing.
                 let first = FollowRequest { before, ..part(&rows[from..end], true) };
-                store.follow(&first).expect("it is right");
-                store.follow(&FollowRequest::default()).expect("it is right");
-                store.follow(&FollowRequest { more, ..first.clone() }).expect("it is right");
-                let late = FollowRequest { before: before + 99, ..first };
+                store.follow(&first).unwrap();
+                store.follow(&FollowRequest::default()).unwrap();
+                store.follow(&FollowRequest { more, ..first.clone() }).unwrap();
+                let after_gap = FollowRequest { before: before + 99, ..first };
                 if more && main(from) == main(end - 1) {
-                    store.clone().follow(&late).expect_err("others are missing before it");
+                    store.clone().follow(&after_gap).expect_err("earlier changes are missing");
                 }
-                let seen = if more { main(end - 1) - 1 } else { main(end - 1) };
-                assert_eq!(store.revision(), seen);
+                let visible = if more { main(end - 1) - 1 } else { main(end - 1) };
+                assert_eq!(store.revision(), visible);
             }
             assert_eq!((store.revision(), hash(&store)), (source.revision(), hash(&source)));
             let all = RangeRequest {
@@ -177,41 +168,42 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_is_bridged_by_what_a_compaction_has_left() {
+    fn a_gap_is_filled_from_compacted_history() {
         let (mut source, mut store) = (source(), Store::new());
-        store.follow(&part(&rows(&source)[..7], false)).expect("it is right");
-        source.compact(source.revision()).expect("it is right");
+        store.follow(&part(&rows(&source)[..7], false)).unwrap();
+        source.compact(source.revision()).unwrap();
         // Only the newest version of each key is left.
-        let left: Vec<_> = rows(&source)
+        let remaining: Vec<_> = rows(&source)
             .into_iter()
             .filter(|row| {
-                let (at, pair) = read(row).expect("it is a row");
-                source.now(&pair.key).expect("it is whole").is_some_and(|now| now.at == at)
+                let (at, pair) = decode_row(row).unwrap();
+                source.current_version(&pair.key).unwrap().is_some_and(|current| current.at == at)
             })
             .collect();
         let revision = source.revision();
-        let bridge = FollowRequest { revision, compact_revision: revision, ..part(&left, false) };
-        store.follow(&bridge).expect("it is right");
+        let bridge =
+            FollowRequest { revision, compact_revision: revision, ..part(&remaining, false) };
+        store.follow(&bridge).unwrap();
         assert_eq!(store.compact_revision(), source.compact_revision());
         let pairs = |store: &Store| {
             let all = RangeRequest { key: "a".into(), range_end: "z".into(), ..<_>::default() };
-            store.range(&all).expect("it is right")
+            store.range(&all).unwrap()
         };
         assert_eq!(pairs(&store), pairs(&source));
     }
 
     #[test]
-    fn leases_come_and_go_and_a_damaged_part_changes_nothing() {
+    fn leases_are_followed_and_a_damaged_part_changes_nothing() {
         let mut store = Store::new();
         let lease = GrantedLease { id: 7, ttl: 60 };
         let granted = FollowRequest { granted: vec![lease], revision: 9, ..<_>::default() };
-        store.follow(&granted).expect("it is right");
+        store.follow(&granted).unwrap();
         assert_eq!((store.lease(7), store.revision()), (Some(60), 9));
         let damaged = HistoryRow { key: "short".into(), value: Bytes::new() };
         let ended = FollowRequest { ended: vec![7], ..part(&[damaged], false) };
-        store.follow(&ended).expect_err("it is not a row");
+        store.follow(&ended).expect_err("the row is invalid");
         assert_eq!(store.lease(7), Some(60));
-        store.follow(&FollowRequest { rows: Vec::new(), ..ended }).expect("it is right");
+        store.follow(&FollowRequest { rows: Vec::new(), ..ended }).unwrap();
         assert_eq!(store.lease(7), None);
     }
 }

@@ -9,10 +9,10 @@ use crate::key_range::KeyRange;
 use crate::key_version::{KeyVersion, Revision, is_tombstone};
 use crate::store::Store;
 
-/// The hash of a store. Two hashes are comparable only if both revisions are the same.
+/// The hash of a store. Hashes are comparable only at the same revision and compact revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hash {
-    /// CRC-32C over the word `key` and the rows, as etcd's HashKV.
+    /// The CRC-32C of the string `key` and the rows, as in etcd's HashKV.
     pub hash: u32,
     /// The newest revision that the hash covers.
     pub revision: i64,
@@ -28,15 +28,15 @@ pub struct Hashing {
     /// The hash of the rows before `next`.
     hash: Hash,
     next: Revision,
-    /// The revision whose state decides which versions up to the compact revision are hashed.
-    /// `None` until it is known.
-    state: Option<i64>,
-    /// The keys that the search for `state` has not visited yet.
+    /// Of the versions up to the compact revision, only those visible at this revision are hashed.
+    /// `None` until it is determined.
+    visible_at: Option<i64>,
+    /// The keys that the search for `visible_at` has not visited yet.
     unvisited: KeyRange,
 }
 
 impl Hashing {
-    /// Begins to hash all rows up to `revision`; 0 is the newest.
+    /// Begins to hash all rows up to the `requested` revision; 0 is the newest.
     pub fn new(store: &Store, requested: i64) -> Result<Self> {
         let revision = if requested == 0 { store.revision } else { requested };
         let compact_revision = store.compact_revision;
@@ -47,9 +47,8 @@ impl Hashing {
             return Err(Error::FutureRev);
         }
         let hash = Hash { hash: crc32c::crc32c(b"key"), revision, compact_revision };
-        // All keys.
-        let unvisited = KeyRange::new(&Bytes::from_static(&[0]), &Bytes::from_static(&[0]));
-        Ok(Self { requested, hash, next: Revision::first(0), state: None, unvisited })
+        let unvisited = KeyRange::From(Bytes::from_static(&[0]));
+        Ok(Self { requested, hash, next: Revision::first(0), visible_at: None, unvisited })
     }
 
     /// Continues as far as the budget allows. Returns the hash once there are no more rows.
@@ -61,7 +60,7 @@ impl Hashing {
         if store.compact_revision != self.hash.compact_revision {
             *self = Self::new(store, self.requested)?;
         }
-        let Some(state) = self.state(store, budget)? else { return Ok(None) };
+        let Some(visible_at) = self.find_visible_at(store, budget)? else { return Ok(None) };
         let Hash { hash, revision, compact_revision } = &mut self.hash;
         let mut bytes = Vec::new();
         for item in store.rows(self.next, *revision) {
@@ -72,7 +71,7 @@ impl Hashing {
             }
             budget.spend(row.value.len());
             let version = KeyVersion::of(at, &row);
-            if at.main <= *compact_revision && !store.counts(version, &row, state)? {
+            if at.main <= *compact_revision && !store.is_hashed(version, &row, visible_at)? {
                 continue;
             }
             bytes.clear();
@@ -83,12 +82,12 @@ impl Hashing {
         Ok(Some(self.hash))
     }
 
-    /// Finds the revision for the field `state`: the hashed revision if any key exists at it, and
-    /// otherwise the compact revision.
-    fn state(&mut self, store: &Store, budget: &mut Budget) -> Result<Option<i64>> {
-        if self.state.is_none() {
+    /// Determines `visible_at`: the hashed revision if any key exists at it, and otherwise the
+    /// compact revision. Returns `None` if the budget runs out first.
+    fn find_visible_at(&mut self, store: &Store, budget: &mut Budget) -> Result<Option<i64>> {
+        if self.visible_at.is_none() {
             let Hash { revision, compact_revision, .. } = self.hash;
-            let mut state = compact_revision;
+            let mut visible_at = compact_revision;
             let unvisited = self.unvisited.clone();
             for item in store.keys(&unvisited, revision) {
                 let (key, version) = item?;
@@ -98,13 +97,13 @@ impl Hashing {
                 }
                 budget.spend(0);
                 if version.is_some() {
-                    state = revision;
+                    visible_at = revision;
                     break;
                 }
             }
-            self.state = Some(state);
+            self.visible_at = Some(visible_at);
         }
-        Ok(self.state)
+        Ok(self.visible_at)
     }
 }
 
@@ -119,17 +118,18 @@ impl Store {
         }
     }
 
-    /// Whether to hash a version at or below the compact revision: only if it is part of the state
-    /// at revision `state`. Members purge other versions at different times, so the hash must not
-    /// depend on them. etcd uses the state at the hashed revision. If that state is empty, etcd
-    /// hashes all versions that it still holds; after its purge these are the state at the compact
-    /// revision. A deletion exactly at the compact revision is kept for watches, and is never
+    /// Whether to hash a version at or below the compact revision: only if it is visible at
+    /// revision `visible_at`. Members purge the other versions at different times, so the hash must
+    /// not depend on them. A tombstone at the compact revision is kept for watches, but never
     /// hashed.
-    fn counts(&self, version: KeyVersion, row: &KeyValue, state: i64) -> Result<bool> {
+    ///
+    /// etcd uses the state at the hashed revision. If that is empty, etcd hashes all versions that
+    /// it still holds, which after its purge are the state at the compact revision.
+    fn is_hashed(&self, version: KeyVersion, row: &KeyValue, visible_at: i64) -> Result<bool> {
         if is_tombstone(row) {
             return Ok(false);
         }
-        let newest = self.version(&row.key, state)?;
+        let newest = self.version(&row.key, visible_at)?;
         Ok(newest.is_some_and(|newest| newest.at == version.at))
     }
 }

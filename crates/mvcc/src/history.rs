@@ -1,4 +1,4 @@
-//! History as rows, for backups and for restoring them.
+//! Reads the history as rows in etcd's encoding, for backups, and helps to restore such rows.
 
 use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, HistoryRow};
 use api::kv::KeyValue;
@@ -12,7 +12,7 @@ use crate::lease_list::LeaseList;
 pub use crate::piece::piece;
 use crate::store::Store;
 
-/// A part of history, read over many turns.
+/// Reads one part of the history over several turns.
 #[derive(Clone, Debug)]
 pub struct HistoryReading {
     next: Revision,
@@ -22,7 +22,7 @@ pub struct HistoryReading {
 }
 
 impl HistoryReading {
-    /// Begins to read.
+    /// Begins to read the requested part.
     pub fn new(store: &Store, request: &HistoryPartRequest) -> Result<Self> {
         let mut part = HistoryPartResponse::default();
         part.header.revision = request.revision;
@@ -71,7 +71,7 @@ impl HistoryReading {
     }
 }
 
-/// A change as a row. That of a deletion has only its key and `mod_revision`.
+/// Encodes a change as a row. For a deletion, `row` has only its key and `mod_revision`.
 #[must_use]
 pub fn history_row(at: Revision, row: &KeyValue) -> HistoryRow {
     let (mut key, mut value) = (Vec::new(), Vec::new());
@@ -80,10 +80,7 @@ pub fn history_row(at: Revision, row: &KeyValue) -> HistoryRow {
     HistoryRow { key: key.into(), value: value.into() }
 }
 
-/// Reads the revision from the key of a row.
-///
-/// # Errors
-/// If the key holds no revision.
+/// Decodes the revision from the key of a row. Fails if the key is malformed.
 pub fn read_key(key: &[u8]) -> Result<Revision, Damage> {
     let number = |at| Some(i64::from_be_bytes(*key.get(at..)?.first_chunk()?));
     let revision = || Some((number(0)?, u32::try_from(number(9)?).ok()?));
@@ -91,9 +88,9 @@ pub fn read_key(key: &[u8]) -> Result<Revision, Damage> {
     Ok(Revision { main, sub })
 }
 
-/// The summary of a restored store whose newest change is at `revision`, without its size and its
-/// owner's state. The last compaction is purged again, because the backup may contain versions that
-/// it made unreachable.
+/// The summary of a restored store whose newest change is at `revision`; `bytes` and
+/// `applied_state` are left empty. The last compaction is purged again, because the backup may
+/// still contain compacted versions.
 pub fn summary(revision: i64, compact_revision: i64, leases: Vec<(i64, i64)>) -> Summary {
     let empty = Summary::empty();
     Summary {

@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!  current   ──Flush─Purge──Flush────────Flush─Flush─────────►  removed
-//!                                          │     │  every flush goes to both,
+//!                                          │     │  every flush is written to both
 //!  next               Begin──Copy──Copy────┴─────┴──Copy──Finish──Switch──Flush─►
 //!  next (a peer's)    Begin──Fill──Fill──Fill──────────── Finish──Switch──►
 //! ```
@@ -19,7 +19,7 @@ use crate::base_writer::FrozenLayer;
 /// The number of a store's first generation.
 pub const FIRST_GENERATION: u64 = 1;
 
-/// A job for the worker.
+/// A job for the host's store worker.
 #[derive(Clone, Debug)]
 pub enum Job {
     /// Flush a frozen layer to the current generation. If there is none, it is created first.
@@ -49,14 +49,14 @@ pub enum Job {
     },
     /// Make the next generation the current one, and remove the old one.
     Switch,
-    /// Remove the next generation, which is no longer wanted.
+    /// Remove the next generation without using it.
     Abandon,
 }
 
 /// The source of a new generation's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// The current generation. Layers that are flushed meanwhile go to both.
+    /// The current generation. Layers that are flushed meanwhile are written to both generations.
     Here,
     /// A peer's snapshot.
     Peer,
@@ -67,7 +67,7 @@ pub enum Source {
 pub enum Done {
     /// The current generation, after a flush or a purge. It is durable.
     Base(SharedBase),
-    /// The next generation has begun, or has taken a piece of the snapshot.
+    /// The next generation was created, or a piece of the snapshot was added to it.
     Ready,
     /// A part of the current generation was copied.
     Copied {
@@ -83,10 +83,10 @@ pub enum Done {
     /// The disk is full. The current generation is unchanged, and the job can be tried again later.
     /// A next generation that the job was to fill is removed.
     NoSpace {
-        /// The error of the file, as text.
+        /// The I/O error, as text.
         why: String,
-        /// The current generation without its reserve. The reserve is free only once no reader
-        /// holds the older state.
+        /// The current generation, after it has released its reserve of disk space. That space is
+        /// free only once no reader holds the older state.
         base: Option<SharedBase>,
     },
 }

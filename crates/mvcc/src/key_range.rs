@@ -1,10 +1,10 @@
-//! Ranges of keys, as etcd's requests name them: one key, or a half-open range.
+//! Ranges of keys, as in etcd's requests: one key, or a half-open range.
 
 use std::ops::Bound;
 
 use api::Bytes;
 
-/// The keys that a request names.
+/// The keys that a request selects.
 ///
 /// ```text
 ///  key  range_end   means
@@ -23,7 +23,7 @@ pub enum KeyRange {
 }
 
 impl KeyRange {
-    /// Reads `key` and `range_end` of a request.
+    /// The range for `key` and `range_end` of a request.
     pub fn new(key: &Bytes, range_end: &Bytes) -> Self {
         match range_end.as_ref() {
             [] => Self::Key(key.clone()),
@@ -32,7 +32,7 @@ impl KeyRange {
         }
     }
 
-    /// The rest of this range from `key` on, which is a key of the range.
+    /// The rest of this range from `key` on. `key` must be in the range.
     pub(crate) fn from(&self, key: Bytes) -> Self {
         match self {
             Self::Key(_) => Self::Key(key),
@@ -56,7 +56,7 @@ impl KeyRange {
         }
     }
 
-    /// The bounds for `BTreeMap::range`, which panics on a range that ends before it starts.
+    /// The bounds for `BTreeMap::range`. They are never reversed, which would make it panic.
     pub fn bounds(&self) -> (Bound<&[u8]>, Bound<&[u8]>) {
         match self {
             Self::Key(key) => (Bound::Included(key), Bound::Included(key)),

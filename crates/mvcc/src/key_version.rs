@@ -28,14 +28,14 @@ impl Revision {
     }
 }
 
-/// One version of a key, without its value: what the index holds.
+/// An entry of the index: one version of a key, without its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyVersion {
     /// The revision at which the version was written.
     pub at: Revision,
     /// The main revision at which the key was created; 0 for a deletion.
     pub create: i64,
-    /// The number of writes since the key was created, with this one; 0 for a deletion.
+    /// The number of writes since the key was created, including this write; 0 for a deletion.
     pub version: i64,
 }
 
@@ -52,7 +52,7 @@ impl KeyVersion {
     }
 
     /// The key-value pair without value and lease, which the index does not hold.
-    pub(crate) fn bare(self, key: Bytes) -> KeyValue {
+    pub(crate) fn without_value(self, key: Bytes) -> KeyValue {
         KeyValue {
             key,
             create_revision: self.create,

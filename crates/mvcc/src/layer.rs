@@ -10,7 +10,7 @@ use crate::encode;
 use crate::key_range::KeyRange;
 use crate::key_version::{KeyVersion, Revision};
 
-/// Bytes that a row and its version take in memory besides key and value, estimated.
+/// The estimated memory of a row and its version, without key and value.
 const ROW_OVERHEAD: usize = 256;
 
 /// A layer of history: all changes of consecutive revisions.
@@ -26,12 +26,11 @@ pub(crate) struct Layer {
     /// The changes in the order of their revisions. Invariant: each row has its version in `keys`,
     /// and each version has its row.
     rows: Vec<(Revision, KeyValue)>,
-    /// The lease and the key of each row that has a lease. Entries of rows that were rolled back
-    /// remain.
+    /// The lease and the key of each row that has a lease. A rollback does not remove entries.
     attached: BTreeSet<(i64, Bytes)>,
     /// Invariant: the sum of `encode::row_bytes` over `rows`.
     bytes: u64,
-    /// The layer's size in memory in bytes, estimated.
+    /// The estimated size of the layer in memory, in bytes.
     memory: usize,
 }
 
@@ -45,12 +44,10 @@ impl Layer {
         self.rows.len()
     }
 
-    /// Bytes of all rows, as etcd encodes them.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// Bytes that the layer takes in memory, estimated.
     pub(crate) fn memory(&self) -> usize {
         self.memory
     }

@@ -1,15 +1,15 @@
 //! Leases, and the keys attached to them.
 //!
-//! A store knows each lease and its time to live, but has no clock. The leader decides when a lease
+//! A store keeps each lease and its time to live, but has no clock. The leader decides when a lease
 //! has expired, and proposes to revoke it. That deletes the keys of the lease at one revision.
 //!
 //! ```text
 //!  leases     7 → 60 s   9 → 5 s            all in memory, and in the summary of each base
-//!  attached   7 a @4   7 b @5   9 a @2      in each part of history: versions by their lease
+//!  attached   7 a @4   7 b @5   9 a @2      lease, key, revision: an index per layer and base
 //! ```
 //!
-//! A key belongs to the lease of its newest version. The index may contain more keys of a lease, so
-//! that it needs no update when a key gets another lease.
+//! A key belongs to the lease of its newest version. The index may have stale entries, so that it
+//! needs no update when a key gets another lease.
 
 use api::lease::{LeaseGrantRequest, LeaseGrantResponse};
 use api::{Bytes, Error, Result, limits};
@@ -26,7 +26,7 @@ impl Store {
         }
         if self.leases.len() >= limits::LEASES {
             return Err(Error::Invalid(format!(
-                "kvorum: there are {} leases, and a cluster holds no more; attach several keys to \
+                "kvorum: the cluster has reached its limit of {} leases; attach several keys to \
                  one lease",
                 limits::LEASES
             )));
@@ -35,13 +35,13 @@ impl Store {
         Ok(LeaseGrantResponse { header: header(self.revision), id, ttl, ..<_>::default() })
     }
 
-    /// The seconds for which a lease was granted, if it exists.
+    /// The granted TTL of a lease in seconds, if the lease exists.
     #[must_use]
     pub fn lease(&self, id: i64) -> Option<i64> {
         self.leases.get(&id).copied()
     }
 
-    /// All leases in order, each with the seconds for which it was granted.
+    /// The id and the granted TTL of each lease, sorted by id.
     pub fn leases(&self) -> impl ExactSizeIterator<Item = (i64, i64)> {
         self.leases.iter().map(|(id, seconds)| (*id, *seconds))
     }
@@ -54,19 +54,19 @@ impl Store {
         }
     }
 
-    /// The first key after `after` that may be attached to a lease, and whether it is.
+    /// The first key after `after` in the index of a lease, and whether it is still attached.
     pub(crate) fn next_attached(
         &self,
         lease: i64,
         after: &Bytes,
         budget: &mut Budget,
     ) -> Result<Option<(Bytes, bool)>> {
-        let below = match &self.base {
+        let from_base = match &self.base {
             Some(base) => base.attached(lease, after)?,
             None => None,
         };
-        let above = self.layers().filter_map(|layer| layer.attached(lease, after).cloned());
-        let Some(key) = above.chain(below).min() else { return Ok(None) };
+        let from_layers = self.layers().filter_map(|layer| layer.attached(lease, after).cloned());
+        let Some(key) = from_layers.chain(from_base).min() else { return Ok(None) };
         let row =
             self.live_version(&key, self.revision)?.map(|version| self.row(version)).transpose()?;
         budget.spend(row.as_ref().map_or(0, |row| row.value.len()));
@@ -74,7 +74,7 @@ impl Store {
     }
 }
 
-/// The keys of a lease, read over many turns.
+/// Reads the keys of a lease over several turns.
 #[derive(Clone, Debug)]
 pub struct Attached {
     lease: i64,
@@ -84,22 +84,20 @@ pub struct Attached {
 }
 
 impl Attached {
-    /// Begins to read.
+    /// Begins to read the keys of `lease`.
     #[must_use]
     pub fn new(lease: i64) -> Self {
         Self { lease, after: Bytes::new(), keys: Vec::new() }
     }
 
     /// Continues as far as the budget allows. Returns the keys in order once all are read.
-    ///
-    /// # Errors
-    /// If the base cannot be read.
     pub fn step(&mut self, store: &Store, budget: &mut Budget) -> Result<Option<Vec<Bytes>>> {
         while !budget.is_spent() {
-            let Some((key, belongs)) = store.next_attached(self.lease, &self.after, budget)? else {
+            let Some((key, is_attached)) = store.next_attached(self.lease, &self.after, budget)?
+            else {
                 return Ok(Some(std::mem::take(&mut self.keys)));
             };
-            self.keys.extend(belongs.then(|| key.clone()));
+            self.keys.extend(is_attached.then(|| key.clone()));
             self.after = key;
         }
         Ok(None)

@@ -20,7 +20,7 @@ impl LeaseList {
         Self { ids: leases.keys().copied().collect(), seconds: leases.values().copied().collect() }
     }
 
-    pub(crate) fn table(&self) -> BTreeMap<i64, i64> {
+    pub(crate) fn to_map(&self) -> BTreeMap<i64, i64> {
         self.ids.iter().copied().zip(self.seconds.iter().copied()).collect()
     }
 
@@ -36,8 +36,8 @@ impl LeaseList {
         self.ids.is_empty()
     }
 
-    /// Whether the list has a time for each lease.
-    pub(crate) fn is_whole(&self) -> bool {
+    /// Whether each id has a TTL.
+    pub(crate) fn is_valid(&self) -> bool {
         self.ids.len() == self.seconds.len()
     }
 }
@@ -48,7 +48,7 @@ mod tests {
 
     use super::*;
 
-    /// A snapshot sends the leases in one frame with the users and the members.
+    /// A snapshot sends the leases in the same frame as the users and the members.
     #[test]
     fn the_longest_list_fits_into_a_frame() {
         let last = i64::MAX - LEASES as i64;

@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!  before the log          when a member applies an entry             reads
-//!  check::request ──────►  Store::{put, compact}, WriteTxn            Reading, TxnReading
+//!  check::request ──────►  Store::{put, compact}, WriteTxn            RangeCursor, TxnReading
 //!                                        │
 //!                          Watchers::step(&store) ──► (session, WatchResponse) …
 //! ```
@@ -26,17 +26,17 @@
 //!
 //! # Use
 //!
-//! * [`check::request`] refuses what is invalid for every store, before anything is proposed.
-//! * [`Store::put`], [`Store::compact`], and for deletions and transactions [`WriteTxn`] at apply.
-//!   They never fail half-way: a request that is refused changes nothing.
-//! * Requests that may affect many keys work in slices, so that they do not block others.
-//!   [`Store::delete_range`], [`Store::txn`] and [`Store::range`] do everything at once.
-//! * [`Store::grant`] and [`WriteTxn::revoke`] for leases. The caller decides when a lease ends.
-//! * [`Store::follow`] for the history of another cluster, which keeps its revisions.
+//! * [`check::request`] validates a request before it is proposed.
+//! * [`Store::put`], [`Store::compact`] and [`WriteTxn`] (deletions and transactions) apply writes.
+//!   They are atomic: a request that is refused changes nothing.
+//! * Requests that may affect many keys run in steps with a [`Budget`], so that they do not block
+//!   others. [`Store::delete_range`], [`Store::txn`] and [`Store::range`] do everything at once.
+//! * [`Store::grant`] and [`WriteTxn::revoke`] manage leases. The caller decides when one expires.
+//! * [`Store::follow`] applies the history of another cluster, with its revisions.
 //! * [`check::is_read_only`] finds the transactions that need no log, which [`TxnReading`] runs.
-//! * [`Watchers::request`] for a client's watch requests, [`Watchers::changed`] after each applied
-//!   change, [`Watchers::step`] for the messages to send, and again while it returns `more`,
-//!   [`Watchers::hold`] while a session can take no more, [`Watchers::end`] when a session ends.
+//! * [`Watchers::request`] handles a client's watch requests. Call [`Watchers::changed`] after each
+//!   write, and [`Watchers::step`] for the messages to send, again while it returns `more`.
+//!   [`Watchers::hold`] pauses a slow session, and [`Watchers::end`] removes a session.
 //!
 //! Headers have only their `revision` set; the node adds cluster, member and term.
 //!

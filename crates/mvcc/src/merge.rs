@@ -1,7 +1,7 @@
-//! Reads of the history, which is in three parts: the base, then `flushing`, then `recent`.
+//! Merged reads over the three parts of the history. From oldest to newest these are the base, the
+//! frozen layer (`flushing`) and the active layer (`recent`).
 //!
-//! The newest version of a key is in the newest part that has one. The parts follow each other in
-//! the order of revisions.
+//! The newest version of a key is in the newest part that contains the key.
 
 use std::iter::Peekable;
 
@@ -40,7 +40,7 @@ impl Store {
     }
 
     /// The current version of a key, including changes of the write in progress.
-    pub(crate) fn now(&self, key: &[u8]) -> Result<Option<KeyVersion>> {
+    pub(crate) fn current_version(&self, key: &[u8]) -> Result<Option<KeyVersion>> {
         self.live_version(key, i64::MAX)
     }
 
@@ -56,7 +56,7 @@ impl Store {
         let base = base.map_or_else(empty, |base| base.versions_in(range, Revision::last(main)));
         let flushing =
             self.flushing.as_ref().map(|layer| layer.changes.versions_in(range, main).peekable());
-        let parts = Parts {
+        let parts = MergeIter {
             base: base.peekable(),
             flushing,
             recent: self.recent.versions_in(range, main).peekable(),
@@ -71,9 +71,9 @@ impl Store {
         main: i64,
     ) -> impl Iterator<Item = Result<KeyVersion>> {
         let base = self.base.iter().flat_map(move |base| base.versions(key, Revision::first(main)));
-        let of = move |layer: &Layer| layer.versions(key, main).to_vec();
-        let flushing = self.flushing.iter().flat_map(move |layer| of(&layer.changes));
-        let memory = flushing.chain(of(&self.recent));
+        let in_layer = move |layer: &Layer| layer.versions(key, main).to_vec();
+        let flushing = self.flushing.iter().flat_map(move |layer| in_layer(&layer.changes));
+        let memory = flushing.chain(in_layer(&self.recent));
         base.map(|version| Ok(version?)).chain(memory.map(Ok))
     }
 
@@ -84,8 +84,8 @@ impl Store {
         to: i64,
     ) -> impl Iterator<Item = Result<(Revision, KeyValue)>> {
         // The base holds nothing above its own revision.
-        let below = self.base.iter().filter(move |base| from.main <= base.summary().revision);
-        let base = below.flat_map(move |base| base.rows(from)).map(|item| {
+        let overlapping = self.base.iter().filter(move |base| from.main <= base.summary().revision);
+        let base = overlapping.flat_map(move |base| base.rows(from)).map(|item| {
             let (at, bytes) = item?;
             Ok((at, encode::read_row(at, bytes)?))
         });
@@ -97,13 +97,13 @@ impl Store {
 }
 
 /// Merges the newest versions from the three parts, in the order of keys.
-struct Parts<'a, M: Iterator, R: Iterator> {
+struct MergeIter<'a, M: Iterator, R: Iterator> {
     base: Peekable<Items<'a, (Bytes, Option<KeyVersion>)>>,
     flushing: Option<Peekable<M>>,
     recent: Peekable<R>,
 }
 
-impl<'a, M, R> Iterator for Parts<'a, M, R>
+impl<'a, M, R> Iterator for MergeIter<'a, M, R>
 where
     M: Iterator<Item = (&'a Bytes, Option<KeyVersion>)>,
     R: Iterator<Item = (&'a Bytes, Option<KeyVersion>)>,
@@ -111,7 +111,7 @@ where
     type Item = Result<(Bytes, Option<KeyVersion>)>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let below = match self.base.peek() {
+        let from_base = match self.base.peek() {
             None => None,
             Some(Ok((key, _))) => Some(key.clone()),
             Some(Err(_)) => return self.base.next().map(|item| Ok(item?)),
@@ -119,14 +119,14 @@ where
         let flushing =
             self.flushing.as_mut().and_then(|flushing| flushing.peek()).map(|item| item.0);
         let recent = self.recent.peek().map(|item| item.0);
-        let first = [recent, flushing, below.as_ref()].into_iter().flatten().min()?.clone();
+        let first = [recent, flushing, from_base.as_ref()].into_iter().flatten().min()?.clone();
         // Several parts may have this key; the newest part wins.
-        let below = self.base.next_if(|item| item.as_ref().is_ok_and(|(key, _)| *key == first));
-        let below = below.and_then(Result::ok).and_then(|(_, version)| version);
+        let from_base = self.base.next_if(|item| item.as_ref().is_ok_and(|(key, _)| *key == first));
+        let from_base = from_base.and_then(Result::ok).and_then(|(_, version)| version);
         let flushing =
             self.flushing.as_mut().and_then(|part| part.next_if(|(key, _)| **key == first));
         let recent = self.recent.next_if(|(key, _)| **key == first);
-        let above = [recent, flushing].into_iter().flatten().find_map(|(_, version)| version);
-        Some(Ok((first, above.or(below))))
+        let from_layers = [recent, flushing].into_iter().flatten().find_map(|(_, version)| version);
+        Some(Ok((first, from_layers.or(from_base))))
     }
 }

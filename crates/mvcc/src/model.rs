@@ -1,8 +1,7 @@
 //! A simple model of etcd's store, with which property tests and the simulator compare answers.
 //!
 //! It keeps all versions of all keys, even compacted ones. It shares no code with the store except
-//! for the types of requests and answers.
-#![expect(clippy::missing_errors_doc, reason = "each call fails as etcd's call of that name does")]
+//! for the types of requests and answers. Each method fails like etcd's call of the same name.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,8 +69,9 @@ impl Model {
     #[must_use]
     pub fn state(&self, key: &[u8], range_end: &[u8], revision: i64) -> Vec<KeyValue> {
         let keys = self.keys.range(Bytes::copy_from_slice(key)..);
-        let pairs = keys.take_while(|(at, _)| within(at, key, range_end)).filter_map(|(_, all)| {
-            all[..all.partition_point(|kv| kv.mod_revision <= revision)].last()
+        let in_range = keys.take_while(|(other, _)| within(other, key, range_end));
+        let pairs = in_range.filter_map(|(_, versions)| {
+            versions[..versions.partition_point(|kv| kv.mod_revision <= revision)].last()
         });
         pairs.filter(|kv| kv.version > 0).cloned().collect()
     }
@@ -114,20 +114,22 @@ impl Model {
         kvs.retain(|kv| max_mod == 0 || kv.mod_revision <= max_mod);
         kvs.retain(|kv| min_create == 0 || kv.create_revision >= min_create);
         kvs.retain(|kv| max_create == 0 || kv.create_revision <= max_create);
-        let number = |kv: &KeyValue| match request.sort_target() {
+        let numeric_key = |kv: &KeyValue| match request.sort_target() {
             SortTarget::Version => kv.version,
             SortTarget::Create => kv.create_revision,
             SortTarget::Mod => kv.mod_revision,
             SortTarget::Key | SortTarget::Value => 0,
         };
-        let text = |kv: &KeyValue| match request.sort_target() {
+        let bytes_key = |kv: &KeyValue| match request.sort_target() {
             SortTarget::Key => kv.key.clone(),
             SortTarget::Value => kv.value.clone(),
             _ => Bytes::new(),
         };
         match request.sort_order() {
-            SortOrder::Descend => kvs.sort_by_key(|kv| std::cmp::Reverse((number(kv), text(kv)))),
-            _ => kvs.sort_by_key(|kv| (number(kv), text(kv))),
+            SortOrder::Descend => {
+                kvs.sort_by_key(|kv| std::cmp::Reverse((numeric_key(kv), bytes_key(kv))))
+            }
+            _ => kvs.sort_by_key(|kv| (numeric_key(kv), bytes_key(kv))),
         }
         let more = request.limit > 0 && kvs.len() as i64 > request.limit;
         if more {
@@ -155,7 +157,7 @@ impl Model {
         self.commit(|model| model.delete(request))
     }
 
-    /// Ends a lease and deletes its keys. Returns the revision after that.
+    /// Revokes a lease and deletes its keys. Returns the resulting revision.
     pub fn revoke(&mut self, lease: i64) -> Result<i64> {
         self.leases.take(&lease).ok_or(Error::LeaseNotFound)?;
         self.commit(|model| {
@@ -183,8 +185,10 @@ impl Model {
     /// Whether the conditions of a transaction hold at a revision, and the operations to execute.
     #[must_use]
     pub fn branch<'a>(&self, request: &'a TxnRequest, revision: i64) -> (bool, &'a [RequestOp]) {
-        let holds = |it: &Compare| holds(self.state(&it.key, &it.range_end, revision), it);
-        let succeeded = request.compare.iter().all(holds);
+        let succeeded = request
+            .compare
+            .iter()
+            .all(|compare| holds(self.state(&compare.key, &compare.range_end, revision), compare));
         (succeeded, if succeeded { &request.success } else { &request.failure })
     }
 
@@ -214,7 +218,7 @@ impl Model {
         TxnResponse { header: header(0), succeeded, responses: responses.collect() }
     }
 
-    /// Makes the revisions before this one unreadable.
+    /// Makes the revisions before `revision` unreadable.
     pub fn compact(&mut self, revision: i64) -> Result<()> {
         if revision <= self.compacted {
             return Err(Error::Compacted);
@@ -288,11 +292,11 @@ fn holds(mut kvs: Vec<KeyValue>, compare: &Compare) -> bool {
     }
     kvs.iter().all(|kv| {
         let order = match &compare.operand() {
-            TargetUnion::Version(than) => kv.version.cmp(than),
-            TargetUnion::CreateRevision(than) => kv.create_revision.cmp(than),
-            TargetUnion::ModRevision(than) => kv.mod_revision.cmp(than),
-            TargetUnion::Lease(than) => kv.lease.cmp(than),
-            TargetUnion::Value(than) => kv.value.cmp(than),
+            TargetUnion::Version(operand) => kv.version.cmp(operand),
+            TargetUnion::CreateRevision(operand) => kv.create_revision.cmp(operand),
+            TargetUnion::ModRevision(operand) => kv.mod_revision.cmp(operand),
+            TargetUnion::Lease(operand) => kv.lease.cmp(operand),
+            TargetUnion::Value(operand) => kv.value.cmp(operand),
         };
         match compare.result() {
             CompareResult::Equal => order.is_eq(),

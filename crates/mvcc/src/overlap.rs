@@ -1,4 +1,4 @@
-//! Checks that a transaction does not write one key twice. The rules are etcd's, gaps included:
+//! Checks that a transaction does not write one key twice. The rules are etcd's, with its quirks:
 //!
 //! ```text
 //!  put k, put k                         refused
@@ -24,14 +24,14 @@ pub(crate) fn check(ops: &[RequestOp]) -> Result<()> {
 /// The keys that operations write, on all paths of nested transactions together.
 #[derive(Default)]
 struct Writes<'a> {
-    puts: Puts<'a>,
+    puts: BTreeSet<&'a [u8]>,
     deletes: Deletes<'a>,
 }
 
 fn writes(ops: &[RequestOp]) -> Result<Writes<'_>> {
     let mut all = Writes::default();
-    // Deletions come first, because a nested put is also checked against deletions that stand after
-    // it. They are sorted, so that each can be appended to the others.
+    // Deletions are collected first, because a nested put is also checked against later deletions.
+    // Sorting them makes each insertion an append.
     let deletions = ops.iter().filter_map(|op| match op {
         RequestOp::DeleteRange(delete) => Some(delete),
         _ => None,
@@ -48,7 +48,7 @@ fn writes(ops: &[RequestOp]) -> Result<Writes<'_>> {
     }
     for op in ops {
         if let RequestOp::Put(put) = op
-            && (!all.puts.insert(&put.key) || all.deletes.contains(&put.key))
+            && (!all.puts.insert(put.key.as_ref()) || all.deletes.contains(&put.key))
         {
             return Err(Error::DuplicateKey);
         }
@@ -61,10 +61,8 @@ impl<'a> Writes<'a> {
         let success = writes(&txn.success)?;
         let failure = writes(&txn.failure)?;
         let mut puts = success.puts;
-        for key in failure.puts.0 {
-            puts.insert(key);
-        }
-        for key in puts.0 {
+        puts.extend(failure.puts);
+        for key in puts {
             if !self.puts.insert(key) || self.deletes.contains(key) {
                 return Err(Error::DuplicateKey);
             }
@@ -72,17 +70,6 @@ impl<'a> Writes<'a> {
         self.deletes.extend(success.deletes);
         self.deletes.extend(failure.deletes);
         Ok(())
-    }
-}
-
-/// Keys that are put.
-#[derive(Default)]
-struct Puts<'a>(BTreeSet<&'a [u8]>);
-
-impl<'a> Puts<'a> {
-    /// Adds a key. Returns false if it is there already.
-    fn insert(&mut self, key: &'a [u8]) -> bool {
-        self.0.insert(key)
     }
 }
 
@@ -95,9 +82,9 @@ struct Deletes<'a>(Vec<(&'a [u8], End<'a>)>);
 /// Where a deleted range ends.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum End<'a> {
-    /// Right after the key that it begins with.
-    One(&'a [u8]),
-    /// Before this key.
+    /// The range is this single key.
+    Single(&'a [u8]),
+    /// The range ends before this key.
     Before(&'a [u8]),
 }
 
@@ -105,29 +92,29 @@ impl<'a> End<'a> {
     /// True if `key` lies before the end.
     fn is_after(self, key: &[u8]) -> bool {
         match self {
-            End::One(only) => key <= only,
+            End::Single(only) => key <= only,
             End::Before(end) => key < end,
         }
     }
 
     /// The later of two ends.
     fn max(self, other: Self) -> Self {
-        let reaches = match other {
+        let is_later = match other {
             // Ends are compared by the first key that they exclude.
-            End::One(only) => self.is_after(only),
+            End::Single(only) => self.is_after(only),
             End::Before(end) => match self {
-                End::Before(mine) => mine >= end,
-                End::One(only) => only >= end,
+                End::Before(own_end) => own_end >= end,
+                End::Single(only) => only >= end,
             },
         };
-        if reaches { self } else { other }
+        if is_later { self } else { other }
     }
 }
 
 impl<'a> Deletes<'a> {
     fn insert(&mut self, key: &'a [u8], range_end: &'a [u8]) {
         match range_end {
-            [] => self.merge(key, End::One(key)),
+            [] => self.merge(key, End::Single(key)),
             end if key < end => self.merge(key, End::Before(end)),
             // An empty range. A range to the end of all keys counts as empty, too, because etcd
             // compares its end `\0` as a key.
@@ -142,16 +129,16 @@ impl<'a> Deletes<'a> {
     }
 
     fn merge(&mut self, mut start: &'a [u8], mut end: End<'a>) {
-        if let Some((before, its_end)) = self.covering(start) {
-            start = before;
-            end = end.max(its_end);
+        if let Some((covering_start, covering_end)) = self.covering(start) {
+            start = covering_start;
+            end = end.max(covering_end);
         }
         let first = self.0.partition_point(|(other, _)| *other < start);
         let mut last = first;
-        while let Some((next, its_end)) = self.0.get(last)
+        while let Some((next, next_end)) = self.0.get(last)
             && end.is_after(next)
         {
-            end = end.max(*its_end);
+            end = end.max(*next_end);
             last += 1;
         }
         self.0.splice(first..last, [(start, end)]);

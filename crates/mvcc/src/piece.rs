@@ -38,19 +38,16 @@ pub struct Piece {
     pub next: Option<Revision>,
 }
 
-/// Reads a piece of about `bytes` bytes, with at least one row if there is one.
-///
-/// # Errors
-/// If the base cannot be read.
+/// Reads a piece of about `bytes` bytes, with at least one row if any is left.
 pub fn read_piece(base: &dyn Base, from: Revision, bytes: usize) -> Result<Piece> {
-    let (mut rows, mut taken, mut next) = (Vec::new(), 0, None);
+    let (mut rows, mut size, mut next) = (Vec::new(), 0, None);
     for item in base.rows(from) {
         let (at, row) = item?;
-        if !rows.is_empty() && taken + row.len() > bytes {
+        if !rows.is_empty() && size + row.len() > bytes {
             next = Some(at);
             break;
         }
-        taken += row.len();
+        size += row.len();
         rows.push(Row { at, row });
     }
     Ok(Piece { rows: RowList { rows }.encode_to_vec().into(), next })
@@ -65,10 +62,7 @@ pub fn piece(rows: Vec<(Revision, Bytes)>) -> Bytes {
 /// Rows in order.
 pub type Rows = std::vec::IntoIter<(Revision, Bytes)>;
 
-/// Reads rows from `from` on, about as many as requested, and returns where to continue.
-///
-/// # Errors
-/// If the base cannot be read.
+/// Reads up to `limit` rows from `from` on, or about a megabyte. Also returns where to continue.
 pub fn read_rows(
     base: &dyn Base,
     from: Revision,
@@ -86,11 +80,8 @@ pub fn read_rows(
     Ok((rows.into_iter(), None))
 }
 
-/// Decodes and checks the rows of a piece, so that invalid rows of a peer do not reach the file.
-/// The rows share the bytes of `piece`.
-///
-/// # Errors
-/// If a row is invalid or out of order.
+/// Decodes the rows of a piece, which share its bytes. Fails if a row is invalid or out of order,
+/// so that a peer's bad data does not reach the file.
 pub fn rows_of(piece: &Bytes) -> Result<Rows> {
     let list = RowList::decode(piece.clone())
         .map_err(|error| Damage(format!("a piece of a snapshot cannot be read: {error}")))?;
@@ -111,19 +102,17 @@ impl Summary {
         self.encode_to_vec()
     }
 
-    /// Decodes a summary.
-    ///
-    /// # Errors
-    /// If the bytes are not a valid summary.
+    /// Decodes and validates a summary.
     pub fn read(bytes: &[u8]) -> Result<Self> {
-        let damaged = |why: String| Damage(format!("the summary of a store cannot be read: {why}"));
+        let damaged =
+            |reason: String| Damage(format!("the summary of a store cannot be read: {reason}"));
         let summary = Self::decode(bytes).map_err(|error| damaged(error.to_string()))?;
         if summary.revision < FRESH_REVISION {
             return Err(damaged("it has no revision".into()));
         }
-        match summary.leases.is_whole() {
+        match summary.leases.is_valid() {
             true => Ok(summary),
-            false => Err(damaged("a lease has no time".into())),
+            false => Err(damaged("a lease has no TTL".into())),
         }
     }
 }
@@ -144,7 +133,7 @@ mod tests {
                 compact_revision: -1,
                 purge: Purge { target: -1, next },
                 bytes: 300,
-                applied_state: Bytes::from_static(b"note"),
+                applied_state: Bytes::from_static(b"state"),
                 leases: LeaseList::new(&BTreeMap::from([(-1, 2), (i64::MAX, 9_000_000_000)])),
                 counts: Bytes::from_static(b"counts"),
             };
@@ -163,10 +152,10 @@ mod tests {
         let three = row(3, b"\x0a\x01k\x18\x03");
         assert_eq!(rows_of(&three.clone().into()).map(|rows| rows.len()), Ok(1));
         let two = row(2, b"\x0a\x01k\x18\x02");
-        assert!(rows_of(&[three.clone(), three.clone()].concat().into()).is_err(), "twice");
+        assert!(rows_of(&[three.clone(), three.clone()].concat().into()).is_err(), "duplicate");
         assert!(rows_of(&[three.clone(), two].concat().into()).is_err(), "out of order");
-        assert!(rows_of(&three[..7].to_vec().into()).is_err(), "cut off");
-        assert!(rows_of(&row(3, b"ab").into()).is_err(), "no row");
-        assert!(rows_of(&row(3, b"\x0a\x01k\x18\x04").into()).is_err(), "of another revision");
+        assert!(rows_of(&three[..7].to_vec().into()).is_err(), "truncated");
+        assert!(rows_of(&row(3, b"ab").into()).is_err(), "not a row");
+        assert!(rows_of(&row(3, b"\x0a\x01k\x18\x04").into()).is_err(), "wrong revision");
     }
 }

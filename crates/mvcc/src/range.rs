@@ -14,9 +14,9 @@ use crate::store::{Store, header};
 impl Store {
     /// Reads keys, at the current revision or an older one.
     pub fn range(&self, request: &RangeRequest) -> Result<RangeResponse> {
-        let mut reading = RangeCursor::new(self, request.clone())?;
-        reading.read_more(self, &mut Budget::unlimited())?;
-        Ok(reading.finish())
+        let mut cursor = RangeCursor::new(self, request.clone())?;
+        cursor.read_more(self, &mut Budget::unlimited())?;
+        Ok(cursor.finish())
     }
 }
 
@@ -31,8 +31,8 @@ pub struct RangeCursor {
     current: i64,
     /// The keys that are still to be read or counted; `None` once there are none.
     range: Option<KeyRange>,
-    /// The number of pairs to return. Later keys are only counted.
-    fetch: usize,
+    /// The number of pairs to fetch. Later keys are only counted.
+    fetch_limit: usize,
     kvs: Vec<KeyValue>,
     count: i64,
     /// The size of the pairs so far, estimated.
@@ -47,7 +47,7 @@ pub struct RangeCursor {
 const PAIR_BYTES: usize = 32;
 
 impl RangeCursor {
-    /// Begins to read.
+    /// Begins to read the whole range.
     pub fn new(store: &Store, request: RangeRequest) -> Result<Self> {
         Self::at(store, request, store.revision)
     }
@@ -58,8 +58,8 @@ impl RangeCursor {
         Ok(Self { part_bytes: limits::PIECE_BYTES, ..Self::new(store, request)? })
     }
 
-    /// Begins to read with `current` as the newest revision: the store's, or in a transaction that
-    /// has written something, the next one.
+    /// Begins to read with `current` as the newest revision. In a transaction that has written
+    /// something, this is one above the store's revision.
     pub(crate) fn at(store: &Store, request: RangeRequest, current: i64) -> Result<Self> {
         let at = match request.revision {
             ..=0 => current,
@@ -68,13 +68,13 @@ impl RangeCursor {
             past => past,
         };
         let range = Some(KeyRange::new(&request.key, &request.range_end));
-        let fetch = if request.count_only { 0 } else { rows_to_fetch(&request) };
+        let fetch_limit = if request.count_only { 0 } else { rows_to_fetch(&request) };
         Ok(Self {
             request,
             at,
             current,
             range,
-            fetch,
+            fetch_limit,
             kvs: Vec::new(),
             count: 0,
             bytes: 0,
@@ -86,8 +86,8 @@ impl RangeCursor {
     /// Continues as far as the budget allows. Returns the answer once there are no more keys.
     ///
     /// # Errors
-    /// [`Error::Compacted`] if the revision that the request names was compacted meanwhile. A
-    /// request that names none begins again at the current revision.
+    /// [`Error::Compacted`] if the requested revision was compacted meanwhile. A request without a
+    /// revision restarts at the current revision instead.
     pub fn step(&mut self, store: &Store, budget: &mut Budget) -> Result<Option<RangeResponse>> {
         if self.is_compacted(store) {
             let part_bytes = self.part_bytes;
@@ -109,7 +109,7 @@ impl RangeCursor {
     /// Continues as far as the budget allows. Returns true once there are no more keys.
     pub(crate) fn read_more(&mut self, store: &Store, budget: &mut Budget) -> Result<bool> {
         self.fetch_more(store, budget)?;
-        if self.kvs.len() >= self.fetch
+        if self.kvs.len() >= self.fetch_limit
             && let Some(range) = self.range.take()
         {
             let (count, rest) = store.count(range, self.at, budget)?;
@@ -120,19 +120,19 @@ impl RangeCursor {
 
     /// Fetches pairs up to the limit. Later keys are only counted.
     fn fetch_more(&mut self, store: &Store, budget: &mut Budget) -> Result<()> {
-        let Some(range) = self.range.take_if(|_| self.kvs.len() < self.fetch) else {
+        let Some(range) = self.range.take_if(|_| self.kvs.len() < self.fetch_limit) else {
             return Ok(());
         };
         for item in store.keys(&range, self.at) {
             let (key, version) = item?;
-            if budget.is_spent() || self.kvs.len() >= self.fetch {
+            if budget.is_spent() || self.kvs.len() >= self.fetch_limit {
                 self.range = Some(range.from(key));
                 return Ok(());
             }
             let mut bytes = 0;
             if let Some(version) = version {
-                // A full part ends here. The last part goes on, to count the keys beyond the limit.
-                if self.bytes >= self.part_bytes && self.kvs.len() + 1 < self.fetch {
+                // A full part ends here. The last part continues, to count keys beyond the limit.
+                if self.bytes >= self.part_bytes && self.kvs.len() + 1 < self.fetch_limit {
                     self.next = key;
                     return Ok(());
                 }
@@ -151,7 +151,7 @@ impl RangeCursor {
     /// etcd.
     fn pair(&self, store: &Store, key: Bytes, version: KeyVersion) -> Result<KeyValue> {
         if self.request.keys_only && self.request.sort_target() != SortTarget::Value {
-            return Ok(version.bare(key));
+            return Ok(version.without_value(key));
         }
         store.row_zero_copy(version)
     }
@@ -161,7 +161,7 @@ impl RangeCursor {
         let mut kvs = std::mem::take(&mut self.kvs);
         kvs.retain(|kv| matches_revision_filters(request, kv));
         sort(request, &mut kvs);
-        let more = cut(request.limit, &mut kvs);
+        let more = truncate_to_limit(request.limit, &mut kvs);
         if request.keys_only {
             kvs.iter_mut().for_each(|kv| kv.value.clear());
         }
@@ -212,7 +212,7 @@ fn sort(request: &RangeRequest, kvs: &mut [KeyValue]) {
 }
 
 /// Truncates the pairs to the limit. Returns whether there were more.
-fn cut(limit: i64, kvs: &mut Vec<KeyValue>) -> bool {
+fn truncate_to_limit(limit: i64, kvs: &mut Vec<KeyValue>) -> bool {
     let limit = match usize::try_from(limit) {
         Ok(limit) if limit > 0 => limit,
         _ => return false,

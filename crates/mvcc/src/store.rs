@@ -22,11 +22,11 @@ use crate::lease_list::LeaseList;
 pub struct Store {
     /// The part of history that is on disk, if there is one.
     pub(crate) base: Option<SharedBase>,
-    /// The frozen layer that is being flushed to the base, until a newer base holds it.
+    /// The frozen layer that is being flushed. It is kept until the new base replaces the old.
     pub(crate) flushing: Option<FrozenLayer>,
     /// The newest changes.
     pub(crate) recent: Layer,
-    /// Flushed layers. [`Store::shed`] frees their memory.
+    /// Flushed layers whose memory is still to be freed by [`Store::shed`].
     flushed: Vec<Layer>,
     pub(crate) revision: i64,
     pub(crate) compact_revision: i64,
@@ -37,8 +37,8 @@ pub struct Store {
     /// The number of changes of the write in progress. They are the last ones of `recent`, at the
     /// next revision, and invisible to all readers.
     pub(crate) written: u32,
-    /// The weight before the write in progress.
-    weight_before: LayerSize,
+    /// The size of `recent` before the write in progress.
+    size_before_write: LayerSize,
     changes: Changes,
 }
 
@@ -79,16 +79,16 @@ impl Store {
             leases: BTreeMap::new(),
             counts: Counts::empty(),
             written: 0,
-            weight_before: LayerSize::default(),
+            size_before_write: LayerSize::default(),
             changes: Changes::default(),
         }
     }
 
-    /// The store whose history a base holds: after a restart, or from a snapshot.
+    /// Opens a store on an existing base: after a restart, or from a snapshot.
     pub fn on(base: SharedBase) -> Self {
         let Summary { revision, compact_revision, .. } = *base.summary();
-        let leases = base.summary().leases.table();
-        let counts = Counts::read(&base.summary().counts);
+        let leases = base.summary().leases.to_map();
+        let counts = Counts::decode(&base.summary().counts);
         Self { base: Some(base), revision, compact_revision, leases, counts, ..Self::new() }
     }
 
@@ -102,8 +102,8 @@ impl Store {
         self.compact_revision
     }
 
-    /// The size of all versions that are kept, as etcd encodes them, for status and quota. It
-    /// includes compacted versions until this member has purged them.
+    /// The size of all stored versions in etcd's encoding, for status and quota. It includes
+    /// compacted versions until this member has purged them.
     pub fn bytes(&self) -> u64 {
         let base = self.base.as_ref().map_or(0, |base| base.summary().bytes);
         base + self.flushing.as_ref().map_or(0, |layer| layer.changes.bytes()) + self.recent.bytes()
@@ -124,11 +124,11 @@ impl Store {
     pub fn weight(&self) -> LayerSize {
         match self.written {
             0 => LayerSize { rows: self.recent.len(), bytes: self.recent.memory() },
-            _ => self.weight_before,
+            _ => self.size_before_write,
         }
     }
 
-    /// Adds a change of the write in progress.
+    /// Adds a change to the write in progress, and updates the key counts.
     pub(crate) fn change(&mut self, new: KeyVersion, row: KeyValue) {
         if new.version <= 1 {
             self.counts.change(&row.key, new.is_live(), new.at.main);
@@ -136,10 +136,10 @@ impl Store {
         self.append(new, row);
     }
 
-    /// Adds a change of the write in progress whose key is counted already.
+    /// Adds a change to the write in progress, without updating the key counts.
     pub(crate) fn append(&mut self, new: KeyVersion, row: KeyValue) {
         if self.written == 0 {
-            self.weight_before = self.weight();
+            self.size_before_write = self.weight();
         }
         match new.version {
             0 => self.changes.deletes += 1,
@@ -149,9 +149,9 @@ impl Store {
         self.recent.push(new, row);
     }
 
-    /// Freezes the newest changes, to be flushed to the base together with `applied_state`, the
-    /// state of the store's owner. They stay readable. Returns `None` while an earlier layer is
-    /// still being flushed or a write is in progress.
+    /// Freezes the newest changes, to be flushed to the base together with the node's opaque
+    /// `applied_state`. They stay readable. Returns `None` while an earlier layer is still being
+    /// flushed or a write is in progress.
     pub fn freeze(&mut self, applied_state: Bytes) -> Option<FrozenLayer> {
         if self.flushing.is_some() || self.written > 0 {
             return None;
@@ -161,7 +161,7 @@ impl Store {
             revision: self.revision,
             compact_revision: self.compact_revision,
             leases: Arc::new(LeaseList::new(&self.leases)),
-            counts: self.counts.note(),
+            counts: self.counts.encode(),
             applied_state,
         };
         self.flushing = Some(layer.clone());
@@ -173,8 +173,7 @@ impl Store {
         self.flushing.as_ref()
     }
 
-    /// Replaces the base. If the new one holds the frozen layer, [`shed`](Self::shed) frees the
-    /// layer.
+    /// Replaces the base. If it includes the frozen layer, that is left for [`Self::shed`].
     pub fn replace_base(&mut self, base: SharedBase) {
         let flushed = self.flushing.take_if(|layer| layer.revision <= base.summary().revision);
         // If a job still shares the layer, the job frees it.
@@ -198,15 +197,15 @@ impl Store {
     pub(crate) fn row(&self, version: KeyVersion) -> Result<KeyValue> {
         let Revision { main, sub } = version.at;
         self.find_row(version.at)?.ok_or_else(|| {
-            Error::Damaged(format!("the index names revision {main}.{sub}, which is not there"))
+            Error::Damaged(format!("the index refers to revision {main}.{sub}, which is missing"))
         })
     }
 
     /// A row for an answer that is sent at once. Its bytes may be those of the base, not a copy.
     pub(crate) fn row_zero_copy(&self, version: KeyVersion) -> Result<KeyValue> {
         let at = version.at;
-        let below = self.base.as_ref().filter(|base| at.main <= base.summary().revision);
-        match below.map(|base| base.row_zero_copy(at)).transpose()?.flatten() {
+        let base = self.base.as_ref().filter(|base| at.main <= base.summary().revision);
+        match base.map(|base| base.row_zero_copy(at)).transpose()?.flatten() {
             Some(bytes) => Ok(encode::read_row(at, bytes)?),
             None => self.row(version),
         }

@@ -6,10 +6,9 @@
 //!  3 execute   in order; a read sees the earlier writes
 //! ```
 //!
-//! A condition or an operation may affect any number of keys, so the work is done in
-//! turns, each with a budget. [`Txn`]
-//! serves read-only and writing transactions: it does the reads itself, and returns each write to
-//! its caller.
+//! A condition or an operation may affect any number of keys, so the work is done in turns, each
+//! with a budget. [`Txn`] serves read-only and writing transactions: it does the reads itself, and
+//! returns each write to its caller.
 
 use std::collections::VecDeque;
 
@@ -29,24 +28,25 @@ use crate::store::{Store, header};
 pub(crate) struct Txn {
     /// The revision at which the conditions are checked.
     at: i64,
-    /// Conditions and operations to check, the next one last.
+    /// A stack of the conditions and operations that are still to be checked.
     todo: Vec<Todo>,
     /// Validated operations to execute, in order.
     steps: VecDeque<Step>,
     /// The read in progress.
-    reading: Option<RangeCursor>,
+    cursor: Option<RangeCursor>,
     /// The responses of the transactions that are open, the innermost last.
     open: Vec<TxnResponse>,
 }
 
+/// Work of the first two phases: compare and validate.
 #[derive(Clone, Debug)]
 enum Todo {
-    Decide(Guards),
+    Evaluate(Conditions),
     Check(RequestOp),
     Close,
 }
 
-/// The steps of a nested transaction are between its `Open` and its `Close`.
+/// Work of the execute phase. The steps of a transaction are between its `Open` and `Close`.
 #[derive(Clone, Debug)]
 enum Step {
     Open { succeeded: bool },
@@ -56,7 +56,7 @@ enum Step {
     Close,
 }
 
-/// What the caller has to do next.
+/// The action that the caller of [`Txn::advance`] has to take next.
 pub(crate) enum Next {
     /// The budget is spent.
     Yield,
@@ -64,7 +64,7 @@ pub(crate) enum Next {
     Put(PutRequest),
     /// Do this deletion, and pass the response to [`Txn::answer`].
     DeleteRange(DeleteRangeRequest),
-    /// Nothing: the transaction is complete. This is its response, without a header.
+    /// The transaction is complete. This is its response, without a header.
     Done(TxnResponse),
 }
 
@@ -72,9 +72,9 @@ impl Txn {
     pub(crate) fn new(at: i64, request: TxnRequest) -> Self {
         Self {
             at,
-            todo: vec![Todo::Decide(Guards::new(request))],
+            todo: vec![Todo::Evaluate(Conditions::new(request))],
             steps: VecDeque::new(),
-            reading: None,
+            cursor: None,
             open: Vec::new(),
         }
     }
@@ -87,21 +87,20 @@ impl Txn {
         budget: &mut Budget,
     ) -> Result<Next> {
         while let Some(todo) = self.todo.pop() {
-            if let Some(again) = self.plan(store, todo, budget)? {
-                self.todo.push(again);
+            if let Some(unfinished) = self.plan(store, todo, budget)? {
+                self.todo.push(unfinished);
                 return Ok(Next::Yield);
             }
         }
         while !budget.is_spent() {
-            if let Some(mut reading) = self.reading.take() {
-                if !reading.read_more(store, budget)? {
-                    self.reading = Some(reading);
+            if let Some(mut cursor) = self.cursor.take() {
+                if !cursor.read_more(store, budget)? {
+                    self.cursor = Some(cursor);
                     break;
                 }
-                // Each call counts as one piece of work, so a read that finds no key costs time,
-                // too.
+                // Even a read that finds no key takes time.
                 budget.spend(0);
-                self.answer(ResponseOp::Range(reading.finish()));
+                self.answer(ResponseOp::Range(cursor.finish()));
             }
             match self.steps.pop_front() {
                 Some(Step::Open { succeeded }) => {
@@ -109,7 +108,7 @@ impl Txn {
                     self.open.push(TxnResponse { succeeded, ..TxnResponse::default() });
                 }
                 Some(Step::Range(range)) => {
-                    self.reading = Some(RangeCursor::at(store, range, current)?);
+                    self.cursor = Some(RangeCursor::at(store, range, current)?);
                 }
                 Some(Step::Put(put)) => return Ok(Next::Put(put)),
                 Some(Step::DeleteRange(delete)) => return Ok(Next::DeleteRange(delete)),
@@ -136,7 +135,7 @@ impl Txn {
     /// Whether a revision that the transaction reads was compacted since it began.
     fn is_compacted(&self, store: &Store) -> bool {
         self.at < store.compact_revision
-            || self.reading.as_ref().is_some_and(|reading| reading.is_compacted(store))
+            || self.cursor.as_ref().is_some_and(|cursor| cursor.is_compacted(store))
     }
 
     /// Checks one condition or operation. Returns it if it needs another turn.
@@ -145,11 +144,11 @@ impl Txn {
             return Ok(Some(todo));
         }
         let step = match todo {
-            Todo::Decide(mut guards) => {
-                let Some(succeeded) = guards.hold(store, self.at, budget)? else {
-                    return Ok(Some(Todo::Decide(guards)));
+            Todo::Evaluate(mut conditions) => {
+                let Some(succeeded) = conditions.evaluate(store, self.at, budget)? else {
+                    return Ok(Some(Todo::Evaluate(conditions)));
                 };
-                let TxnRequest { success, failure, .. } = guards.txn;
+                let TxnRequest { success, failure, .. } = conditions.txn;
                 let ops = if succeeded { success } else { failure };
                 self.todo.push(Todo::Close);
                 self.todo.extend(ops.into_iter().rev().map(Todo::Check));
@@ -157,7 +156,7 @@ impl Txn {
             }
             Todo::Check(RequestOp::Txn(txn)) => {
                 budget.spend(0);
-                self.todo.push(Todo::Decide(Guards::new(txn)));
+                self.todo.push(Todo::Evaluate(Conditions::new(txn)));
                 return Ok(None);
             }
             Todo::Check(RequestOp::Range(range)) => {
@@ -191,8 +190,8 @@ impl Txn {
 
 fn check_put(store: &Store, request: &PutRequest) -> Result<()> {
     store.check_lease(request.lease)?;
-    let keeps = request.ignore_value || request.ignore_lease;
-    match keeps && store.now(&request.key)?.is_none() {
+    let needs_key = request.ignore_value || request.ignore_lease;
+    match needs_key && store.current_version(&request.key)?.is_none() {
         true => Err(Error::KeyNotFound),
         false => Ok(()),
     }
@@ -200,23 +199,23 @@ fn check_put(store: &Store, request: &PutRequest) -> Result<()> {
 
 /// The conditions of a transaction, checked one after the other until one does not hold.
 #[derive(Clone, Debug)]
-struct Guards {
+struct Conditions {
     txn: TxnRequest,
     /// The position of the next condition.
     next: usize,
-    /// The keys of a condition on a range that are still to be checked, …
+    /// The keys of the current condition's range that are still to be checked.
     unchecked: Option<KeyRange>,
-    /// … and whether one of those that were checked exists.
+    /// Whether the current condition's range has contained any key so far.
     found: bool,
 }
 
-impl Guards {
+impl Conditions {
     fn new(txn: TxnRequest) -> Self {
         Self { txn, next: 0, unchecked: None, found: false }
     }
 
     /// Whether all conditions hold; `None` if the budget was spent before that is known.
-    fn hold(&mut self, store: &Store, at: i64, budget: &mut Budget) -> Result<Option<bool>> {
+    fn evaluate(&mut self, store: &Store, at: i64, budget: &mut Budget) -> Result<Option<bool>> {
         while let Some(compare) = self.txn.compare.get(self.next) {
             let begin = || KeyRange::new(&compare.key, &compare.range_end);
             let range = self.unchecked.take().unwrap_or_else(begin);
@@ -234,7 +233,7 @@ impl Guards {
                     (Some(version), CompareTarget::Value | CompareTarget::Lease) => {
                         store.row(version)?
                     }
-                    (Some(version), _) => version.bare(key),
+                    (Some(version), _) => version.without_value(key),
                 };
                 budget.spend(kv.value.len());
                 self.found = true;
@@ -242,7 +241,7 @@ impl Guards {
                     return Ok(Some(false));
                 }
             }
-            if !std::mem::take(&mut self.found) && !holds_for_none(compare) {
+            if !std::mem::take(&mut self.found) && !holds_for_missing_key(compare) {
                 return Ok(Some(false));
             }
             self.next += 1;
@@ -272,9 +271,9 @@ fn holds_for(compare: &Compare, kv: &KeyValue) -> bool {
     }
 }
 
-/// Whether a condition holds for a key that does not exist. A condition on its value never does;
-/// its numbers count as 0.
-fn holds_for_none(compare: &Compare) -> bool {
+/// Whether a condition holds for a missing key. A condition on the value never does; version,
+/// revisions and lease count as 0.
+fn holds_for_missing_key(compare: &Compare) -> bool {
     compare.target() != CompareTarget::Value && holds_for(compare, &KeyValue::default())
 }
 
@@ -292,14 +291,13 @@ impl TxnReading {
         Self { txn: Txn::new(store.revision, request.clone()), request }
     }
 
-    /// Continues as far as the budget allows. Returns the response once the transaction is
-    /// complete.
+    /// Continues as far as the budget allows. Returns the response once the transaction is done. If
+    /// the revision at which it began was compacted, it restarts.
     ///
     /// # Errors
-    /// Those of [`Store::txn`]; [`Error::Compacted`] if a revision that the request names, and that
-    /// is not read yet, was compacted meanwhile; and [`Error::Invalid`] for a transaction that does
-    /// not [only read](crate::check::is_read_only). If the revision at which the transaction began
-    /// was compacted, it begins again instead.
+    /// The errors of [`Store::txn`]; [`Error::Compacted`] if the revision of a pending read was
+    /// compacted meanwhile; [`Error::Invalid`] if it is not
+    /// [read-only](crate::check::is_read_only).
     pub fn step(&mut self, store: &Store, budget: &mut Budget) -> Result<Option<TxnResponse>> {
         if self.txn.is_compacted(store) {
             *self = Self::new(store, self.request.clone());

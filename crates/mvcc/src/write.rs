@@ -22,7 +22,7 @@ use crate::store::{Store, header};
 use crate::txn::{Next, Txn};
 
 /// A write that may change any number of keys over several turns. Between turns the store can be
-/// read and get another base, but accepts no other write. All changes become visible at once.
+/// read and its base replaced, but it accepts no other write. All changes become visible at once.
 #[derive(Debug)]
 pub struct WriteTxn {
     kind: Kind,
@@ -33,7 +33,7 @@ pub struct WriteTxn {
 #[derive(Debug)]
 enum Kind {
     DeleteRange(Deletion),
-    /// The transaction, and the deletion of it that is in progress.
+    /// The transaction, and its delete operation in progress.
     Txn(Box<Txn>, Option<Deletion>),
     /// The lease, and the last key that was deleted or skipped.
     Revoke(i64, Bytes),
@@ -61,7 +61,7 @@ impl WriteTxn {
     /// Continues as far as the budget allows. Returns the response once the write is complete.
     ///
     /// # Errors
-    /// Those of [`Store::txn`], and [`Error::LeaseNotFound`]. The store is then unchanged.
+    /// The errors of [`Store::txn`], and [`Error::LeaseNotFound`]. The store is then unchanged.
     pub fn step(&mut self, store: &mut Store, budget: &mut Budget) -> Result<Option<Response>> {
         if self.failed.is_none() {
             match self.advance(store, budget) {
@@ -170,7 +170,7 @@ impl Deletion {
 impl Store {
     /// Writes a key, at a new revision.
     pub fn put(&mut self, request: &PutRequest) -> Result<PutResponse> {
-        debug_assert_eq!(self.written, 0, "another write is half done");
+        debug_assert_eq!(self.written, 0, "another write is in progress");
         self.check_lease(request.lease)?;
         let response = self.write(request)?;
         self.commit();
@@ -179,9 +179,9 @@ impl Store {
 
     /// Deletes the keys of a range, all at once, at a new revision if there are any.
     pub fn delete_range(&mut self, request: &DeleteRangeRequest) -> Result<DeleteRangeResponse> {
-        match self.write_whole(WriteTxn::delete_range(request.clone()))? {
+        match self.run_to_completion(WriteTxn::delete_range(request.clone()))? {
             Response::DeleteRange(response) => Ok(response),
-            _ => unreachable!("a deletion answers as one"),
+            _ => unreachable!("a deletion returns a DeleteRange response"),
         }
     }
 
@@ -191,15 +191,15 @@ impl Store {
     /// of a key that the same transaction deletes by a range to the end of all keys. etcd crashes
     /// in this case; here all changes are rolled back.
     pub fn txn(&mut self, request: &TxnRequest) -> Result<TxnResponse> {
-        match self.write_whole(WriteTxn::txn(self, request.clone()))? {
+        match self.run_to_completion(WriteTxn::txn(self, request.clone()))? {
             Response::Txn(response) => Ok(response),
-            _ => unreachable!("a transaction answers as one"),
+            _ => unreachable!("a transaction returns a Txn response"),
         }
     }
 
-    fn write_whole(&mut self, mut writing: WriteTxn) -> Result<Response> {
+    fn run_to_completion(&mut self, mut write_txn: WriteTxn) -> Result<Response> {
         loop {
-            if let Some(response) = writing.step(self, &mut Budget::unlimited())? {
+            if let Some(response) = write_txn.step(self, &mut Budget::unlimited())? {
                 return Ok(response);
             }
         }
@@ -217,11 +217,11 @@ impl Store {
             return Err(Error::LeaseNotFound);
         }
         while !budget.is_spent() {
-            let Some((key, belongs)) = self.next_attached(lease, after, budget)? else {
+            let Some((key, is_attached)) = self.next_attached(lease, after, budget)? else {
                 return Ok(Some(LeaseRevokeResponse { header: header(self.current()) }));
             };
             after.clone_from(&key);
-            if belongs {
+            if is_attached {
                 self.delete_key(key);
             }
         }
@@ -230,29 +230,29 @@ impl Store {
 
     /// Deletes a key that exists, as a part of the write in progress.
     fn delete_key(&mut self, key: Bytes) {
-        let at = self.next();
+        let at = self.next_revision();
         let row = KeyValue { key, mod_revision: at.main, ..KeyValue::default() };
         self.change(KeyVersion::tombstone(at), row);
     }
 
-    /// The revision that a write sees: the new one once it has changed something.
+    /// The revision that the write in progress sees: the next revision, once it has changed a key.
     pub(crate) fn current(&self) -> i64 {
         self.revision + i64::from(self.written > 0)
     }
 
     /// Puts a key, as a part of the write in progress. A refused put changes nothing.
     fn write(&mut self, request: &PutRequest) -> Result<PutResponse> {
-        let old = self.now(&request.key)?;
-        let keeps = request.ignore_value || request.ignore_lease;
-        if keeps && old.is_none() {
+        let old = self.current_version(&request.key)?;
+        let needs_old_row = request.ignore_value || request.ignore_lease;
+        if needs_old_row && old.is_none() {
             return Err(Error::KeyNotFound);
         }
         let old_row = match old {
-            Some(version) if keeps || request.prev_kv => Some(self.row(version)?),
+            Some(version) if needs_old_row || request.prev_kv => Some(self.row(version)?),
             _ => None,
         };
 
-        let at = self.next();
+        let at = self.next_revision();
         let mut row = KeyValue {
             key: request.key.clone(),
             create_revision: old.map_or(at.main, |old| old.create),
@@ -278,7 +278,7 @@ impl Store {
     }
 
     /// The revision of the next change.
-    fn next(&self) -> Revision {
+    fn next_revision(&self) -> Revision {
         Revision { main: self.revision + 1, sub: self.written }
     }
 

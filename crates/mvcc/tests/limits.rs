@@ -1,4 +1,4 @@
-//! Tests at the edges of limits. (Golden scripts test the sizes and numbers of operations.)
+//! Tests at the boundaries of limits. Golden scripts test request sizes and numbers of operations.
 
 use api::kv::{
     Compare, CompareResult, DeleteRangeRequest, PutRequest, RequestOp, TargetUnion, TxnRequest,
@@ -16,31 +16,31 @@ fn put(key: &str) -> PutRequest {
 
 #[test]
 fn watches_of_a_member_are_limited() {
-    const MOST: usize = 10_000;
+    const MAX_WATCHES: usize = 10_000;
     let mut store = Store::new();
-    let mut watchers = Watchers::with_watch_limit(&store, MOST);
+    let mut watchers = Watchers::with_watch_limit(&store, MAX_WATCHES);
     let key = Bytes::from_static(b"k");
     let create = WatchRequest::Create(WatchCreateRequest { key, ..Default::default() });
-    for _ in 0..MOST {
+    for _ in 0..MAX_WATCHES {
         watchers.request(&store, 1, &create).unwrap();
     }
     let step = watchers.step(&store).unwrap();
     assert!(step.messages.iter().all(|(_, response)| response.created && !response.canceled));
-    assert_eq!(watchers.len(), MOST);
+    assert_eq!(watchers.len(), MAX_WATCHES);
 
     watchers.request(&store, 1, &create).unwrap();
     let refused = watchers.step(&store).unwrap().messages.remove(0).1;
     assert!(refused.created && refused.canceled && refused.watch_id == -1);
     assert!(refused.cancel_reason.contains("10000 watches"), "{}", refused.cancel_reason);
 
-    // The existing watches work, and one that ends makes space for another.
+    // The existing watches still work, and cancelling one makes space for another.
     store.put(&put("k")).unwrap();
     let events: usize = drain(&mut watchers, &store).iter().map(|r| r.events.len()).sum();
-    assert_eq!(events, MOST);
+    assert_eq!(events, MAX_WATCHES);
     watchers.request(&store, 1, &WatchCancelRequest { watch_id: 7 }.into()).unwrap();
     watchers.request(&store, 1, &create).unwrap();
     assert_eq!(watchers.step(&store).unwrap().messages.len(), 2);
-    assert_eq!(watchers.len(), MOST);
+    assert_eq!(watchers.len(), MAX_WATCHES);
     watchers.end(1);
     assert!(watchers.is_empty());
 }
@@ -50,8 +50,8 @@ fn leases_of_a_cluster_are_limited() {
     let mut store = Store::new();
     let mut grant = |id| store.grant(&LeaseGrantRequest { ttl: 60, id }).map(drop);
     let most = limits::LEASES as i64;
-    (1..=most).for_each(|id| grant(id).expect("there is room"));
-    let error = grant(most + 1).expect_err("it is one too many");
+    (1..=most).for_each(|id| grant(id).expect("within the limit"));
+    let error = grant(most + 1).expect_err("beyond the limit");
     assert!(error.text().contains("attach several keys to one lease"), "{error}");
 }
 
@@ -70,7 +70,7 @@ fn drain(watchers: &mut Watchers, store: &Store) -> Vec<WatchResponse> {
 #[test]
 fn a_change_for_many_watches_is_delivered_in_slices() {
     let mut store = Store::new();
-    let mut watchers = Watchers::with_pace(&store, 10, 10);
+    let mut watchers = Watchers::with_step_limits(&store, 10, 10);
     let (key, range_end) = (Bytes::from_static(b"a"), Bytes::from_static(b"z"));
     let create = WatchRequest::Create(WatchCreateRequest { key, range_end, ..Default::default() });
     for session in 0..100 {
@@ -90,18 +90,18 @@ fn a_change_for_many_watches_is_delivered_in_slices() {
     assert_eq!(received, 100);
 }
 
-/// A store with this number of keys below `load/`, and watches that read slices of 100 keys.
-fn loaded(keys: i64) -> (Store, Watchers) {
+/// A store with `keys` keys under `load/`, and watchers that read 100 rows per step.
+fn store_with_keys(keys: i64) -> (Store, Watchers) {
     let mut store = Store::new();
     for n in 0..keys {
         store.put(&put(&format!("load/{n}"))).unwrap();
     }
-    let watchers = Watchers::with_pace(&store, 10, 100);
+    let watchers = Watchers::with_step_limits(&store, 10, 100);
     (store, watchers)
 }
 
-/// Deletes these keys at once.
-fn unload(store: &mut Store, keys: i64) {
+/// Deletes all keys under `load/` in one revision.
+fn delete_keys(store: &mut Store, keys: i64) {
     let (key, range_end) = ("load/".into(), "load0".into());
     let delete = DeleteRangeRequest { key, range_end, ..Default::default() };
     assert_eq!(store.delete_range(&delete).unwrap().deleted, keys);
@@ -111,14 +111,14 @@ fn unload(store: &mut Store, keys: i64) {
 #[test]
 fn a_large_change_costs_nothing_to_other_watches() {
     let (watches, keys) = (500, 1000);
-    let (mut store, mut watchers) = loaded(keys);
+    let (mut store, mut watchers) = store_with_keys(keys);
     for session in 0..watches {
         let (key, range_end) = (format!("app/{session}/").into(), format!("app/{session}0").into());
         let create = WatchCreateRequest { key, range_end, ..Default::default() };
         watchers.request(&store, session, &WatchRequest::Create(create)).unwrap();
     }
     assert_eq!(watchers.step(&store).unwrap().messages.len(), watches as usize);
-    unload(&mut store, keys);
+    delete_keys(&mut store, keys);
     store.put(&put("app/7/")).unwrap();
     let (mut steps, mut received) = (1, 0);
     loop {
@@ -140,19 +140,19 @@ fn watch(watchers: &mut Watchers, store: &Store, session: u64, start_revision: i
     assert_eq!(watchers.step(store).unwrap().messages.len(), 1);
 }
 
-/// Takes steps until no watch is behind. Returns the most events of one step, and their total.
-fn most_events(
+/// Steps until no watch is behind. Returns the largest sum of `measure` in a step, and the total.
+fn drain_and_measure(
     watchers: &mut Watchers,
     store: &Store,
-    of: fn(&WatchResponse) -> usize,
+    measure: fn(&WatchResponse) -> usize,
 ) -> [usize; 2] {
-    let (mut most, mut all) = (0, 0);
+    let (mut most, mut total) = (0, 0);
     loop {
         let step = watchers.step(store).unwrap();
-        let events: usize = step.messages.iter().map(|(_, response)| of(response)).sum();
-        (most, all) = (events.max(most), all + events);
+        let sum: usize = step.messages.iter().map(|(_, response)| measure(response)).sum();
+        (most, total) = (sum.max(most), total + sum);
         if !step.more {
-            return [most, all];
+            return [most, total];
         }
     }
 }
@@ -161,13 +161,13 @@ fn most_events(
 #[test]
 fn a_large_change_for_many_watches_is_delivered_in_slices() {
     let (watches, keys) = (50, 90);
-    let (mut store, mut watchers) = loaded(keys);
+    let (mut store, mut watchers) = store_with_keys(keys);
     for session in 0..watches {
         watch(&mut watchers, &store, session, 0);
     }
-    unload(&mut store, keys);
-    let [most, all] = most_events(&mut watchers, &store, |response| response.events.len());
-    assert_eq!(all, watches as usize * keys as usize);
+    delete_keys(&mut store, keys);
+    let [most, total] = drain_and_measure(&mut watchers, &store, |response| response.events.len());
+    assert_eq!(total, watches as usize * keys as usize);
     assert!(most <= 2 * keys as usize, "{most} events in a step");
 }
 
@@ -175,13 +175,13 @@ fn a_large_change_for_many_watches_is_delivered_in_slices() {
 #[test]
 fn a_large_change_is_delivered_in_fragments() {
     const KEYS: i64 = 70_000;
-    let (mut store, _) = loaded(KEYS);
+    let (mut store, _) = store_with_keys(KEYS);
     let mut watchers = Watchers::new(&store);
     let (key, range_end) = ("load/".into(), "load0".into());
     let create = WatchCreateRequest { key, range_end, fragment: true, ..Default::default() };
     watchers.request(&store, 0, &WatchRequest::Create(create)).unwrap();
     assert_eq!(watchers.step(&store).unwrap().messages.len(), 1);
-    unload(&mut store, KEYS);
+    delete_keys(&mut store, KEYS);
     let (mut received, mut fragments) = (0, 0);
     loop {
         let step = watchers.step(&store).unwrap();
@@ -199,7 +199,7 @@ fn a_large_change_is_delivered_in_fragments() {
     assert_eq!((received, fragments), (KEYS as usize, 3));
 }
 
-/// Many watches that read history together are limited like a single one.
+/// The limit on bytes per step applies to all watches together.
 #[test]
 fn history_is_read_in_slices_of_bytes() {
     const VALUE: usize = 100_000;
@@ -217,8 +217,8 @@ fn history_is_read_in_slices_of_bytes() {
     let bytes = |response: &WatchResponse| {
         response.events.iter().map(|event| event.kv.value.len()).sum::<usize>()
     };
-    let [most, all] = most_events(&mut watchers, &store, bytes);
-    assert_eq!(all, 20 * 10 * VALUE);
+    let [most, total] = drain_and_measure(&mut watchers, &store, bytes);
+    assert_eq!(total, 20 * 10 * VALUE);
     assert!(most <= 1024 * 1024 + VALUE, "{most} bytes in a step");
 }
 
@@ -235,9 +235,9 @@ fn a_scan_without_matches_is_done_in_slices() {
     let deletes = TxnRequest { success: (0..100).map(delete).collect(), ..Default::default() };
     for txn in [compares, deletes] {
         let mut store = Store::new();
-        let mut writing = WriteTxn::txn(&store, txn);
+        let mut write_txn = WriteTxn::txn(&store, txn);
         let mut steps = 1;
-        while writing.step(&mut store, &mut Budget::new(10)).unwrap().is_none() {
+        while write_txn.step(&mut store, &mut Budget::new(10)).unwrap().is_none() {
             steps += 1;
         }
         assert!(steps >= 10, "{steps} steps");
@@ -267,20 +267,20 @@ fn the_deepest_transaction_is_accepted() {
 /// Conditions are counted like operations: the longest list decides, at every level.
 #[test]
 fn conditions_of_a_transaction_are_limited() {
-    let guard = Compare::new("k", CompareResult::Equal, TargetUnion::Version(0));
-    let guards =
-        |count: usize| TxnRequest { compare: vec![guard.clone(); count], ..<_>::default() };
-    assert_eq!(check::txn(&guards(TXN_OPS), TXN_OPS), Ok(()));
-    assert_eq!(check::txn(&guards(TXN_OPS + 1), TXN_OPS), Err(Error::TooManyOps));
+    let condition = Compare::new("k", CompareResult::Equal, TargetUnion::Version(0));
+    let with_conditions =
+        |count: usize| TxnRequest { compare: vec![condition.clone(); count], ..<_>::default() };
+    assert_eq!(check::txn(&with_conditions(TXN_OPS), TXN_OPS), Ok(()));
+    assert_eq!(check::txn(&with_conditions(TXN_OPS + 1), TXN_OPS), Err(Error::TooManyOps));
 
-    let mut outer = guards(100);
-    outer.success = vec![RequestOp::Txn(guards(TXN_OPS - 100))];
+    let mut outer = with_conditions(100);
+    outer.success = vec![RequestOp::Txn(with_conditions(TXN_OPS - 100))];
     assert_eq!(check::txn(&outer, TXN_OPS), Ok(()));
-    outer.success = vec![RequestOp::Txn(guards(TXN_OPS - 99))];
+    outer.success = vec![RequestOp::Txn(with_conditions(TXN_OPS - 99))];
     assert_eq!(check::txn(&outer, TXN_OPS), Err(Error::TooManyOps));
 }
 
-/// Older builds check requests against the defaults, so it must be known which exceed them.
+/// Older builds refuse requests above the default limits, so these must be detected.
 #[test]
 fn requests_above_the_defaults_are_detected_exactly() {
     let put = |bytes: usize| {

@@ -6,13 +6,13 @@ use std::path::PathBuf;
 
 use mvcc::testing::{SCRIPTS, run};
 
-fn folder() -> PathBuf {
+fn directory() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/scripts")
 }
 
 #[test]
 fn every_script_is_in_the_list() {
-    let mut names: Vec<_> = folder()
+    let mut names: Vec<_> = directory()
         .read_dir()
         .unwrap()
         .map(|entry| entry.unwrap().path().file_stem().unwrap().to_str().unwrap().to_owned())
@@ -33,7 +33,7 @@ fn golden_scripts() {
         }
         // For a script that cannot be run, the output is one line with the error.
         if update && output.contains("---") {
-            std::fs::write(folder().join(name).with_extension("txt"), &output).unwrap();
+            std::fs::write(directory().join(name).with_extension("txt"), &output).unwrap();
         } else {
             failed.push(difference(name, script, &output));
         }

@@ -11,18 +11,18 @@ use goldenscript::{Argument, Command};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// Arguments, some with a value, in order. Each is removed when it is read.
+/// The arguments as `name` or `name=value`, in order. Each is removed when it is read.
 pub(super) struct Args(Vec<(String, Option<String>)>);
 
 impl Args {
     pub(super) fn of(command: &Command) -> Self {
-        let words = command.args.iter().map(|arg| match arg {
+        let args = command.args.iter().map(|arg| match arg {
             Argument::KeyValue(name, value) => (name.clone(), Some(value.clone())),
             Argument::Positional(word) => (word.clone(), None),
             // The enum is non-exhaustive. Other arguments are refused as unknown.
             other => (other.to_string(), None),
         });
-        Self(words.collect())
+        Self(args.collect())
     }
 
     /// Splits the text of an operation in a transaction, which has no quotes.
@@ -36,7 +36,7 @@ impl Args {
 
     pub(super) fn pair(&mut self) -> Result<(String, Option<String>)> {
         if self.0.is_empty() {
-            return Err("a word is missing".into());
+            return Err("missing argument".into());
         }
         Ok(self.0.remove(0))
     }
@@ -83,7 +83,7 @@ impl Args {
     /// Fails if an argument was not read.
     pub(super) fn finish(&self) -> Result<()> {
         match self.0.first() {
-            Some((word, _)) => Err(format!("what is {word:?}?").into()),
+            Some((word, _)) => Err(format!("unexpected argument {word:?}").into()),
             None => Ok(()),
         }
     }
@@ -121,7 +121,7 @@ pub(super) fn request(name: &str, args: &mut Args) -> Result<Request> {
             Request::LeaseGrant(LeaseGrantRequest { ttl, id })
         }
         "revoke" => Request::LeaseRevoke(LeaseRevokeRequest { id: args.word()?.parse()? }),
-        _ => return Err(format!("no command {name:?}").into()),
+        _ => return Err(format!("unknown command {name:?}").into()),
     })
 }
 
@@ -157,7 +157,7 @@ fn range(args: &mut Args) -> Result<RangeRequest> {
             None => SortOrder::None,
             Some("asc") => SortOrder::Ascend,
             Some("desc") => SortOrder::Descend,
-            Some(other) => return Err(format!("no order {other:?}").into()),
+            Some(other) => return Err(format!("unknown order {other:?}").into()),
         }
         .into(),
         sort_target: match args.option("by").as_deref() {
@@ -166,7 +166,7 @@ fn range(args: &mut Args) -> Result<RangeRequest> {
             Some("create") => SortTarget::Create,
             Some("mod") => SortTarget::Mod,
             Some("value") => SortTarget::Value,
-            Some(other) => return Err(format!("no target {other:?}").into()),
+            Some(other) => return Err(format!("unknown target {other:?}").into()),
         }
         .into(),
         serializable: args.flag("serializable"),

@@ -12,7 +12,7 @@ use crate::key_range::KeyRange;
 use crate::key_version::{KeyVersion, Revision};
 use crate::store::Store;
 
-/// A base in memory, which is also its own writer: a copy is changed, then shared.
+/// A base in memory, which is also its own writer. The store gets a clone after each job.
 #[derive(Clone, Debug)]
 pub struct MemBase {
     summary: Summary,
@@ -32,18 +32,6 @@ impl Default for MemBase {
     }
 }
 
-impl MemBase {
-    /// Flushes a layer, in slices of `slice` rows and versions.
-    fn take_layer(&mut self, layer: FrozenLayer, slice: usize) {
-        let summary = layer.summary(&self.summary);
-        let mut flushing = Flush::new(layer);
-        while !flushing.is_done() {
-            flushing.step(self, slice).expect("memory does not fail");
-        }
-        self.summary = summary;
-    }
-}
-
 /// The worker of a base in memory: it flushes frozen layers, and purges compacted versions.
 #[derive(Clone, Debug, Default)]
 pub struct MemWorker {
@@ -58,9 +46,14 @@ impl MemWorker {
     }
 
     /// Flushes the frozen layer, in slices of `slice` rows and versions.
-    pub fn arrive(&mut self, store: &mut Store, slice: usize) {
+    pub fn flush(&mut self, store: &mut Store, slice: usize) {
         if let Some(layer) = self.layer.take() {
-            self.base.take_layer(layer, slice);
+            let summary = layer.summary(&self.base.summary);
+            let mut flush = Flush::new(layer);
+            while !flush.is_done() {
+                flush.step(&mut self.base, slice).expect("memory does not fail");
+            }
+            self.base.summary = summary;
             store.replace_base(Arc::new(self.base.clone()));
         }
     }
@@ -78,10 +71,10 @@ impl MemWorker {
     }
 
     /// Flushes and purges until nothing is left to do.
-    pub fn settle(&mut self, store: &mut Store) {
-        self.arrive(store, usize::MAX);
+    pub fn flush_and_purge(&mut self, store: &mut Store) {
+        self.flush(store, usize::MAX);
         self.freeze(store);
-        self.arrive(store, usize::MAX);
+        self.flush(store, usize::MAX);
         while self.purge(store, usize::MAX) {}
         assert_eq!(self.base.rows.len(), self.base.versions.len(), "each row has its version");
     }
@@ -124,8 +117,8 @@ impl BaseWriter for MemBase {
     }
 
     fn detach(&mut self, lease: i64, key: &[u8], at: Revision) -> Result<(), Damage> {
-        let known = self.attached.remove(&(lease, Bytes::copy_from_slice(key), at));
-        assert!(known, "each row of a lease is in its index");
+        let removed = self.attached.remove(&(lease, Bytes::copy_from_slice(key), at));
+        assert!(removed, "each row of a lease is in its index");
         Ok(())
     }
 }
@@ -169,7 +162,7 @@ impl Base for MemBase {
     fn attached(&self, lease: i64, after: &[u8]) -> Result<Option<Bytes>, Damage> {
         let last = (lease, Bytes::copy_from_slice(after), Revision::last(i64::MAX));
         let next = self.attached.range((Bound::Excluded(last), Bound::Unbounded)).next();
-        Ok(next.filter(|(of, ..)| *of == lease).map(|(_, key, _)| key.clone()))
+        Ok(next.filter(|(id, ..)| *id == lease).map(|(_, key, _)| key.clone()))
     }
 
     fn row(&self, at: Revision) -> Result<Option<Bytes>, Damage> {

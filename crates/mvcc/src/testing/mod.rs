@@ -9,14 +9,14 @@
 //!  get KEYS [limit=N] [rev=N] [order=asc|desc] [by=key|version|create|mod|value]
 //!           [keys_only] [count_only] [min_mod=N] [max_mod=N] [min_create=N] [max_create=N]
 //!  del KEYS [prev_kv]
-//!  txn NAME if COMPARE… then OP… else OP…    each compare and operation is one quoted word
+//!  txn if COMPARE… then OP… else OP…         each compare and operation is one quoted word
 //!  define NAME if … then … else …            for the operation "txn NAME"
 //!  grant ID SECONDS     revoke ID     leases        lists all leases with their keys
 //!  compact REV     hash [rev=N]     status     rows
-//!  freeze   arrive [SLICE]   purge [SLICE]   jobs on the base, which a host runs at any time;
+//!  freeze   arrive [SLICE]   purge [SLICE]   jobs on the base (`flush` flushes the frozen layer);
 //!                                           `compact` runs all of them, unless tagged [lazy]
 //!  fill PREFIX N                             puts N keys, each at a new revision
-//!  pace EVENTS ROWS                          limits the events of an answer, the rows of a step
+//!  pace EVENTS ROWS                          limits the events per answer and rows per step
 //!  watch KEYS [session=N] [id=N] [rev=N] [no_put] [no_delete] [prev_kv] [progress] [fragment]
 //!  cancel ID [session=N]   progress [session=N]   end|hold|release [session=N]
 //!  changed   step   drain   notify           calls this method of Watchers
@@ -55,31 +55,25 @@ pub fn run(script: &str) -> String {
     goldenscript::generate(&mut runner, script).unwrap_or_else(|error| error.to_string())
 }
 
-/// Runs a transaction that only reads, in the smallest slices.
-///
-/// # Errors
-/// Those of the transaction.
+/// Runs a read-only transaction in the smallest slices.
 pub fn read_txn(store: &Store, txn: &TxnRequest) -> api::Result<TxnResponse> {
-    let mut reading = TxnReading::new(store, txn.clone());
+    let mut cursor = TxnReading::new(store, txn.clone());
     loop {
-        if let Some(response) = reading.step(store, &mut Budget::new(1))? {
+        if let Some(response) = cursor.step(store, &mut Budget::new(1))? {
             return Ok(response);
         }
     }
 }
 
 /// Runs a write in slices of `keys` keys, and calls `between` after each but the last.
-///
-/// # Errors
-/// Those of the write.
 pub fn write_in_slices(
     store: &mut Store,
-    mut writing: WriteTxn,
+    mut write_txn: WriteTxn,
     keys: usize,
     mut between: impl FnMut(&mut Store),
 ) -> api::Result<Response> {
     loop {
-        if let Some(response) = writing.step(store, &mut Budget::new(keys))? {
+        if let Some(response) = write_txn.step(store, &mut Budget::new(keys))? {
             return Ok(response);
         }
         between(store);
@@ -116,8 +110,8 @@ impl Runner {
                 format!("rev={} lease={id} ttl={ttl}\n", header.revision)
             }
             Request::LeaseRevoke(revoke) => {
-                let writing = WriteTxn::revoke(revoke.id);
-                let response = write_in_slices(&mut self.store, writing, 1, |_| {})?;
+                let write_txn = WriteTxn::revoke(revoke.id);
+                let response = write_in_slices(&mut self.store, write_txn, 1, |_| {})?;
                 format!("rev={}\n", response.header().revision)
             }
             // Other requests do not concern the store.
@@ -129,14 +123,14 @@ impl Runner {
     fn txn(&mut self, txn: &TxnRequest) -> Outcome {
         let read = check::is_read_only(txn).then(|| read_txn(&self.store, txn));
         let mut sliced = self.store.clone();
-        let writing = WriteTxn::txn(&sliced, txn.clone());
-        let sliced = write_in_slices(&mut sliced, writing, 1, |_| {});
+        let write_txn = WriteTxn::txn(&sliced, txn.clone());
+        let sliced = write_in_slices(&mut sliced, write_txn, 1, |_| {});
         let written = self.store.txn(txn);
         if read.is_some_and(|read| read != written) {
-            return Err("what is read and what is written differ".into());
+            return Err("the responses of the read path and the write path differ".into());
         }
         if sliced != written.clone().map(Response::Txn) {
-            return Err("what is written at once and in slices differs".into());
+            return Err("the responses at once and in slices differ".into());
         }
         let mut output = print::txn(&written?);
         if check::is_read_only(txn) {
@@ -176,7 +170,7 @@ impl Runner {
         Ok(self.answers())
     }
 
-    fn on_watches(&mut self, name: &str, args: &mut Args) -> Outcome {
+    fn watch_command(&mut self, name: &str, args: &mut Args) -> Outcome {
         let session = args.number("session")?.unwrap_or(1);
         match name {
             "cancel" => {
@@ -224,7 +218,7 @@ impl Runner {
     fn compact(&mut self, revision: i64, lazy: bool) -> Outcome {
         self.store.compact(revision)?;
         if !lazy {
-            self.worker.settle(&mut self.store);
+            self.worker.flush_and_purge(&mut self.store);
         }
         Ok(print::status(&self.store))
     }
@@ -253,7 +247,7 @@ impl goldenscript::Runner for Runner {
                 String::new()
             }
             "arrive" => {
-                self.worker.arrive(&mut self.store, args.slice()?);
+                self.worker.flush(&mut self.store, args.slice()?);
                 String::new()
             }
             "purge" => match self.worker.purge(&mut self.store, args.slice()?) {
@@ -267,14 +261,14 @@ impl goldenscript::Runner for Runner {
             "fill" => self.fill(args)?,
             "pace" => {
                 let (events, rows) = (args.word()?.parse()?, args.word()?.parse()?);
-                self.watchers = Watchers::with_pace(&self.store, events, rows);
+                self.watchers = Watchers::with_step_limits(&self.store, events, rows);
                 String::new()
             }
             "watch" => self.watch(args)?,
             "step" => self.step()?,
             "drain" => self.drain()?,
             name @ ("cancel" | "progress" | "notify" | "changed" | "end" | "hold" | "release") => {
-                self.on_watches(name, args)?
+                self.watch_command(name, args)?
             }
             name => self.request(&args::request(name, args)?, unchecked)?,
         };

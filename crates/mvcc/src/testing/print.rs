@@ -13,7 +13,7 @@ use crate::{Attached, Budget, Hash, Store, encode};
 /// The most events of one answer that are printed.
 const EVENTS_SHOWN: usize = 8;
 
-/// Writing to a string does not fail.
+/// `writeln!` to a string, which cannot fail.
 macro_rules! line {
     ($out:expr, $($arg:tt)*) => {
         writeln!($out, $($arg)*).expect("writing to a string does not fail")
@@ -80,17 +80,19 @@ pub(super) fn rows(store: &Store) -> Result<String> {
     let mut bytes = 0;
     for item in store.rows(Revision::first(0), i64::MAX) {
         let (at, row) = item?;
-        let gone = is_tombstone(&row);
-        let what = if gone { format!("{} deleted", text(&row.key)) } else { kv(&row) };
-        line!(out, "{}.{} {what}", at.main, at.sub);
+        let description = match is_tombstone(&row) {
+            true => format!("{} deleted", text(&row.key)),
+            false => kv(&row),
+        };
+        line!(out, "{}.{} {description}", at.main, at.sub);
         bytes += encode::row_bytes(&row);
         let mut versions = store.versions(&row.key, at.main);
         if !versions.any(|version| version.is_ok_and(|version| version.at == at)) {
-            line!(out, "    but the index does not know it");
+            line!(out, "    missing from the index");
         }
     }
     if bytes != store.bytes() {
-        line!(out, "bytes are counted wrong: {} are {bytes}", store.bytes());
+        line!(out, "the store counts {} bytes, but its rows have {bytes}", store.bytes());
     }
     Ok(out)
 }
@@ -143,18 +145,18 @@ pub(super) fn messages(messages: &[(u64, WatchResponse)]) -> String {
     out
 }
 
-/// All events if they are few, else the first and the last.
+/// Prints all events if they are few, and otherwise the first and the last.
 fn write_events(out: &mut String, events: &[Event]) {
     if events.len() <= EVENTS_SHOWN {
-        events.iter().for_each(|event| line!(out, "  {}", one_event(event)));
+        events.iter().for_each(|event| line!(out, "  {}", format_event(event)));
         return;
     }
-    line!(out, "  {}", one_event(&events[0]));
+    line!(out, "  {}", format_event(&events[0]));
     line!(out, "  … {} more …", events.len() - 2);
-    line!(out, "  {}", one_event(&events[events.len() - 1]));
+    line!(out, "  {}", format_event(&events[events.len() - 1]));
 }
 
-fn one_event(event: &Event) -> String {
+fn format_event(event: &Event) -> String {
     let mut out = match event.kind() {
         EventType::Put => format!("PUT {}", kv(&event.kv)),
         EventType::Delete => {
@@ -177,7 +179,7 @@ fn kv(kv: &KeyValue) -> String {
     out
 }
 
-/// Bytes as text; long ones shortened.
+/// Escapes bytes as text, and truncates long values.
 fn text(bytes: &[u8]) -> String {
     const SHOWN: usize = 24;
     let shown = bytes.escape_ascii().take(SHOWN).map(char::from).collect::<String>();

@@ -1,8 +1,8 @@
-//! The golden scripts by name, built in: a wasm test has no files.
+//! The golden scripts, embedded because a wasm test cannot read files.
 
 macro_rules! scripts {
     ($($name:literal),* $(,)?) => {
-        /// Every golden script: its name, and its text with the output that it must have.
+        /// The name and the text of every golden script, with its expected output.
         pub const SCRIPTS: &[(&str, &str)] =
             &[$(($name, include_str!(concat!("../../tests/scripts/", $name, ".txt")))),*];
     };

@@ -1,4 +1,4 @@
-//! Reads the arguments of a transaction.
+//! Parses the arguments of a transaction in a golden script.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -20,7 +20,7 @@ pub(super) fn parse(args: &mut Args, defined: &BTreeMap<String, TxnRequest>) -> 
             ("if", _) => txn.compare.push(compare(&word)?),
             ("then", _) => txn.success.extend(ops(&word, defined)?),
             ("else", _) => txn.failure.extend(ops(&word, defined)?),
-            _ => return Err(format!("{word:?} stands before if, then and else").into()),
+            _ => return Err(format!("expected if, then or else before {word:?}").into()),
         }
     }
     Ok(txn)
@@ -55,10 +55,10 @@ fn op(line: &str, defined: &BTreeMap<String, TxnRequest>) -> Result<RequestOp> {
 
 /// Reads `mod(a..c) > 3`.
 fn compare(text: &str) -> Result<Compare> {
-    let wrong = || format!("{text:?} is not a comparison");
-    let (target, rest) = text.split_once('(').ok_or_else(wrong)?;
-    let (keys, rest) = rest.split_once(')').ok_or_else(wrong)?;
-    let (result, operand) = rest.trim_start().split_once(' ').ok_or_else(wrong)?;
+    let invalid = || format!("{text:?} is not a comparison");
+    let (target, rest) = text.split_once('(').ok_or_else(invalid)?;
+    let (keys, rest) = rest.split_once(')').ok_or_else(invalid)?;
+    let (result, operand) = rest.trim_start().split_once(' ').ok_or_else(invalid)?;
     let (key, range_end) = args::keys(keys);
     let operand = match target {
         "version" => TargetUnion::Version(operand.parse()?),
@@ -66,14 +66,14 @@ fn compare(text: &str) -> Result<Compare> {
         "mod" => TargetUnion::ModRevision(operand.parse()?),
         "lease" => TargetUnion::Lease(operand.parse()?),
         "value" => TargetUnion::Value(operand.as_bytes().to_vec().into()),
-        _ => return Err(wrong().into()),
+        _ => return Err(invalid().into()),
     };
     let result = match result {
         "=" => CompareResult::Equal,
         "!=" => CompareResult::NotEqual,
         ">" => CompareResult::Greater,
         "<" => CompareResult::Less,
-        _ => return Err(wrong().into()),
+        _ => return Err(invalid().into()),
     };
     Ok(Compare { range_end, ..Compare::new(key, result, operand) })
 }

@@ -6,7 +6,7 @@ use api::Result;
 use api::kv::KeyValue;
 use api::watch::{Event, WatchResponse};
 
-use super::{Behind, Watch, WatchKey, WatchLimits, Watchers, event};
+use super::{HistoryPosition, Watch, WatchKey, WatchLimits, Watchers, event};
 use crate::key_range::KeyRange;
 use crate::key_version::Revision;
 use crate::store::Store;
@@ -20,13 +20,13 @@ struct Part {
     /// The size of the events.
     bytes: usize,
     /// The position to continue from; `None` if the watch has caught up.
-    behind: Option<Behind>,
+    behind: Option<HistoryPosition>,
 }
 
 impl Part {
     /// Adds the events of a revision that is complete now.
     fn add_revision(&mut self, events: &mut Vec<Event>) {
-        // The first events are moved, not copied: a large revision often comes alone.
+        // Move instead of copying if possible: a large revision is often the only one in its part.
         match self.events.is_empty() {
             true => self.events = std::mem::take(events),
             false => self.events.append(events),
@@ -35,11 +35,10 @@ impl Part {
 }
 
 impl Watchers {
-    /// Lets the watches that are behind read history in turns, until a limit of this step is
-    /// reached.
+    /// Lets the watches that are behind read history round-robin, up to the limits of one step.
     pub(super) fn catch_up(&mut self, store: &Store) -> Result<()> {
         let mut limits = self.limits;
-        // Each watch gets one turn a step, however many events it has.
+        // Each watch gets at most one turn per step, however many events it has.
         for _ in 0..self.behind.len() {
             if limits.step_rows == 0 || limits.step_bytes == 0 {
                 break;
@@ -55,8 +54,9 @@ impl Watchers {
     /// The watch whose turn it is. A watch in the middle of a revision goes first, because its
     /// buffered events take memory until the revision is complete.
     fn next_turn(&mut self) -> Option<WatchKey> {
-        let is_within = |watch: &mut Watch| watch.behind.as_ref().is_some_and(Behind::is_within);
-        if self.behind.contains(&self.turn) && self.watch(self.turn).is_some_and(is_within) {
+        let is_mid_revision =
+            |watch: &mut Watch| watch.behind.as_ref().is_some_and(HistoryPosition::is_mid_revision);
+        if self.behind.contains(&self.turn) && self.watch(self.turn).is_some_and(is_mid_revision) {
             return Some(self.turn);
         }
         let later = self.behind.range((Bound::Excluded(self.turn), Bound::Unbounded)).next();
@@ -73,14 +73,14 @@ impl Watchers {
         key: WatchKey,
         limits: WatchLimits,
     ) -> Result<(usize, usize)> {
-        let seen = self.seen;
+        let synced_revision = self.synced_revision;
         let Some(watch) = self.watch(key) else { return Ok((0, 0)) };
         let Some(behind) = watch.behind.take() else { return Ok((0, 0)) };
         if behind.next.main < store.compact_revision() {
-            self.compacted(key, store.compact_revision());
+            self.cancel_compacted(key, store.compact_revision());
             return Ok((0, 0));
         }
-        let part = read(store, watch, behind, seen, limits)?;
+        let part = read(store, watch, behind, synced_revision, limits)?;
         watch.behind = part.behind;
         if watch.behind.is_none() {
             let range = watch.range.clone();
@@ -100,14 +100,14 @@ impl Watchers {
             .iter()
             .flat_map(|(session, state)| state.watches.keys().map(move |id| (*session, *id)));
         for key in all.collect::<Vec<WatchKey>>() {
-            self.compacted(key, compact_revision);
+            self.cancel_compacted(key, compact_revision);
         }
     }
 
     /// Cancels a watch whose next revision is compacted. As in etcd the header stays empty.
-    fn compacted(&mut self, key: WatchKey, compact_revision: i64) {
+    fn cancel_compacted(&mut self, key: WatchKey, compact_revision: i64) {
         self.remove(key);
-        self.out.push_back((
+        self.queue.push_back((
             key.0,
             WatchResponse {
                 watch_id: key.1,
@@ -119,31 +119,32 @@ impl Watchers {
     }
 }
 
-/// Reads history for a watch up to revision `seen`, or until a limit is reached.
+/// Reads history for a watch up to revision `synced_revision`, or until a limit is reached.
 fn read(
     store: &Store,
     watch: &Watch,
-    from: Behind,
-    seen: i64,
+    from: HistoryPosition,
+    synced_revision: i64,
     limits: WatchLimits,
 ) -> Result<Part> {
-    // Events of the revision that is being read are kept apart until it ends.
-    let Behind { next, mut events } = from;
+    // Events of the current revision are buffered until that revision is complete.
+    let HistoryPosition { next, mut events } = from;
     let mut part = Part { events: Vec::new(), rows: 0, bytes: 0, behind: None };
     let mut revision = next.main;
     for item in changes(store, &watch.range, next) {
         let (at, row) = item?;
-        if at.main > seen {
+        if at.main > synced_revision {
             break;
         }
         if at.main != revision {
             revision = at.main;
             part.add_revision(&mut events);
         }
-        let over = part.rows >= limits.step_rows || part.bytes >= limits.step_bytes;
-        let full = part.events.len() >= limits.batch_events || part.bytes >= limits.batch_bytes;
-        if over || (full && events.is_empty()) {
-            part.behind = Some(Behind { next: at, events });
+        let step_spent = part.rows >= limits.step_rows || part.bytes >= limits.step_bytes;
+        let batch_full =
+            part.events.len() >= limits.batch_events || part.bytes >= limits.batch_bytes;
+        if step_spent || (batch_full && events.is_empty()) {
+            part.behind = Some(HistoryPosition { next: at, events });
             return Ok(part);
         }
         part.rows += 1;
@@ -151,7 +152,7 @@ fn read(
             continue;
         }
         if let Some(event) = event::event(store, watch, &row)? {
-            part.bytes += event::weight(&event);
+            part.bytes += event::estimated_size(&event);
             events.push(event);
         }
     }
@@ -169,8 +170,8 @@ fn changes<'a>(
     match range {
         KeyRange::Key(key) => {
             let versions = store.versions(key, from.main);
-            let versions =
-                versions.filter(move |version| version.as_ref().map_or(true, |m| m.at >= from));
+            let versions = versions
+                .filter(move |item| item.as_ref().map_or(true, |version| version.at >= from));
             Box::new(versions.map(|version| {
                 let version = version?;
                 Ok((version.at, store.row(version)?))

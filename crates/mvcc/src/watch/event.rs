@@ -8,7 +8,7 @@ use super::Watch;
 use crate::key_version::is_tombstone;
 use crate::store::Store;
 
-/// The size from which an answer is split, for a client that asked for fragments.
+/// The size from which an answer is split, if the client asked for fragments.
 const FRAGMENT_BYTES: usize = limits::REQUEST_BYTES + limits::REQUEST_OVERHEAD_BYTES;
 
 /// Bytes of an event besides keys and values: a generous estimate of tags and integers.
@@ -22,12 +22,12 @@ pub(crate) fn event(store: &Store, watch: &Watch, row: &KeyValue) -> Result<Opti
         return Ok(None);
     }
     let kind = if deleted { EventType::Delete } else { EventType::Put };
-    let prev_kv = if watch.prev_kv { before(store, row)? } else { None };
+    let prev_kv = if watch.prev_kv { previous_kv(store, row)? } else { None };
     Ok(Some(Event { kind: kind.into(), kv: row.clone(), prev_kv }))
 }
 
-/// The previous version of the key, if it existed and is still kept.
-fn before(store: &Store, row: &KeyValue) -> Result<Option<KeyValue>> {
+/// The previous version of the key, if it existed and is not compacted.
+fn previous_kv(store: &Store, row: &KeyValue) -> Result<Option<KeyValue>> {
     let revision = row.mod_revision - 1;
     let created = row.create_revision == row.mod_revision;
     if created || revision < store.compact_revision() {
@@ -38,14 +38,14 @@ fn before(store: &Store, row: &KeyValue) -> Result<Option<KeyValue>> {
 }
 
 /// The size of an event in a message, estimated.
-pub(crate) fn weight(event: &Event) -> usize {
+pub(crate) fn estimated_size(event: &Event) -> usize {
     let kv = |kv: &KeyValue| kv.key.len() + kv.value.len();
     EVENT_BYTES + kv(&event.kv) + event.prev_kv.as_ref().map_or(0, kv)
 }
 
 /// Splits an answer into pieces that a message can carry. An event is never split.
 pub(crate) fn fragments(mut response: WatchResponse) -> Vec<WatchResponse> {
-    let total: usize = response.events.iter().map(weight).sum();
+    let total: usize = response.events.iter().map(estimated_size).sum();
     if total < FRAGMENT_BYTES {
         return vec![response];
     }
@@ -53,13 +53,13 @@ pub(crate) fn fragments(mut response: WatchResponse) -> Vec<WatchResponse> {
     let mut piece = Vec::new();
     let mut bytes = 0;
     for event in std::mem::take(&mut response.events) {
-        let weight = weight(&event);
-        if !piece.is_empty() && bytes + weight >= FRAGMENT_BYTES {
+        let estimated_size = estimated_size(&event);
+        if !piece.is_empty() && bytes + estimated_size >= FRAGMENT_BYTES {
             let events = std::mem::take(&mut piece);
             pieces.push(WatchResponse { events, fragment: true, ..response.clone() });
             bytes = 0;
         }
-        bytes += weight;
+        bytes += estimated_size;
         piece.push(event);
     }
     pieces.push(WatchResponse { events: piece, ..response });

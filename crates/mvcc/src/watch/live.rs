@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use api::Result;
 use api::watch::Event;
 
-use super::{Behind, WatchKey, Watchers, event};
+use super::{HistoryPosition, WatchKey, Watchers, event};
 use crate::key_version::Revision;
 use crate::store::Store;
 
@@ -15,11 +15,11 @@ struct Batch {
     events: Vec<Event>,
     /// The size of the events.
     bytes: usize,
-    /// The revision from which the watch reads history, if it gets no more events in this round.
+    /// The revision from which the watch has to read history, if it falls behind in this round.
     behind: Option<i64>,
 }
 
-/// The events of one round, by watch.
+/// The events of one round, which is one call of [`Watchers::changed`], by watch.
 #[derive(Default)]
 struct Round {
     batches: BTreeMap<WatchKey, Batch>,
@@ -30,23 +30,21 @@ struct Round {
 }
 
 impl Watchers {
-    /// Sends new events to synced watches. Call it after each change. [`step`](Self::step) does the
-    /// same, but if revisions are compacted before that, the watches are cancelled. Returns the
-    /// work done, in rows and watches.
+    /// Sends new events to synced watches. Returns the work done, in rows and watches.
     ///
-    /// # Errors
-    /// If the base cannot be read. This holds for all methods that read history.
+    /// Call it after each change. [`step`](Self::step) calls it too, but a compaction before that
+    /// would cancel the watches.
     pub fn changed(&mut self, store: &Store) -> Result<usize> {
-        if self.seen == store.revision() {
+        if self.synced_revision == store.revision() {
             return Ok(0);
         }
-        let first = self.seen + 1;
-        self.seen = store.revision();
+        let first = self.synced_revision + 1;
+        self.synced_revision = store.revision();
         if self.rest.is_some() || self.synced.is_empty() {
             return Ok(0);
         }
         if first < store.compact_revision() {
-            self.all_behind(first);
+            self.all_fall_behind(first);
             return Ok(0);
         }
         let Round { batches, rest, work } = self.collect(store, first)?;
@@ -73,8 +71,8 @@ impl Watchers {
                 // The events of a revision are sent together, so those of this incomplete revision
                 // are dropped.
                 for batch in batches.values_mut() {
-                    let whole = batch.events.partition_point(|e| e.kv.mod_revision < at.main);
-                    batch.events.truncate(whole);
+                    let complete = batch.events.partition_point(|e| e.kv.mod_revision < at.main);
+                    batch.events.truncate(complete);
                 }
                 round.rest = Some(at.main);
                 break;
@@ -88,15 +86,16 @@ impl Watchers {
                 if at.main < watch.start || batch.behind.is_some() {
                     continue;
                 }
-                let within = batch.events.last().is_some_and(|e| e.kv.mod_revision == at.main);
+                let mid_revision =
+                    batch.events.last().is_some_and(|e| e.kv.mod_revision == at.main);
                 let full = sent >= self.limits.live_events
                     || batch.events.len() >= self.limits.batch_events
                     || batch.bytes >= self.limits.batch_bytes;
                 // A watch falls behind only between revisions.
-                if !within && (session.held || full) {
+                if !mid_revision && (session.held || full) {
                     batch.behind = Some(at.main);
                 } else if let Some(event) = event::event(store, watch, &row)? {
-                    batch.bytes += event::weight(&event);
+                    batch.bytes += event::estimated_size(&event);
                     batch.events.push(event);
                     sent += 1;
                 }
@@ -105,16 +104,16 @@ impl Watchers {
         Ok(round)
     }
 
-    /// Matches some rows of a change that is too large to be sent live. Watches that match read it
-    /// from history.
+    /// Matches the next rows of a change that is too large to be sent live. The watches that match
+    /// fall behind, and read the change from history.
     pub(super) fn match_large_change(&mut self, store: &Store) -> Result<()> {
         let Some(from) = self.rest.take() else { return Ok(()) };
         if from.main < store.compact_revision() {
-            self.all_behind(from.main);
+            self.all_fall_behind(from.main);
             return Ok(());
         }
         let mut work = 0;
-        for item in store.rows(from, self.seen) {
+        for item in store.rows(from, self.synced_revision) {
             let (at, row) = item?;
             if self.synced.is_empty() {
                 break;
@@ -136,13 +135,13 @@ impl Watchers {
 
     /// Makes all watches read history, because a part of the change is already compacted. This
     /// cancels the watches that have missed an event.
-    fn all_behind(&mut self, first: i64) {
+    fn all_fall_behind(&mut self, first: i64) {
         self.synced.clear();
         for (session, state) in &mut self.sessions {
             for (id, watch) in &mut state.watches {
                 if watch.behind.is_none() {
                     // A watch that starts later needs none of these events.
-                    watch.behind = Some(Behind::at(first.max(watch.start)));
+                    watch.behind = Some(HistoryPosition::at(first.max(watch.start)));
                     if !state.held {
                         self.behind.insert((*session, *id));
                     }

@@ -4,7 +4,7 @@
 //! keys, so that a changed key is compared only with the ranges under its own prefixes:
 //!
 //! ```text
-//!  range              common prefix         the key  app/db/1  looks under
+//!  range              common prefix         prefixes looked up for the key app/db/1
 //!  [app/db/, app/db0) "app/db"              ""  "a"  …  "app/db"  …  (lengths in use only)
 //!  [a, c)             ""
 //! ```
@@ -18,7 +18,7 @@ use crate::key_range::KeyRange;
 
 /// An index of watches by the keys that they watch.
 #[derive(Clone, Debug)]
-pub(crate) struct Lookup<W> {
+pub(crate) struct WatchIndex<W> {
     keys: Index<W>,
     ranges: Index<W>,
     /// How many prefixes in `ranges` have each length.
@@ -30,16 +30,16 @@ pub(crate) struct Lookup<W> {
 /// Invariant: no map and no list is empty.
 type Index<W> = BTreeMap<Bytes, LiteMap<KeyRange, Vec<W>>>;
 
-impl<W> Default for Lookup<W> {
+impl<W> Default for WatchIndex<W> {
     fn default() -> Self {
         Self { keys: Index::new(), ranges: Index::new(), lengths: LiteMap::new() }
     }
 }
 
-impl<W: Copy + Ord> Lookup<W> {
+impl<W: Copy + Ord> WatchIndex<W> {
     /// Adds a watch.
     pub(crate) fn insert(&mut self, range: &KeyRange, watch: W) {
-        let (index, name) = match range {
+        let (index, index_key) = match range {
             KeyRange::Key(key) => (&mut self.keys, key.clone()),
             range => {
                 let prefix = Bytes::copy_from_slice(range.common_prefix());
@@ -49,7 +49,7 @@ impl<W: Copy + Ord> Lookup<W> {
                 (&mut self.ranges, prefix)
             }
         };
-        let ranges = index.entry(name).or_default();
+        let ranges = index.entry(index_key).or_default();
         let list = ranges.entry(range.clone()).or_default();
         if let Err(at) = list.binary_search(&watch) {
             list.insert(at, watch);
@@ -92,8 +92,8 @@ impl<W: Copy + Ord> Lookup<W> {
 }
 
 /// Removes a watch. Returns true if its key or prefix has no other watch, and is removed too.
-fn remove_from<W: Ord>(index: &mut Index<W>, name: &[u8], range: &KeyRange, watch: W) -> bool {
-    let Some(ranges) = index.get_mut(name) else { return false };
+fn remove_from<W: Ord>(index: &mut Index<W>, index_key: &[u8], range: &KeyRange, watch: W) -> bool {
+    let Some(ranges) = index.get_mut(index_key) else { return false };
     if let Some(list) = ranges.get_mut(range) {
         list.retain(|other| *other != watch);
         if list.is_empty() {
@@ -103,7 +103,7 @@ fn remove_from<W: Ord>(index: &mut Index<W>, name: &[u8], range: &KeyRange, watc
     if !ranges.is_empty() {
         return false;
     }
-    index.remove(name);
+    index.remove(index_key);
     true
 }
 
@@ -128,7 +128,7 @@ mod tests {
             changes in prop::collection::vec((0..6_u8, key(), range_end()), 1..30),
             looked_up in prop::collection::vec(key(), 10),
         ) {
-            let mut lookup = Lookup::default();
+            let mut lookup = WatchIndex::default();
             let mut naive: BTreeMap<u8, KeyRange> = BTreeMap::new();
             for (watch, key, range_end) in &changes {
                 // Removes the watch if it exists, and adds it otherwise.

@@ -9,9 +9,10 @@
 //!        └─────────────────────────────────► synced   or held
 //! ```
 //!
-//! A *synced* watch was sent everything up to [`Watchers::seen`]. When a key changes, the synced
-//! watches for it are found by the key. A watch that is *behind* reads history in slices, in turns
-//! with others. No event is ever dropped: a watch that cannot be served now falls behind.
+//! A *synced* watch was sent all events up to [`Watchers::synced_revision`], and is found by key
+//! when a key changes. A watch that is *behind* reads history in slices, round-robin with others.
+//! No event is ever dropped: a watch that cannot be served now falls behind. That includes the
+//! watches of a *held* session, whose client reads too slowly.
 
 mod catch_up;
 mod event;
@@ -27,9 +28,9 @@ use api::{Result, limits};
 use crate::key_range::KeyRange;
 use crate::key_version::Revision;
 use crate::store::{Store, header};
-use lookup::Lookup;
+use lookup::WatchIndex;
 
-/// A watch: its session, and its id there.
+/// Identifies a watch by its session and its watch id.
 type WatchKey = (u64, i64);
 
 /// One watch.
@@ -44,28 +45,28 @@ struct Watch {
     fragment: bool,
     progress_notify: bool,
     /// Whether no event was sent since the last call of [`Watchers::notify_progress`].
-    quiet: bool,
+    idle: bool,
     /// The position in history; `None` for a synced watch.
-    behind: Option<Behind>,
+    behind: Option<HistoryPosition>,
 }
 
 /// The position in history of a watch that is behind.
 #[derive(Clone, Debug)]
-struct Behind {
+struct HistoryPosition {
     /// The next change to read.
     next: Revision,
     /// The buffered events of an incomplete revision, which are sent together.
     events: Vec<Event>,
 }
 
-impl Behind {
+impl HistoryPosition {
     /// The position at the beginning of a revision.
     fn at(main: i64) -> Self {
         Self { next: Revision::first(main), events: Vec::new() }
     }
 
     /// Whether the position is in the middle of a revision, with buffered events.
-    fn is_within(&self) -> bool {
+    fn is_mid_revision(&self) -> bool {
         !self.events.is_empty()
     }
 }
@@ -76,7 +77,7 @@ struct Session {
     watches: BTreeMap<i64, Watch>,
     /// The id to try first for the next watch.
     next_id: i64,
-    /// Whether the session cannot take more events now.
+    /// Whether the session is paused, because its client cannot receive more events now.
     held: bool,
 }
 
@@ -90,12 +91,12 @@ struct WatchLimits {
     /// The most bytes of events in one answer, estimated. The answer ends with the revision that
     /// reaches this number.
     batch_bytes: usize,
-    /// The most events that are sent live in one round over all watches, and the most rows and
-    /// watches that are matched. Watches beyond the limit read history.
+    /// The most events that one call of [`Watchers::changed`] sends, and the most rows and watches
+    /// that it matches. Watches beyond the limit read history.
     live_events: usize,
     /// Rows of history that one step reads, over all watches.
     step_rows: usize,
-    /// Bytes of events that one step reads over all watches, and that it returns, estimated.
+    /// The estimated bytes of events that one step reads over all watches, and that it returns.
     step_bytes: usize,
 }
 
@@ -117,41 +118,41 @@ pub struct Step {
     pub more: bool,
 }
 
-/// All watches of one member.
+/// All watches of one member. Methods that read history fail if the base cannot be read.
 #[derive(Clone, Debug)]
 pub struct Watchers {
     sessions: BTreeMap<u64, Session>,
     /// Invariant: the number of watches in `sessions`.
     count: usize,
     /// Synced watches, by key.
-    synced: Lookup<WatchKey>,
+    synced: WatchIndex<WatchKey>,
     /// Watches that are behind, of sessions that are not held.
     behind: BTreeSet<WatchKey>,
     /// The watch in `behind` that had the last turn.
     turn: WatchKey,
-    /// The last revision up to which synced watches were sent all changes, or all before `rest`.
-    seen: i64,
-    /// The first change that is too large to be sent live. While it is matched against all watches,
-    /// no watch becomes synced.
+    /// The revision up to which synced watches were sent all changes, except those from `rest` on.
+    synced_revision: i64,
+    /// The next row of a change that is too large to be sent live. Until all its rows are matched
+    /// against the watches, no watch becomes synced.
     rest: Option<Revision>,
     limits: WatchLimits,
     /// Messages to send, in order.
-    out: VecDeque<(u64, WatchResponse)>,
+    queue: VecDeque<(u64, WatchResponse)>,
 }
 
 impl Watchers {
-    /// Begins without watches, at the current revision of a store.
+    /// Creates an empty set of watches, at the current revision of a store.
     pub fn new(store: &Store) -> Self {
         Self {
             sessions: BTreeMap::new(),
             count: 0,
-            synced: Lookup::default(),
+            synced: WatchIndex::default(),
             behind: BTreeSet::new(),
             turn: (0, i64::MIN),
-            seen: store.revision(),
+            synced_revision: store.revision(),
             rest: None,
             limits: LIMITS,
-            out: VecDeque::new(),
+            queue: VecDeque::new(),
         }
     }
 
@@ -162,14 +163,14 @@ impl Watchers {
         self
     }
 
-    /// As [`new`](Self::new), with small answers and slices.
+    /// Like [`new`](Self::new), with limits on the events per answer and the rows per step.
     #[cfg(feature = "testing")]
-    pub fn with_pace(store: &Store, events: usize, rows: usize) -> Self {
+    pub fn with_step_limits(store: &Store, events: usize, rows: usize) -> Self {
         let limits = WatchLimits { batch_events: events, ..LIMITS };
         Self { limits, ..Self::new(store) }.in_slices(rows)
     }
 
-    /// As [`new`](Self::new), with a limit on the number of watches.
+    /// Like [`new`](Self::new), with a limit on the number of watches.
     #[cfg(feature = "testing")]
     pub fn with_watch_limit(store: &Store, watches: usize) -> Self {
         Self { limits: WatchLimits { watches, ..LIMITS }, ..Self::new(store) }
@@ -187,7 +188,7 @@ impl Watchers {
 
     /// Ends a session and its watches, without a message to its client.
     pub fn end(&mut self, session: u64) {
-        self.out.retain(|(to, _)| *to != session);
+        self.queue.retain(|(to, _)| *to != session);
         let Some(ended) = self.sessions.remove(&session) else { return };
         self.count -= ended.watches.len();
         for (id, watch) in &ended.watches {
@@ -196,9 +197,8 @@ impl Watchers {
         }
     }
 
-    /// Sets whether a session is held, because it cannot take events now. The watches of a held
-    /// session fall behind instead of filling memory, and read history once it is released.
-    /// Responses to its requests are still sent.
+    /// Holds or releases a session. The watches of a held session fall behind instead of filling
+    /// memory, and read history once it is released. Responses to its requests are still sent.
     pub fn hold(&mut self, session: u64, held: bool) {
         let state = self.sessions.entry(session).or_default();
         state.held = held;
@@ -216,20 +216,20 @@ impl Watchers {
     /// event since the last call. The caller decides how often (etcd: every ten minutes).
     pub fn notify_progress(&mut self, store: &Store) -> Result<()> {
         self.changed(store)?;
-        let (revision, sent) = (store.revision(), self.rest.is_none());
+        let (revision, all_sent) = (store.revision(), self.rest.is_none());
         for (session, state) in &mut self.sessions {
             for (id, watch) in &mut state.watches {
-                let due = sent
+                let due = all_sent
                     && watch.progress_notify
-                    && watch.quiet
+                    && watch.idle
                     && watch.behind.is_none()
                     && watch.start <= revision;
-                watch.quiet = true;
+                watch.idle = true;
                 if due {
                     let header = header(revision);
                     let response =
                         WatchResponse { header, watch_id: *id, ..WatchResponse::default() };
-                    self.out.push_back((*session, response));
+                    self.queue.push_back((*session, response));
                 }
             }
         }
@@ -240,36 +240,33 @@ impl Watchers {
     /// returns the messages. The amount of work is limited. The events of one revision are sent
     /// together, however many there are; a watch with fragments gets them in pieces.
     #[must_use = "each message is returned only once"]
-    ///
-    /// # Errors
-    /// If the base cannot be read, as for all methods that read history.
     pub fn step(&mut self, store: &Store) -> Result<Step> {
         self.changed(store)?;
         match self.rest {
             Some(_) => self.match_large_change(store)?,
             None => self.catch_up(store)?,
         }
-        let messages = self.hand_out();
-        let more = !self.behind.is_empty() || self.rest.is_some() || !self.out.is_empty();
+        let messages = self.take_messages();
+        let more = !self.behind.is_empty() || self.rest.is_some() || !self.queue.is_empty();
         Ok(Step { messages, more })
     }
 
-    /// Takes messages to send, up to about the bytes of one step.
-    fn hand_out(&mut self) -> Vec<(u64, WatchResponse)> {
+    /// Takes messages from the queue, up to about `step_bytes`.
+    fn take_messages(&mut self) -> Vec<(u64, WatchResponse)> {
         let (mut messages, mut bytes) = (Vec::new(), 0);
         while bytes < self.limits.step_bytes
-            && let Some((session, response)) = self.out.pop_front()
+            && let Some((session, response)) = self.queue.pop_front()
         {
-            bytes += response.events.iter().map(event::weight).sum::<usize>();
+            bytes += response.events.iter().map(event::estimated_size).sum::<usize>();
             messages.push((session, response));
         }
         messages
     }
 
-    /// Takes all messages that are ready, without a step of any watch.
+    /// Takes all queued messages, without advancing any watch.
     #[cfg(feature = "testing")]
     pub(crate) fn take_answers(&mut self) -> Vec<(u64, WatchResponse)> {
-        std::mem::take(&mut self.out).into()
+        std::mem::take(&mut self.queue).into()
     }
 
     fn watch(&mut self, (session, id): WatchKey) -> Option<&mut Watch> {
@@ -280,7 +277,7 @@ impl Watchers {
     fn fall_behind(&mut self, key: WatchKey, next: i64) {
         let Some(session) = self.sessions.get_mut(&key.0) else { return };
         let Some(watch) = session.watches.get_mut(&key.1) else { return };
-        watch.behind = Some(Behind::at(next));
+        watch.behind = Some(HistoryPosition::at(next));
         self.synced.remove(&watch.range, key);
         if !session.held {
             self.behind.insert(key);
@@ -288,7 +285,7 @@ impl Watchers {
     }
 
     /// Whether a large change is still being matched with watches. Delay the next compaction until
-    /// then, because it would cancel all watches.
+    /// that is done, because it would cancel all watches.
     pub fn is_matching_large_change(&self) -> bool {
         self.rest.is_some()
     }
@@ -305,12 +302,12 @@ impl Watchers {
     /// Queues the events of complete revisions.
     fn send(&mut self, key: WatchKey, revision: i64, events: Vec<Event>) {
         let Some(watch) = self.watch(key) else { return };
-        watch.quiet = false;
+        watch.idle = false;
         let fragment = watch.fragment;
         let header = header(revision);
         let response =
             WatchResponse { header, watch_id: key.1, events, ..WatchResponse::default() };
         let pieces = if fragment { event::fragments(response) } else { vec![response] };
-        self.out.extend(pieces.into_iter().map(|piece| (key.0, piece)));
+        self.queue.extend(pieces.into_iter().map(|piece| (key.0, piece)));
     }
 }

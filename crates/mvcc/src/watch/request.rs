@@ -3,7 +3,7 @@
 use api::watch::{FilterType, WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Bytes, Error, Result};
 
-use super::{Behind, Session, Watch, Watchers};
+use super::{HistoryPosition, Session, Watch, Watchers};
 use crate::key_range::KeyRange;
 use crate::store::{Store, header};
 
@@ -13,7 +13,7 @@ const NO_WATCH: i64 = -1;
 impl Watchers {
     /// Handles a request of a client. [`Watchers::step`] returns the answer.
     pub fn request(&mut self, store: &Store, session: u64, request: &WatchRequest) -> Result<()> {
-        // Earlier changes go only to the watches that exist already.
+        // Send earlier changes first, so that a new watch does not receive them.
         self.changed(store)?;
         match request {
             WatchRequest::Create(create) => self.create(store, session, create),
@@ -56,17 +56,19 @@ impl Watchers {
         let id = state.free_id(request.watch_id)?;
         if full {
             return Err(Error::Unavailable(format!(
-                "kvorum: this member has {max} watches, and holds no more; ask another one"
+                "kvorum: this member has reached its limit of {max} watches; use another member"
             )));
         }
 
         let start = request.start_revision;
-        let new = store.revision() + 1;
+        let next_revision = store.revision() + 1;
         let behind = match start {
             // Earlier changes are still being matched, and no watch becomes synced meanwhile.
-            0 if self.rest.is_some() => Some(Behind::at(new)),
+            0 if self.rest.is_some() => Some(HistoryPosition::at(next_revision)),
             0 => None,
-            start => (start < new || self.rest.is_some()).then(|| Behind::at(start)),
+            start => {
+                (start < next_revision || self.rest.is_some()).then(|| HistoryPosition::at(start))
+            }
         };
         let key = (session, id);
         match behind {
@@ -79,12 +81,12 @@ impl Watchers {
         let watch = Watch {
             range,
             start,
-            no_put: request.leaves_out(FilterType::NoPut),
-            no_delete: request.leaves_out(FilterType::NoDelete),
+            no_put: request.has_filter(FilterType::NoPut),
+            no_delete: request.has_filter(FilterType::NoDelete),
             prev_kv: request.prev_kv,
             fragment: request.fragment,
             progress_notify: request.progress_notify,
-            quiet: true,
+            idle: true,
             behind,
         };
         state.watches.insert(id, watch);
@@ -112,7 +114,7 @@ impl Watchers {
 
     fn answer(&mut self, store: &Store, session: u64, response: WatchResponse) {
         let header = header(store.revision());
-        self.out.push_back((session, WatchResponse { header, ..response }));
+        self.queue.push_back((session, WatchResponse { header, ..response }));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Compares the store and its watches with a model that is too simple to be wrong.
+//! Property tests that compare the store and its watches with a simple reference model.
 
 mod requests;
 mod store;

@@ -8,17 +8,7 @@ use api::kv::{
 use proptest::prelude::*;
 
 pub(crate) fn key() -> impl Strategy<Value = Bytes> {
-    prop::sample::select(vec!["a", "aa", "b", "ba", "c", "d"]).prop_map(Bytes::from_static_str)
-}
-
-trait FromStr {
-    fn from_static_str(text: &'static str) -> Bytes;
-}
-
-impl FromStr for Bytes {
-    fn from_static_str(text: &'static str) -> Bytes {
-        Self::from_static(text.as_bytes())
-    }
+    prop::sample::select(vec!["a", "aa", "b", "ba", "c", "d"]).prop_map(Bytes::from)
 }
 
 pub(crate) fn range_end() -> impl Strategy<Value = Bytes> {
@@ -31,7 +21,7 @@ pub(crate) fn range_end() -> impl Strategy<Value = Bytes> {
 }
 
 fn value() -> impl Strategy<Value = Bytes> {
-    prop::sample::select(vec!["", "1", "2", "3"]).prop_map(Bytes::from_static_str)
+    prop::sample::select(vec!["", "1", "2", "3"]).prop_map(Bytes::from)
 }
 
 pub(crate) fn put() -> impl Strategy<Value = PutRequest> {

@@ -24,28 +24,28 @@ enum Action {
     BaseOp(BaseOp),
 }
 
-/// The work of a host on the base. It must not change any answer.
+/// A job that a host runs on the base. It must not change any answer.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum BaseOp {
     Freeze,
-    Arrive(usize),
+    Flush(usize),
     Purge(usize),
 }
 
 impl BaseOp {
-    pub(crate) fn act(self, worker: &mut MemWorker, store: &mut Store) {
+    pub(crate) fn apply(self, worker: &mut MemWorker, store: &mut Store) {
         match self {
             Self::Freeze => worker.freeze(store),
-            Self::Arrive(slice) => worker.arrive(store, slice),
+            Self::Flush(slice) => worker.flush(store, slice),
             Self::Purge(slice) => drop(worker.purge(store, slice)),
         }
     }
 }
 
-pub(crate) fn below() -> impl Strategy<Value = BaseOp> {
+pub(crate) fn base_op() -> impl Strategy<Value = BaseOp> {
     prop_oneof![
         Just(BaseOp::Freeze),
-        (1..9_usize).prop_map(BaseOp::Arrive),
+        (1..9_usize).prop_map(BaseOp::Flush),
         (1..9_usize).prop_map(BaseOp::Purge),
     ]
 }
@@ -59,16 +59,16 @@ fn action() -> impl Strategy<Value = Action> {
         1 => (-1..20_i64).prop_map(Action::Compact),
         3 => (1..4_i64).prop_map(Action::Grant),
         1 => (1..4_i64).prop_map(Action::Revoke),
-        6 => below().prop_map(Action::BaseOp),
+        6 => base_op().prop_map(Action::BaseOp),
     ]
 }
 
-/// Excludes transactions that pass etcd's checks and then crash etcd. A golden script tests them.
-fn model_can(txn: &TxnRequest) -> bool {
-    check::txn(txn, TXN_OPS).is_ok() && !txn_mixes_end_and_keep(txn)
+/// False for invalid transactions, and for those that crash etcd (a golden script tests these).
+fn model_supports(txn: &TxnRequest) -> bool {
+    check::txn(txn, TXN_OPS).is_ok() && !may_crash_etcd(txn)
 }
 
-fn txn_mixes_end_and_keep(txn: &TxnRequest) -> bool {
+fn may_crash_etcd(txn: &TxnRequest) -> bool {
     let text = format!("{txn:?}");
     text.contains(r#"range_end: b"\0""#)
         && (text.contains("ignore_value: true") || text.contains("ignore_lease: true"))
@@ -118,7 +118,7 @@ proptest! {
         let mut worker = MemWorker::default();
         for action in &actions {
             if store.wants_count() {
-                store.count_on(&mut Budget::new(1)).expect("it is whole");
+                store.count_on(&mut Budget::new(1)).unwrap();
             }
             match action {
                 Action::Put(put) => {
@@ -129,7 +129,7 @@ proptest! {
                     prop_assert_eq!(store.delete_range(delete), Ok(model.delete_range(delete)));
                     let _ = twin.delete_range(delete);
                 }
-                Action::Txn(txn) if model_can(txn) => {
+                Action::Txn(txn) if model_supports(txn) => {
                     let read = check::is_read_only(txn).then(|| read_txn(&store, txn));
                     let answer = store.txn(txn);
                     prop_assert_eq!(&answer, &model.txn(txn));
@@ -138,8 +138,7 @@ proptest! {
                     }
                     let _ = twin.txn(txn);
                 }
-                // A transaction like this is refused before it gets into the log, but must not harm
-                // the store.
+                // The model cannot run this transaction, but the store must not panic.
                 Action::Txn(txn) => {
                     let _ = store.clone().txn(txn);
                 }
@@ -158,7 +157,7 @@ proptest! {
                     prop_assert_eq!(revoke(&mut store, *id), model.revoke(*id));
                     let _ = revoke(&mut twin, *id);
                 }
-                Action::BaseOp(below) => below.act(&mut worker, &mut store),
+                Action::BaseOp(base_op) => base_op.apply(&mut worker, &mut store),
             }
             leases_agree(&store, &model)?;
             prop_assert_eq!(store.revision(), model.revision());
@@ -166,52 +165,46 @@ proptest! {
         }
         all_states_agree(&store, &model)?;
         prop_assert_eq!(store.hash(0), twin.hash(0));
-        worker.settle(&mut store);
-        MemWorker::default().settle(&mut twin);
+        worker.flush_and_purge(&mut store);
+        MemWorker::default().flush_and_purge(&mut twin);
         all_states_agree(&store, &model)?;
         prop_assert_eq!(store.hash(0), twin.hash(0));
         prop_assert_eq!(store.bytes(), twin.bytes());
         // A new store on the same base has the same contents.
-        let again = Store::on(store.base().expect("it has settled").clone());
-        all_states_agree(&again, &model)?;
-        leases_agree(&again, &model)?;
-        prop_assert_eq!(again.hash(0), twin.hash(0));
-        prop_assert_eq!(again.compact_revision(), twin.compact_revision());
+        let reopened = Store::on(store.base().unwrap().clone());
+        all_states_agree(&reopened, &model)?;
+        leases_agree(&reopened, &model)?;
+        prop_assert_eq!(reopened.hash(0), twin.hash(0));
+        prop_assert_eq!(reopened.compact_revision(), twin.compact_revision());
     }
 
     /// Writes, flushes and compactions between the slices do not change the hash.
     #[test]
-    fn a_hash_in_slices_equals_a_whole_one(
+    fn a_hash_in_slices_equals_one_at_once(
         actions in prop::collection::vec(action(), 1..60),
         begin in 0..40_usize,
         rows in 1..6_usize,
     ) {
         let (mut store, mut worker, mut hashing) = (Store::new(), MemWorker::default(), None);
-        let mut begun = 0;
+        let mut hashed_revision = 0;
         for (turn, action) in actions.iter().enumerate() {
             match action {
-                Action::Put(put) => drop(store.put(put)),
-                Action::DeleteRange(delete) => drop(store.delete_range(delete)),
-                Action::Txn(txn) => drop(store.txn(txn)),
-                Action::Compact(revision) => drop(store.compact(*revision)),
-                Action::BaseOp(below) => below.act(&mut worker, &mut store),
-                Action::Grant(id) => drop(grant(&mut store, *id)),
-                Action::Revoke(id) => drop(revoke(&mut store, *id)),
-                Action::Range(_) => {}
+            Action::Compact(revision) => drop(store.compact(*revision)),
+            action => apply(action, &mut store, &mut worker),
             }
             if turn == begin {
-                begun = store.revision();
-                hashing = Hashing::new(&store, begun).ok();
+                hashed_revision = store.revision();
+                hashing = Hashing::new(&store, hashed_revision).ok();
             }
             let Some(slices) = &mut hashing else { continue };
             match slices.step(&store, &mut Budget::new(rows)) {
                 Ok(None) => {}
                 Ok(Some(hash)) => {
-                    prop_assert_eq!(Ok(hash), store.hash(begun));
+                    prop_assert_eq!(Ok(hash), store.hash(hashed_revision));
                     hashing = None;
                 }
                 Err(error) => {
-                    prop_assert_eq!(store.hash(begun), Err(error));
+                    prop_assert_eq!(store.hash(hashed_revision), Err(error));
                     hashing = None;
                 }
             }
@@ -221,93 +214,85 @@ proptest! {
     /// The hash does not include versions that a compaction removes. So members that compact at
     /// different times have the same hash once they have compacted at the same revision.
     #[test]
-    fn compaction_in_steps_equals_a_whole_one(
+    fn compaction_in_steps_equals_one_at_once(
         actions in prop::collection::vec(action(), 1..40),
         steps in prop::collection::vec(0..40_i64, 0..4),
     ) {
         let mut store = Store::new();
-        for action in &actions {
-            match action {
-                Action::Put(put) => drop(store.put(put)),
-                Action::DeleteRange(delete) => drop(store.delete_range(delete)),
-                Action::Txn(txn) => drop(store.txn(txn)),
-                Action::Grant(id) => drop(grant(&mut store, *id)),
-                Action::Revoke(id) => drop(revoke(&mut store, *id)),
-                Action::Range(_) | Action::Compact(_) | Action::BaseOp(_) => {}
-            }
-        }
+        let requests = actions.iter().filter(|action| !matches!(action, Action::BaseOp(_)));
+        requests.for_each(|action| apply(action, &mut store, &mut MemWorker::default()));
         let last = store.revision();
         let mut stepped = store.clone();
         let mut worker = MemWorker::default();
         for step in steps {
             let _ = stepped.compact(step.min(last - 1));
-            worker.settle(&mut stepped);
+            worker.flush_and_purge(&mut stepped);
         }
         store.compact(last).unwrap();
         stepped.compact(last).unwrap();
         prop_assert_eq!(store.hash(0), stepped.hash(0));
-        MemWorker::default().settle(&mut store);
-        worker.settle(&mut stepped);
+        MemWorker::default().flush_and_purge(&mut store);
+        worker.flush_and_purge(&mut stepped);
         prop_assert_eq!(store.hash(0), stepped.hash(0));
         prop_assert_eq!(store.bytes(), stepped.bytes());
     }
 
     /// Writes and flushes between the slices do not change the answer.
     #[test]
-    fn a_range_in_slices_equals_a_whole_one(
+    fn a_range_in_slices_equals_one_at_once(
         before in prop::collection::vec(action(), 1..30),
         meanwhile in prop::collection::vec(action(), 0..10),
         request in requests::range(),
         slice in 1..4_usize,
     ) {
         let (mut store, mut worker) = (Store::new(), MemWorker::default());
-        before.iter().for_each(|action| act(action, &mut store, &mut worker));
-        let whole = store.range(&request);
-        let Ok(mut reading) = RangeCursor::new(&store, request) else {
-            prop_assert!(whole.is_err());
+        before.iter().for_each(|action| apply(action, &mut store, &mut worker));
+        let expected = store.range(&request);
+        let Ok(mut cursor) = RangeCursor::new(&store, request) else {
+            prop_assert!(expected.is_err());
             return Ok(());
         };
         let mut meanwhile = meanwhile.iter();
         let sliced = loop {
-            if let Some(response) = reading.step(&store, &mut Budget::new(slice)).unwrap() {
+            if let Some(response) = cursor.step(&store, &mut Budget::new(slice)).unwrap() {
                 break response;
             }
-            meanwhile.next().into_iter().for_each(|action| act(action, &mut store, &mut worker));
+            meanwhile.next().into_iter().for_each(|action| apply(action, &mut store, &mut worker));
         };
-        prop_assert_eq!(Ok(sliced), whole);
+        prop_assert_eq!(Ok(sliced), expected);
     }
 
     /// The whole answer of a read-only transaction shows one revision.
     #[test]
-    fn a_transaction_in_slices_equals_a_whole_one(
+    fn a_transaction_in_slices_equals_one_at_once(
         before in prop::collection::vec(action(), 1..30),
         meanwhile in prop::collection::vec(action(), 0..10),
         ranges in prop::collection::vec(requests::range(), 0..4),
         slice in 1..4_usize,
     ) {
         let (mut store, mut worker) = (Store::new(), MemWorker::default());
-        before.iter().for_each(|action| act(action, &mut store, &mut worker));
+        before.iter().for_each(|action| apply(action, &mut store, &mut worker));
         let success = ranges.into_iter().map(RequestOp::Range).collect();
         let txn = TxnRequest { success, ..TxnRequest::default() };
-        let whole = store.clone().txn(&txn);
-        let mut reading = TxnReading::new(&store, txn);
+        let expected = store.clone().txn(&txn);
+        let mut cursor = TxnReading::new(&store, txn);
         let mut meanwhile = meanwhile.iter();
         let sliced = loop {
-            if let Some(response) = reading.step(&store, &mut Budget::new(slice)).transpose() {
+            if let Some(response) = cursor.step(&store, &mut Budget::new(slice)).transpose() {
                 break response;
             }
-            meanwhile.next().into_iter().for_each(|action| act(action, &mut store, &mut worker));
+            meanwhile.next().into_iter().for_each(|action| apply(action, &mut store, &mut worker));
         };
-        prop_assert_eq!(sliced, whole);
+        prop_assert_eq!(sliced, expected);
     }
 
     /// No reader sees a part of a write in progress, whatever is flushed meanwhile, and a write
     /// that fails changes nothing.
     #[test]
-    fn a_write_in_slices_equals_a_whole_one(
+    fn a_write_in_slices_equals_one_at_once(
         before in prop::collection::vec(action(), 1..30),
         compact in 0..20_i64,
-        meanwhile in prop::collection::vec(below(), 0..20),
+        meanwhile in prop::collection::vec(base_op(), 0..20),
         write in prop_oneof![
             1 => requests::delete_range().prop_map(RequestOp::DeleteRange),
             3 => requests::txn().prop_map(RequestOp::Txn),
@@ -315,52 +300,52 @@ proptest! {
         slice in 1..4_usize,
     ) {
         let (mut store, mut worker) = (Store::new(), MemWorker::default());
-        before.iter().for_each(|action| act(action, &mut store, &mut worker));
+        before.iter().for_each(|action| apply(action, &mut store, &mut worker));
         let _ = store.compact(compact);
         let mut twin = store.clone();
-        let (writing, whole) = match write {
+        let (write_txn, expected) = match write {
             RequestOp::DeleteRange(delete) => {
-                let whole = twin.delete_range(&delete).map(Response::DeleteRange);
-                (WriteTxn::delete_range(delete), whole)
+                let expected = twin.delete_range(&delete).map(Response::DeleteRange);
+                (WriteTxn::delete_range(delete), expected)
             }
             RequestOp::Txn(txn) => {
-                let whole = twin.txn(&txn).map(Response::Txn);
-                (WriteTxn::txn(&store, txn), whole)
+                let expected = twin.txn(&txn).map(Response::Txn);
+                (WriteTxn::txn(&store, txn), expected)
             }
             other => unreachable!("{other:?}"),
         };
-        let (revision, state, hash) = (store.revision(), everything(&store), store.hash(0));
+        let (revision, state, hash) = (store.revision(), all_keys(&store), store.hash(0));
         let mut meanwhile = meanwhile.iter();
-        let answer = write_in_slices(&mut store, writing, slice, |store| {
-            meanwhile.next().into_iter().for_each(|below| below.act(&mut worker, store));
-            assert_eq!((store.revision(), everything(store)), (revision, state.clone()));
+        let answer = write_in_slices(&mut store, write_txn, slice, |store| {
+            meanwhile.next().into_iter().for_each(|base_op| base_op.apply(&mut worker, store));
+            assert_eq!((store.revision(), all_keys(store)), (revision, state.clone()));
             assert_eq!(store.hash(0), hash);
         });
-        prop_assert_eq!(answer, whole);
+        prop_assert_eq!(answer, expected);
         prop_assert_eq!(store.revision(), twin.revision());
-        prop_assert_eq!(everything(&store), everything(&twin));
+        prop_assert_eq!(all_keys(&store), all_keys(&twin));
         prop_assert_eq!(store.hash(0), twin.hash(0));
-        worker.settle(&mut store);
-        MemWorker::default().settle(&mut twin.clone());
-        prop_assert_eq!(everything(&store), everything(&twin));
+        worker.flush_and_purge(&mut store);
+        MemWorker::default().flush_and_purge(&mut twin.clone());
+        prop_assert_eq!(all_keys(&store), all_keys(&twin));
         prop_assert_eq!(store.hash(0), twin.hash(0));
     }
 }
 
 /// All current keys and their number.
-fn everything(store: &Store) -> RangeResponse {
+fn all_keys(store: &Store) -> RangeResponse {
     let all = || b"\0".as_slice().into();
     let all = RangeRequest { key: all(), range_end: all(), ..RangeRequest::default() };
-    store.range(&all).expect("it can be read")
+    store.range(&all).unwrap()
 }
 
 /// Applies a change to the store. Reads and compactions are ignored.
-fn act(action: &Action, store: &mut Store, worker: &mut MemWorker) {
+fn apply(action: &Action, store: &mut Store, worker: &mut MemWorker) {
     match action {
         Action::Put(put) => drop(store.put(put)),
         Action::DeleteRange(delete) => drop(store.delete_range(delete)),
         Action::Txn(txn) => drop(store.txn(txn)),
-        Action::BaseOp(below) => below.act(worker, store),
+        Action::BaseOp(base_op) => base_op.apply(worker, store),
         Action::Grant(id) => drop(grant(store, *id)),
         Action::Revoke(id) => drop(revoke(store, *id)),
         Action::Range(_) | Action::Compact(_) => {}
@@ -372,12 +357,13 @@ fn act(action: &Action, store: &mut Store, worker: &mut MemWorker) {
 #[test]
 fn a_transaction_restarts_after_a_compaction() {
     // The compaction may come at any point.
-    let whole = (1..).find(|keys| compacted_after(*keys)).expect("it ends");
-    assert!(whole > 4, "{whole} are too few to stop between its parts");
+    let needed = (1..).find(|keys| completes_within(*keys)).unwrap();
+    assert!(needed > 4, "a budget of {needed} is too small to pause between the reads");
 }
 
-/// Whether the transaction completes after this number of keys.
-fn compacted_after(keys: usize) -> bool {
+/// Runs a transaction with a budget of `keys`. Returns true if it completes. Otherwise compacts
+/// the store, and checks the answer of the restarted transaction.
+fn completes_within(keys: usize) -> bool {
     let mut store = Store::new();
     let put = |store: &mut Store, key: &'static str, value: &'static str| {
         let (key, value) = (key.into(), value.into());
@@ -389,15 +375,15 @@ fn compacted_after(keys: usize) -> bool {
         RequestOp::Range(RangeRequest { key: key.into(), ..RangeRequest::default() })
     };
     let txn = TxnRequest { success: vec![get("a"), get("b")], ..TxnRequest::default() };
-    let mut reading = TxnReading::new(&store, txn.clone());
-    if reading.step(&store, &mut Budget::new(keys)).unwrap().is_some() {
+    let mut cursor = TxnReading::new(&store, txn.clone());
+    if cursor.step(&store, &mut Budget::new(keys)).unwrap().is_some() {
         return true;
     }
     put(&mut store, "a", "2");
     put(&mut store, "b", "2");
     store.compact(store.revision()).unwrap();
     let answer = loop {
-        if let Some(answer) = reading.step(&store, &mut Budget::new(1)).unwrap() {
+        if let Some(answer) = cursor.step(&store, &mut Budget::new(1)).unwrap() {
             break answer;
         }
     };
@@ -405,7 +391,7 @@ fn compacted_after(keys: usize) -> bool {
     false
 }
 
-/// A revision that a transaction names is either read correctly or refused.
+/// A read at an explicit revision is refused if that revision is compacted meanwhile.
 #[test]
 fn a_transaction_at_a_compacted_revision_is_refused() {
     let (mut store, mut worker) = (Store::new(), MemWorker::default());
@@ -417,12 +403,12 @@ fn a_transaction_at_a_compacted_revision_is_refused() {
         RequestOp::Range(RangeRequest { key: "a".into(), revision, ..RangeRequest::default() })
     };
     let txn = TxnRequest { success: vec![get(0), get(2)], ..TxnRequest::default() };
-    let mut reading = TxnReading::new(&store, txn);
-    assert_eq!(reading.step(&store, &mut Budget::new(1)), Ok(None));
+    let mut cursor = TxnReading::new(&store, txn);
+    assert_eq!(cursor.step(&store, &mut Budget::new(1)), Ok(None));
     store.compact(3).unwrap();
     worker.freeze(&mut store);
-    worker.arrive(&mut store, 9);
+    worker.flush(&mut store, 9);
     worker.purge(&mut store, 9);
-    let refused = (0..100).find_map(|_| reading.step(&store, &mut Budget::new(1)).transpose());
+    let refused = (0..100).find_map(|_| cursor.step(&store, &mut Budget::new(1)).transpose());
     assert_eq!(refused, Some(Err(Error::Compacted)));
 }

@@ -15,7 +15,7 @@ use mvcc::{Store, Watchers, check};
 use proptest::prelude::*;
 
 use crate::requests;
-use crate::store::{BaseOp, below};
+use crate::store::{BaseOp, base_op};
 
 type Checked = Result<(), TestCaseError>;
 
@@ -72,7 +72,7 @@ fn action() -> impl Strategy<Value = Action> {
         1 => session().prop_map(Action::End),
         4 => Just(Action::Changed),
         6 => Just(Action::Step),
-        6 => below().prop_map(Action::BaseOp),
+        6 => base_op().prop_map(Action::BaseOp),
     ]
 }
 
@@ -88,7 +88,7 @@ struct ClientWatch {
 #[derive(Default)]
 struct Clients {
     /// Watches that were requested and not created yet, with their first revision, by session.
-    asked: BTreeMap<u64, VecDeque<(WatchCreateRequest, i64)>>,
+    requested: BTreeMap<u64, VecDeque<(WatchCreateRequest, i64)>>,
     watches: BTreeMap<(u64, i64), ClientWatch>,
     /// The number of progress reports for a whole session.
     progress: usize,
@@ -102,7 +102,7 @@ impl ClientWatch {
         let WatchCreateRequest { key, range_end, .. } = &self.request;
         let key = if key.is_empty() { &Bytes::from_static(b"\0") } else { key };
         let wanted = |event: &&Event| {
-            !self.request.leaves_out(match event.kind() {
+            !self.request.has_filter(match event.kind() {
                 EventType::Put => FilterType::NoPut,
                 EventType::Delete => FilterType::NoDelete,
             })
@@ -114,15 +114,15 @@ impl ClientWatch {
     fn receive(&mut self, model: &Model, events: Vec<Event>) -> Checked {
         let expected = self.expected(model);
         let received = self.events.len();
-        let news = &expected[received..];
-        prop_assert!(events.len() <= news.len(), "more events than there were: {:?}", events);
-        for (event, expected) in events.iter().zip(news) {
+        let unreceived = &expected[received..];
+        prop_assert!(events.len() <= unreceived.len(), "more events than there were: {:?}", events);
+        for (event, expected) in events.iter().zip(unreceived) {
             prop_assert_eq!(event.kind, expected.kind);
             prop_assert_eq!(&event.kv, &expected.kv);
             self.check_prev(model, event)?;
         }
         // A revision is complete if the next event belongs to another one.
-        if let (Some(last), Some(next)) = (events.last(), news.get(events.len())) {
+        if let (Some(last), Some(next)) = (events.last(), unreceived.get(events.len())) {
             prop_assert!(next.kv.mod_revision > last.kv.mod_revision, "a revision was split");
         }
         self.events.extend(events);
@@ -132,14 +132,14 @@ impl ClientWatch {
     fn check_prev(&self, model: &Model, event: &Event) -> Checked {
         let before = event.kv.mod_revision - 1;
         let created = event.kv.create_revision == event.kv.mod_revision;
-        let known = model.state(&event.kv.key, &[], before).pop().filter(|_| !created);
+        let expected_prev = model.state(&event.kv.key, &[], before).pop().filter(|_| !created);
         match &event.prev_kv {
             Some(prev) => {
                 prop_assert!(self.request.prev_kv);
-                prop_assert_eq!(Some(prev), known.as_ref());
+                prop_assert_eq!(Some(prev), expected_prev.as_ref());
             }
             None => prop_assert!(
-                !self.request.prev_kv || known.is_none() || before < model.compacted,
+                !self.request.prev_kv || expected_prev.is_none() || before < model.compacted,
                 "no prev_kv of {:?}",
                 event
             ),
@@ -153,19 +153,22 @@ impl Clients {
         let id = response.watch_id;
         let revision = response.header.revision;
         if response.created {
-            let asked = self.asked.get_mut(&session).and_then(VecDeque::pop_front);
-            let Some((request, start)) = asked else {
-                return Err(TestCaseError::fail("created, but nobody asked"));
+            let requested = self.requested.get_mut(&session).and_then(VecDeque::pop_front);
+            let Some((request, start)) = requested else {
+                return Err(TestCaseError::fail("created without a request"));
             };
             if response.canceled {
                 prop_assert_eq!(id, -1);
                 return Ok(());
             }
             prop_assert!(request.watch_id == 0 || request.watch_id == id);
-            let seen = ClientWatch { request, start, events: vec![] };
-            prop_assert!(self.watches.insert((session, id), seen).is_none(), "an id twice");
+            let client_watch = ClientWatch { request, start, events: vec![] };
+            prop_assert!(
+                self.watches.insert((session, id), client_watch).is_none(),
+                "duplicate id"
+            );
         } else if response.canceled {
-            let ended = self.watches.remove(&(session, id)).expect("it is there to be ended");
+            let ended = self.watches.remove(&(session, id)).expect("the cancelled watch exists");
             if response.compact_revision != 0 {
                 prop_assert_eq!(revision, 0);
                 prop_assert!(ended.start < response.compact_revision);
@@ -173,18 +176,21 @@ impl Clients {
             }
         } else if id == -1 {
             self.progress += 1;
-            for ((_, _), seen) in self.watches.range((session, 0)..=(session, i64::MAX)) {
-                let expected = seen.expected(model);
+            for ((_, _), client_watch) in self.watches.range((session, 0)..=(session, i64::MAX)) {
+                let expected = client_watch.expected(model);
                 let upto = expected.iter().filter(|e| e.kv.mod_revision <= revision).count();
-                prop_assert!(seen.events.len() >= upto, "progress before its events");
-                prop_assert!(seen.request.start_revision <= revision, "progress before its start");
+                prop_assert!(client_watch.events.len() >= upto, "progress before its events");
+                prop_assert!(
+                    client_watch.request.start_revision <= revision,
+                    "progress before its start"
+                );
             }
         } else {
             prop_assert!(!response.events.is_empty(), "an empty response");
             let last = response.events.last().map_or(0, |event| event.kv.mod_revision);
             prop_assert!(revision >= last);
-            let seen = self.watches.get_mut(&(session, id));
-            seen.expect("a watch that is there").receive(model, response.events)?;
+            let client_watch = self.watches.get_mut(&(session, id));
+            client_watch.expect("the watch exists").receive(model, response.events)?;
         }
         Ok(())
     }
@@ -202,7 +208,7 @@ struct World {
 impl World {
     fn new(events: usize, rows: usize) -> Self {
         let store = Store::new();
-        let watchers = Watchers::with_pace(&store, events, rows);
+        let watchers = Watchers::with_step_limits(&store, events, rows);
         let (worker, model, clients) = (MemWorker::default(), Model::default(), Clients::default());
         Self { store, worker, watchers, model, clients }
     }
@@ -216,13 +222,13 @@ impl World {
     }
 
     fn drain(&mut self) -> Checked {
-        // Each step reads something, so a short history ends soon.
+        // Each step makes progress, so a short history ends soon.
         for _ in 0..2000 {
             if !self.step()? {
                 return Ok(());
             }
         }
-        Err(TestCaseError::fail("there is always more"))
+        Err(TestCaseError::fail("the watches never catch up"))
     }
 
     fn write(&mut self, action: &Action) {
@@ -234,8 +240,8 @@ impl World {
                 let _ = (self.store.delete_range(delete), self.model.delete_range(delete));
             }
             Action::Txn(txn) if check::txn(txn, TXN_OPS).is_ok() => self.txn(txn),
-            Action::Compact(below) => {
-                let revision = self.model.revision() - below;
+            Action::Compact(distance) => {
+                let revision = self.model.revision() - distance;
                 let _ = (self.store.compact(revision), self.model.compact(revision));
             }
             _ => {}
@@ -259,29 +265,31 @@ impl World {
         let start_revision = start.map_or(0, |start| (now + start).max(1));
         let request = WatchCreateRequest { start_revision, ..request.clone() };
         let first = if start_revision == 0 { now + 1 } else { start_revision };
-        self.ask(session, WatchRequest::Create(request.clone()));
-        self.clients.asked.entry(session).or_default().push_back((request, first));
+        self.send_request(session, WatchRequest::Create(request.clone()));
+        self.clients.requested.entry(session).or_default().push_back((request, first));
     }
 
-    fn ask(&mut self, session: u64, request: WatchRequest) {
+    fn send_request(&mut self, session: u64, request: WatchRequest) {
         self.watchers.request(&self.store, session, &request).unwrap();
     }
 
-    fn act(&mut self, action: &Action) -> Checked {
+    fn apply(&mut self, action: &Action) -> Checked {
         match action {
             Action::Create(session, request, start) => self.create(*session, request, *start),
             Action::Cancel(session, id) => {
-                self.ask(*session, WatchCancelRequest { watch_id: *id }.into());
+                self.send_request(*session, WatchCancelRequest { watch_id: *id }.into());
             }
-            Action::Progress(session) => self.ask(*session, WatchProgressRequest {}.into()),
+            Action::Progress(session) => {
+                self.send_request(*session, WatchProgressRequest {}.into())
+            }
             Action::Hold(session, held) => self.watchers.hold(*session, *held),
             Action::End(session) => {
                 self.watchers.end(*session);
-                self.clients.asked.remove(session);
-                self.clients.watches.retain(|(of, _), _| of != session);
+                self.clients.requested.remove(session);
+                self.clients.watches.retain(|(owner, _), _| owner != session);
             }
             Action::Changed => drop(self.watchers.changed(&self.store).unwrap()),
-            Action::BaseOp(below) => below.act(&mut self.worker, &mut self.store),
+            Action::BaseOp(base_op) => base_op.apply(&mut self.worker, &mut self.store),
             Action::Step => drop(self.step()?),
             write => self.write(write),
         }
@@ -293,7 +301,9 @@ impl World {
         let Action::Progress(session) = action else { return false };
         let mut watches = self.clients.watches.range((*session, 0)..=(*session, i64::MAX));
         watches.clone().next().is_some()
-            && watches.all(|(_, seen)| seen.request.start_revision <= self.model.revision())
+            && watches.all(|(_, client_watch)| {
+                client_watch.request.start_revision <= self.model.revision()
+            })
     }
 
     /// Lets all watches read to the end, and checks that no event is missing.
@@ -303,9 +313,9 @@ impl World {
         }
         self.drain()?;
         prop_assert_eq!(self.watchers.len(), self.clients.watches.len());
-        for (key, seen) in &self.clients.watches {
-            let expected = seen.expected(&self.model);
-            prop_assert_eq!(seen.events.len(), expected.len(), "{:?} lost events", key);
+        for (key, client_watch) in &self.clients.watches {
+            let expected = client_watch.expected(&self.model);
+            prop_assert_eq!(client_watch.events.len(), expected.len(), "{:?} lost events", key);
         }
         Ok(())
     }
@@ -320,7 +330,7 @@ proptest! {
     ) {
         let mut world = World::new(events, rows);
         for action in &actions {
-            world.act(action)?;
+            world.apply(action)?;
         }
         world.finish()?;
     }
@@ -339,7 +349,7 @@ proptest! {
             let canceled = world.clients.compacted.len();
             let due = world.progress_is_due(action);
             let received = world.clients.progress;
-            world.act(action)?;
+            world.apply(action)?;
             world.drain()?;
             prop_assert_eq!(world.clients.progress - received, usize::from(due));
             let too_low = matches!(action, Action::Create(..))
