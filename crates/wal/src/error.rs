@@ -21,8 +21,8 @@ pub enum BatchError {
         /// The size of the batch in the log.
         bytes: usize,
     },
-    /// The batch would leave a gap between entries, replace entries before the first one, or cut
-    /// entries that are cut already.
+    /// The batch would leave a gap between entries, replace entries before the first entry, or cut
+    /// below an earlier cut.
     #[error("entry {index} does not follow the log's entries {first} to {last}")]
     Index {
         /// The entry that does not fit.
@@ -38,7 +38,7 @@ pub enum BatchError {
 /// write before a crash; anywhere else it is corruption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Damage {
-    /// The bytes do not begin as a batch does.
+    /// The bytes do not begin with the magic number of a batch.
     #[error("no batch begins here")]
     NoBatch,
     /// The file ends within the batch.
@@ -50,14 +50,14 @@ pub enum Damage {
     /// The batch's records do not match their checksum.
     #[error("the batch's records do not match their checksum")]
     BodyChecksum,
-    /// There is a batch of this log that belongs to another position.
+    /// The batch belongs to this log, but has the wrong number.
     #[error("batch {found} is here")]
     Number {
-        /// The number of the batch that is here.
+        /// The number of the batch that was found.
         found: u64,
     },
     /// The batch has the right number, but its `previous` checksum does not match.
-    #[error("a batch is here that belongs to another run of the log")]
+    #[error("the batch does not continue the chain of checksums")]
     Chain,
     /// The segment's header was not completely written.
     #[error("the segment's header is not complete")]
@@ -87,8 +87,8 @@ pub enum Refusal {
     SegmentHeader,
     /// The segment continues another log, or another state of this one.
     #[error(
-        "this segment begins with batch {found}, and the log goes on with batch {expected}: files \
-         of different states are mixed here, or one is missing. {REPLACE}"
+        "this segment begins with batch {found}, but the log continues with batch {expected}: a \
+         file is missing, or files of different states are mixed. {REPLACE}"
     )]
     Segment {
         /// The first batch of the segment.
@@ -115,7 +115,7 @@ pub enum Refusal {
         kind: u8,
     },
     /// A record is invalid, although its checksum matches.
-    #[error("a record is malformed although its checksum holds. {REPLACE}")]
+    #[error("a record is malformed although its checksum matches. {REPLACE}")]
     Malformed,
     /// A batch exceeds the size limit.
     #[error("a batch of {bytes} bytes is larger than the limit of {BATCH_BYTES} bytes. {REPLACE}")]
@@ -140,7 +140,7 @@ pub enum Refusal {
     },
     /// The first batch of the oldest segment is missing, and earlier segments are removed.
     #[error(
-        "batch {number} is missing ({damage}), and what was before it was dropped for it. {REPLACE}"
+        "batch {number} is missing ({damage}), and the segments before it are removed. {REPLACE}"
     )]
     Lost {
         /// The number of the missing batch.
@@ -166,14 +166,14 @@ pub enum Refusal {
     },
 }
 
-/// The advice to a user whose log is damaged.
+/// The advice for a damaged log: replace the member.
 const REPLACE: &str = "Nothing was changed. The other members hold the data: keep a copy of \
                        this directory and replace this member";
 
 /// The reason why a log could not be read.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum RecoverError<E> {
-    /// A file could not be read. This is the error of the file.
+    /// A file could not be read.
     #[error("{0}")]
     Read(E),
     /// The files are readable, but not a log that this program can continue.

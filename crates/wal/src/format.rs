@@ -1,4 +1,4 @@
-//! The headers of segments and batches, byte by byte. `docs/format.md` draws them. All numbers are
+//! The binary layout of segment and batch headers, as in `docs/format.md`. Numbers are
 //! little-endian.
 
 /// The format that this program writes, and the newest that it reads.
@@ -22,17 +22,17 @@ pub(crate) const BATCH_HEADER_BYTES: usize = 40;
 pub(crate) const ALIGNMENT: usize = 8;
 
 /// The first bytes of every batch.
-const MARK: [u8; 4] = *b"KvBt";
+const BATCH_MAGIC: [u8; 4] = *b"KvBt";
 
 /// The size in the log of a batch with `body` bytes of records.
-pub(crate) fn frame_bytes(body: usize) -> usize {
+pub(crate) fn batch_bytes(body: usize) -> usize {
     BATCH_HEADER_BYTES + body.next_multiple_of(ALIGNMENT)
 }
 
 /// The header of a segment, a file with a part of the log.
 ///
-/// `log_id` is drawn at random for each log, and every batch's checksum includes it. So bytes of
-/// another log, or values that a client has chosen, cannot look like a batch of this one.
+/// `log_id` is random for each log, and every batch's checksum includes it. So neither bytes of
+/// another log nor a client's values can be mistaken for a batch of this log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SegmentHeader {
     pub(crate) version: u32,
@@ -44,7 +44,7 @@ pub(crate) struct SegmentHeader {
     /// header was written.
     pub(crate) first: u64,
     /// The index of the next entry when the header was written; 0 if there was no entry and no cut
-    /// yet. Entries below it are in earlier segments, or cut off.
+    /// yet. Lower entries are in earlier segments, or were cut.
     pub(crate) entry: u64,
     /// Zero in version 1.
     pub(crate) reserved: u32,
@@ -77,9 +77,9 @@ impl SegmentHeader {
     /// Decodes a header. Returns it with its checksum, or `None` if that does not match.
     pub(crate) fn decode(header: &[u8; SEGMENT_HEADER_BYTES]) -> Option<(Self, u32)> {
         let checksum = u32_at(header, SEGMENT_CHECKSUM_AT);
-        let holds = crc32c::crc32c(&header[..SEGMENT_CHECKSUM_AT]) == checksum;
-        (holds && header[..8] == MAGIC).then(|| {
-            let read = Self {
+        let matches = crc32c::crc32c(&header[..SEGMENT_CHECKSUM_AT]) == checksum;
+        (matches && header[..8] == MAGIC).then(|| {
+            let decoded = Self {
                 version: u32_at(header, 8),
                 previous: u32_at(header, 12),
                 log_id: u64_at(header, 16),
@@ -87,7 +87,7 @@ impl SegmentHeader {
                 entry: u64_at(header, 32),
                 reserved: u32_at(header, 40),
             };
-            (read, checksum)
+            (decoded, checksum)
         })
     }
 }
@@ -111,7 +111,7 @@ pub(crate) struct BatchHeader {
 /// The reason why bytes are not a batch's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NotAHeader {
-    Mark,
+    Magic,
     Checksum,
 }
 
@@ -119,7 +119,7 @@ impl BatchHeader {
     /// Encodes the header. Its checksum is in the last four bytes.
     pub(crate) fn encode(&self, log_id: u64) -> [u8; BATCH_HEADER_BYTES] {
         let mut bytes = [0; BATCH_HEADER_BYTES];
-        bytes[..4].copy_from_slice(&MARK);
+        bytes[..4].copy_from_slice(&BATCH_MAGIC);
         bytes[4..8].copy_from_slice(&self.body_bytes.to_le_bytes());
         bytes[8..16].copy_from_slice(&self.number.to_le_bytes());
         bytes[16..24].copy_from_slice(&self.synced.to_le_bytes());
@@ -133,8 +133,8 @@ impl BatchHeader {
 
     /// Decodes a header. Returns it with its checksum.
     pub(crate) fn decode(log_id: u64, bytes: &[u8]) -> Result<(Self, u32), NotAHeader> {
-        if bytes.len() < BATCH_HEADER_BYTES || bytes[..4] != MARK {
-            return Err(NotAHeader::Mark);
+        if bytes.len() < BATCH_HEADER_BYTES || bytes[..4] != BATCH_MAGIC {
+            return Err(NotAHeader::Magic);
         }
         let checksum = u32_at(bytes, 36);
         if header_checksum(log_id, bytes) != checksum {

@@ -1,4 +1,4 @@
-//! The format of the log: records, batches, and their recovery after a crash.
+//! The format of the write-ahead log: records, batches, and their recovery after a crash.
 //!
 //! A log is a sequence of segments, files that each hold a header and batches. A [`Batch`] is the
 //! unit of persistence: after a crash it is there as a whole or not at all. [`Tail::encode`] turns
@@ -6,8 +6,8 @@
 //! turns the bytes of the segments back into slots and entries. `docs/format.md` shows the format
 //! byte by byte.
 //!
-//! This crate gives no meaning to records: an entry has an index and some bytes, and a slot has a
-//! number and some bytes. It does not access files either, which `storage` does.
+//! Records are opaque to this crate. An entry has an index and some bytes. A slot is a numbered
+//! register, whose newest value replaces the previous one. The crate `storage` does the file I/O.
 //!
 //! ```text
 //!            its number must follow the tail

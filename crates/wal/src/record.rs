@@ -1,4 +1,4 @@
-//! Batches and their records.
+//! Batches, their records, and the encoding of records.
 
 use bytes::{BufMut, Bytes};
 
@@ -21,19 +21,19 @@ pub enum Record {
     },
     /// Removes all entries below `index`.
     Cut {
-        /// The index of the first entry that stays: at least 1, not below that of an earlier cut,
-        /// and at most one above the last entry.
+        /// The index of the first entry to keep: at least 1, not below that of an earlier cut, and
+        /// at most one above the last entry.
         index: u64,
     },
-    /// Removes all entries. The next one is at `index`. This is written after a snapshot, which
-    /// holds the state before `index`; later entries may be invalid.
+    /// Removes all entries; the next entry has `index`. This is written after a snapshot, which
+    /// holds the state before `index`, and with which later entries may conflict.
     Reset {
         /// The index of the next entry: at least 1, and not below that of an earlier cut.
         index: u64,
     },
-    /// Sets `slot` to `value`. The newest value of a slot counts.
+    /// Sets `slot` to `value`, which replaces its previous value.
     Set {
-        /// The number of the slot. The caller gives it a meaning.
+        /// The number of the slot. The caller defines its meaning.
         slot: u8,
         /// The content of the slot. The log does not read it.
         value: Bytes,
@@ -43,9 +43,8 @@ pub enum Record {
 /// The unit of persistence: after a crash a batch is there as a whole or not at all.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Batch {
-    /// The number of the batch. The first one after a start has the number
-    /// [`Recovered::next`](crate::Recovered::next), and each later one has the next number. The log
-    /// refuses any other, and so notices a batch that was lost or sent twice.
+    /// The sequence number, which continues from [`Recovered::next`](crate::Recovered::next) after
+    /// a start. The log refuses any other number, and so detects lost and duplicate batches.
     pub number: u64,
     /// The records, in order. A batch may have none.
     pub records: Vec<Record>,
@@ -105,7 +104,7 @@ impl Record {
     }
 
     /// Decodes one record at the front of `body`. The checksum of the batch is already verified, so
-    /// an invalid record has another format.
+    /// an invalid record means an unknown format, not corruption.
     pub(crate) fn decode(body: &mut Bytes) -> Result<Self, Refusal> {
         let malformed = || Refusal::Malformed;
         if body.len() < PREFIX_BYTES {
@@ -118,7 +117,7 @@ impl Record {
         }
         let mut rest = body.split_to(length);
         let mut index = || {
-            let index = rest.split_to_checked(INDEX_BYTES).ok_or_else(malformed)?;
+            let index = split_checked(&mut rest, INDEX_BYTES).ok_or_else(malformed)?;
             Ok(u64::from_le_bytes(index.as_ref().try_into().map_err(|_| malformed())?))
         };
         match prefix[0] {
@@ -129,7 +128,7 @@ impl Record {
                 _ => Err(malformed()),
             },
             SET => {
-                let slot = rest.split_to_checked(SLOT_BYTES).ok_or_else(malformed)?;
+                let slot = split_checked(&mut rest, SLOT_BYTES).ok_or_else(malformed)?;
                 Ok(Self::Set { slot: slot[0], value: rest })
             }
             kind => Err(Refusal::UnknownRecord { kind }),
@@ -142,17 +141,11 @@ impl Batch {
     /// [`BATCH_BYTES`](crate::BATCH_BYTES).
     #[must_use]
     pub fn encoded_bytes(&self) -> usize {
-        crate::format::frame_bytes(self.records.iter().map(Record::encoded_bytes).sum())
+        crate::format::batch_bytes(self.records.iter().map(Record::encoded_bytes).sum())
     }
 }
 
-/// `Bytes::split_to` that returns `None` where the original panics.
-trait SplitChecked: Sized {
-    fn split_to_checked(&mut self, count: usize) -> Option<Self>;
-}
-
-impl SplitChecked for Bytes {
-    fn split_to_checked(&mut self, count: usize) -> Option<Self> {
-        (self.len() >= count).then(|| self.split_to(count))
-    }
+/// Like `Bytes::split_to`, but returns `None` instead of panicking.
+fn split_checked(bytes: &mut Bytes, count: usize) -> Option<Bytes> {
+    (bytes.len() >= count).then(|| bytes.split_to(count))
 }

@@ -1,4 +1,5 @@
-//! Recovery: reads the batches of a log after a start.
+//! Recovery: replays the batches of a log at startup, and distinguishes a torn write from
+//! corruption.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -12,7 +13,7 @@ use crate::format::{
     SEGMENT_HEADER_BYTES, SegmentHeader,
 };
 use crate::record::{FIRST_NUMBER, Record};
-use crate::scan::{TailScan, Window, find_later_batch};
+use crate::scan::{ReadBuffer, TailScan, find_later_batch};
 use crate::tail::{Indexes, Tail};
 
 /// The state of a log, recovered from all its batches.
@@ -49,7 +50,7 @@ impl Default for Recovered {
 /// The first batch and the highest entry of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Segment {
-    /// The number of the segment's first batch. It may not be written yet.
+    /// The number of the segment's first batch, which may not be written yet.
     pub first: u64,
     /// The highest index of an entry in the segment since the last reset, or 0.
     pub highest: u64,
@@ -62,7 +63,7 @@ pub struct Torn {
     pub segment: usize,
     /// The position at which the unfinished end begins.
     pub at: u64,
-    /// The number of bytes up to the last one that is not zero.
+    /// The length of the torn write, up to its last non-zero byte.
     pub bytes: u64,
     /// The reason why the first batch in it is invalid.
     pub why: Damage,
@@ -83,9 +84,9 @@ impl fmt::Display for Torn {
 /// a position in one of them.
 ///
 /// The tail is `None` if nothing was ever synced, not even a header. The caller then begins a new
-/// log in the first segment. An incomplete end is only reported. Before the next write, the caller
-/// overwrites [`Torn::bytes`] bytes at [`Torn::at`] with zeros, and syncs all that was recovered,
-/// because it may come from a cache.
+/// log in the first segment. A torn write is reported, not repaired. Before the next write, the
+/// caller must overwrite [`Torn::bytes`] bytes at [`Torn::at`] with zeros, and sync the recovered
+/// data, because that may have been read from the page cache.
 ///
 /// ```text
 ///   header ─► batch 1 ─► … ─► batch n-1 ─► no valid batch n
@@ -99,50 +100,50 @@ impl fmt::Display for Torn {
 /// ```
 ///
 /// # Errors
-/// If a segment cannot be read, or the segments are not a log that this program can continue. The
-/// error names the position, the problem and the remedy.
+/// Fails if a segment cannot be read, or the segments are not a log that this program can continue.
+/// The error names the position, the problem and the remedy.
 pub fn recover<E>(
     lengths: &[u64],
     mut read: impl FnMut(usize, u64, &mut [u8]) -> Result<(), E>,
 ) -> Result<(Recovered, Option<Tail>), RecoverError<E>> {
     let mut recovered = Recovered::default();
     let mut log: Option<Tail> = None;
-    let mut fronts = Vec::new();
+    let mut headers = Vec::new();
     for (segment, length) in lengths.iter().enumerate() {
-        let mut window = Window::new(*length, |at, into: &mut [u8]| read(segment, at, into));
-        let log_id = fronts.last().map(|(header, _): &(SegmentHeader, u32)| header.log_id);
-        match read_front(&mut window, segment, log_id)? {
-            HeaderRead::Begun(header, checksum) if fronts.len() == segment => {
-                fronts.push((header, checksum));
+        let mut reader = ReadBuffer::new(*length, |at, into: &mut [u8]| read(segment, at, into));
+        let log_id = headers.last().map(|(header, _): &(SegmentHeader, u32)| header.log_id);
+        match read_segment_header(&mut reader, segment, log_id)? {
+            HeaderRead::Valid(header, checksum) if headers.len() == segment => {
+                headers.push((header, checksum));
             }
             // A new segment is begun only when all earlier ones are synced, so their headers must
             // be valid.
-            HeaderRead::Begun(..) => {
+            HeaderRead::Valid(..) => {
                 let why = Refusal::SegmentHeader;
-                return Err(Refused { segment: fronts.len(), at: 0, why }.into());
+                return Err(Refused { segment: headers.len(), at: 0, why }.into());
             }
             HeaderRead::Torn(torn) => recovered.torn = recovered.torn.or(torn),
         }
     }
-    for (segment, front) in fronts.iter().enumerate() {
+    for (segment, segment_header) in headers.iter().enumerate() {
         let length = lengths[segment];
-        let mut window = Window::new(length, |at, into: &mut [u8]| read(segment, at, into));
-        let whole = fronts[0].0.first == FIRST_NUMBER;
+        let mut reader = ReadBuffer::new(length, |at, into: &mut [u8]| read(segment, at, into));
+        let has_first_segment = headers[0].0.first == FIRST_NUMBER;
         let mut replay = Replay { segment, highest: 0, recovered: &mut recovered };
-        let mut tail = replay.enter(log.as_ref(), *front)?;
+        let mut tail = replay.begin_segment(log.as_ref(), *segment_header)?;
         let damage = loop {
-            match replay.read_batch(&mut window, &tail)? {
+            match replay.read_batch(&mut reader, &tail)? {
                 Ok(batch) => tail = replay.replay(&tail, batch)?,
                 Err(damage) => break damage,
             }
         };
-        if segment == 0 && !whole && tail.is_at_front() {
+        if segment == 0 && !has_first_segment && tail.is_at_front() {
             let why = Refusal::Lost { number: tail.next, damage };
             return Err(Refused { segment, at: tail.position, why }.into());
         }
         let highest = replay.highest;
-        recovered.segments.push(Segment { first: front.0.first, highest });
-        match fronts.get(segment + 1) {
+        recovered.segments.push(Segment { first: segment_header.0.first, highest });
+        match headers.get(segment + 1) {
             Some((next, _)) if next.first > tail.next => {
                 let (number, later) = (tail.next, next.first);
                 let why = Refusal::Damaged { number, damage, later, later_at: 0 };
@@ -150,9 +151,10 @@ pub fn recover<E>(
             }
             Some(_) => {}
             None => {
-                let behind = find_later_batch(&mut window, tail.log_id, tail.position, tail.next)
-                    .map_err(RecoverError::Read)?;
-                let torn = find_torn_end(segment, &tail, damage, &behind)?;
+                let tail_scan =
+                    find_later_batch(&mut reader, tail.log_id, tail.position, tail.next)
+                        .map_err(RecoverError::Read)?;
+                let torn = find_torn_end(segment, &tail, damage, &tail_scan)?;
                 recovered.torn = torn.or(recovered.torn);
             }
         }
@@ -170,8 +172,8 @@ pub fn recover<E>(
 /// may not show the gap.
 fn check_entries(tail: &Tail, recovered: &Recovered) -> Result<(), Refused> {
     let Indexes { first, next } = tail.indexes;
-    let mut held = recovered.entries.iter().map(|(index, _)| *index);
-    let missing = (first..next).find(|index| held.next() != Some(*index));
+    let mut present = recovered.entries.iter().map(|(index, _)| *index);
+    let missing = (first..next).find(|index| present.next() != Some(*index));
     let Some(index) = missing else { return Ok(()) };
     let segment = recovered.segments.len() - 1;
     let why = Refusal::Missing { index };
@@ -179,17 +181,11 @@ fn check_entries(tail: &Tail, recovered: &Recovered) -> Result<(), Refused> {
 }
 
 /// [`recover`] for one segment in memory.
-///
-/// # Errors
-/// If the segment is not a log that this program can continue.
 pub fn recover_bytes(bytes: &[u8]) -> Result<(Recovered, Option<Tail>), Refused> {
     recover_segments(&[bytes])
 }
 
 /// [`recover`] for segments in memory.
-///
-/// # Errors
-/// If the segments are not a log that this program can continue.
 pub fn recover_segments(segments: &[&[u8]]) -> Result<(Recovered, Option<Tail>), Refused> {
     let read = |segment: usize, at: u64, into: &mut [u8]| {
         let at = at as usize;
@@ -208,8 +204,8 @@ pub fn recover_segments(segments: &[&[u8]]) -> Result<(Recovered, Option<Tail>),
 pub fn fuzz_recover(segments: &[&[u8]]) {
     let Ok((recovered, tail)) = recover_segments(segments) else { return };
     assert!(recovered.entries.windows(2).all(|pair| pair[0].0 + 1 == pair[1].0));
-    let held: usize = recovered.entries.iter().map(|(_, payload)| payload.len()).sum();
-    assert!(held <= segments.iter().map(|segment| segment.len()).sum());
+    let payload_bytes: usize = recovered.entries.iter().map(|(_, payload)| payload.len()).sum();
+    assert!(payload_bytes <= segments.iter().map(|segment| segment.len()).sum());
     let Some(tail) = tail else { return };
     let last = recovered.segments.len() - 1;
     assert!(tail.position <= segments[last].len() as u64);
@@ -221,50 +217,50 @@ pub fn fuzz_recover(segments: &[&[u8]]) {
 /// The result of reading a segment's header.
 enum HeaderRead {
     /// A valid header, and its checksum.
-    Begun(SegmentHeader, u32),
-    /// An unfinished header, and the bytes that a crash left of it.
+    Valid(SegmentHeader, u32),
+    /// An incomplete header; `None` if the file is empty or all zeros.
     Torn(Option<Torn>),
 }
 
 /// Reads the header of a segment. `log_id` is that of the earlier segments.
-fn read_front<E, R: FnMut(u64, &mut [u8]) -> Result<(), E>>(
-    window: &mut Window<R>,
+fn read_segment_header<E, R: FnMut(u64, &mut [u8]) -> Result<(), E>>(
+    reader: &mut ReadBuffer<R>,
     segment: usize,
     log_id: Option<u64>,
 ) -> Result<HeaderRead, RecoverError<E>> {
     let refused = |at, why| Err(Refused { segment, at, why }.into());
-    let bytes = window.get(0, SEGMENT_HEADER_BYTES).map_err(RecoverError::Read)?;
-    let mut front = [0; SEGMENT_HEADER_BYTES];
-    front[..bytes.len()].copy_from_slice(&bytes);
-    if let Some((header, checksum)) = SegmentHeader::decode(&front) {
+    let bytes = reader.get(0, SEGMENT_HEADER_BYTES).map_err(RecoverError::Read)?;
+    let mut header_bytes = [0; SEGMENT_HEADER_BYTES];
+    header_bytes[..bytes.len()].copy_from_slice(&bytes);
+    if let Some((header, checksum)) = SegmentHeader::decode(&header_bytes) {
         if header.version != FORMAT_VERSION || header.reserved != 0 {
             let found = header.version.max(FORMAT_VERSION + 1);
             return refused(8, Refusal::Version { found });
         }
-        return Ok(HeaderRead::Begun(header, checksum));
+        return Ok(HeaderRead::Valid(header, checksum));
     }
     // Nothing proves yet that the first file belongs to a log. An incomplete header has some of the
     // expected bytes, and zeros in place of the others.
-    let ours = |(found, magic): (&u8, u8)| *found == magic || *found == 0;
-    if log_id.is_none() && !front.iter().zip(MAGIC).all(ours) {
+    let is_plausible = |(found, magic): (&u8, u8)| *found == magic || *found == 0;
+    if log_id.is_none() && !header_bytes.iter().zip(MAGIC).all(is_plausible) {
         return refused(0, Refusal::Foreign);
     }
     // The header is synced before anything is written after it. If the header was not synced, the
     // file cannot contain a batch of this log.
     let after = SEGMENT_HEADER_BYTES as u64;
-    let behind =
-        find_later_batch(window, log_id.unwrap_or(0), after, 0).map_err(RecoverError::Read)?;
-    if behind.later.is_some() || (log_id.is_none() && behind.bytes > 0) {
+    let tail_scan =
+        find_later_batch(reader, log_id.unwrap_or(0), after, 0).map_err(RecoverError::Read)?;
+    if tail_scan.later.is_some() || (log_id.is_none() && tail_scan.bytes > 0) {
         return refused(0, Refusal::SegmentHeader);
     }
-    let last = front.iter().rposition(|byte| *byte != 0).map(|last| last as u64 + 1);
-    let bytes = if behind.bytes > 0 { after + behind.bytes } else { last.unwrap_or(0) };
+    let last = header_bytes.iter().rposition(|byte| *byte != 0).map(|last| last as u64 + 1);
+    let bytes = if tail_scan.bytes > 0 { after + tail_scan.bytes } else { last.unwrap_or(0) };
     let why = Damage::SegmentHeader;
     Ok(HeaderRead::Torn((bytes > 0).then_some(Torn { segment, at: 0, bytes, why })))
 }
 
-/// A batch with valid checksums that follows the previous one.
-struct Read {
+/// A batch that has valid checksums and follows the previous batch.
+struct ValidBatch {
     header: BatchHeader,
     checksum: u32,
     body: Bytes,
@@ -284,7 +280,7 @@ impl Replay<'_> {
     }
 
     /// The tail after the segment's header, if the segment continues the log.
-    fn enter(
+    fn begin_segment(
         &self,
         log: Option<&Tail>,
         (header, checksum): (SegmentHeader, u32),
@@ -308,14 +304,17 @@ impl Replay<'_> {
 
     fn read_batch<E, R: FnMut(u64, &mut [u8]) -> Result<(), E>>(
         &self,
-        window: &mut Window<R>,
+        reader: &mut ReadBuffer<R>,
         tail: &Tail,
-    ) -> Result<Result<Read, Damage>, RecoverError<E>> {
-        let front = window.get(tail.position, BATCH_HEADER_BYTES).map_err(RecoverError::Read)?;
-        let (header, checksum) = match BatchHeader::decode(tail.log_id, &front) {
+    ) -> Result<Result<ValidBatch, Damage>, RecoverError<E>> {
+        let header_bytes =
+            reader.get(tail.position, BATCH_HEADER_BYTES).map_err(RecoverError::Read)?;
+        let (header, checksum) = match BatchHeader::decode(tail.log_id, &header_bytes) {
             Ok(header) => header,
-            Err(_) if front.len() < BATCH_HEADER_BYTES => return Ok(Err(Damage::Incomplete)),
-            Err(NotAHeader::Mark) => return Ok(Err(Damage::NoBatch)),
+            Err(_) if header_bytes.len() < BATCH_HEADER_BYTES => {
+                return Ok(Err(Damage::Incomplete));
+            }
+            Err(NotAHeader::Magic) => return Ok(Err(Damage::NoBatch)),
             Err(NotAHeader::Checksum) => return Ok(Err(Damage::HeaderChecksum)),
         };
         if header.number != tail.next {
@@ -324,24 +323,24 @@ impl Replay<'_> {
         if header.previous != tail.previous {
             return Ok(Err(Damage::Chain));
         }
-        let bytes = format::frame_bytes(header.body_bytes as usize);
+        let bytes = format::batch_bytes(header.body_bytes as usize);
         if bytes > BATCH_BYTES {
             return Err(self.refused(tail.position, Refusal::TooLarge { bytes }).into());
         }
-        let frame = window.get(tail.position, bytes).map_err(RecoverError::Read)?;
-        if frame.len() < bytes {
+        let encoded = reader.get(tail.position, bytes).map_err(RecoverError::Read)?;
+        if encoded.len() < bytes {
             return Ok(Err(Damage::Incomplete));
         }
-        let body = frame.slice(BATCH_HEADER_BYTES..);
+        let body = encoded.slice(BATCH_HEADER_BYTES..);
         if crc32c::crc32c(&body) != header.body_checksum {
             return Ok(Err(Damage::BodyChecksum));
         }
-        Ok(Ok(Read { header, checksum, body: body.slice(..header.body_bytes as usize) }))
+        Ok(Ok(ValidBatch { header, checksum, body: body.slice(..header.body_bytes as usize) }))
     }
 
     /// Applies the records of a batch. Returns the tail after it.
-    fn replay(&mut self, tail: &Tail, batch: Read) -> Result<Tail, Refused> {
-        let Read { header, checksum, mut body } = batch;
+    fn replay(&mut self, tail: &Tail, batch: ValidBatch) -> Result<Tail, Refused> {
+        let ValidBatch { header, checksum, mut body } = batch;
         let mut indexes = tail.indexes;
         let records_at = tail.position + BATCH_HEADER_BYTES as u64;
         let mut records = 0;
@@ -354,7 +353,7 @@ impl Replay<'_> {
         if records != header.records {
             return Err(self.refused(tail.position, Refusal::Malformed));
         }
-        Ok(tail.advance(format::frame_bytes(header.body_bytes as usize), checksum, indexes))
+        Ok(tail.advance(format::batch_bytes(header.body_bytes as usize), checksum, indexes))
     }
 
     fn apply(&mut self, indexes: Indexes, record: Record) -> Result<Indexes, Refusal> {
@@ -363,21 +362,20 @@ impl Replay<'_> {
         let entries = &mut self.recovered.entries;
         match record {
             Record::Set { slot, value } => {
-                // The value is copied, because a small value would otherwise keep the whole buffer
-                // in memory from which it was read.
+                // Copy the value, so that it does not keep the whole read buffer in memory.
                 self.recovered.slots.insert(slot, Bytes::copy_from_slice(&value));
                 Ok(indexes)
             }
             Record::Append { index, payload } => {
                 let after = indexes.append(index).ok_or_else(|| hole(index))?;
-                entries.truncate(entries.partition_point(|(held, _)| *held < index));
+                entries.truncate(entries.partition_point(|(existing, _)| *existing < index));
                 entries.push((index, payload));
                 self.highest = self.highest.max(index);
                 Ok(after)
             }
             Record::Cut { index } => {
                 let after = indexes.cut(index).ok_or_else(|| hole(index))?;
-                let removed = entries.partition_point(|(held, _)| *held < index);
+                let removed = entries.partition_point(|(existing, _)| *existing < index);
                 entries.drain(..removed);
                 Ok(after)
             }
@@ -398,12 +396,12 @@ fn find_torn_end(
     segment: usize,
     tail: &Tail,
     damage: Damage,
-    behind: &TailScan,
+    tail_scan: &TailScan,
 ) -> Result<Option<Torn>, Refused> {
     let at = tail.position;
-    if let Some((later_at, later)) = behind.later {
+    if let Some((later_at, later)) = tail_scan.later {
         let why = Refusal::Damaged { number: tail.next, damage, later, later_at };
         return Err(Refused { segment, at, why });
     }
-    Ok((behind.bytes > 0).then_some(Torn { segment, at, bytes: behind.bytes, why: damage }))
+    Ok((tail_scan.bytes > 0).then_some(Torn { segment, at, bytes: tail_scan.bytes, why: damage }))
 }

@@ -1,4 +1,4 @@
-//! The end of a log, and the rules for what may follow it.
+//! The end of a log: validates and encodes the next batch or segment header.
 
 use crate::error::BatchError;
 use crate::format::{
@@ -8,8 +8,7 @@ use crate::record::{Batch, FIRST_NUMBER, Record};
 
 /// The end of a log: the position of the next batch, and the indexes of the entries before it.
 ///
-/// A tail is a value: encoding a batch returns the next tail and leaves this one unchanged, so that
-/// a failed write has changed nothing.
+/// A tail is immutable: encoding a batch returns the next tail, so a failed write changes nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tail {
     pub(crate) log_id: u64,
@@ -27,14 +26,14 @@ impl Tail {
     /// else is written, and the tail after the header.
     #[must_use]
     pub fn begin(log_id: u64) -> ([u8; SEGMENT_HEADER_BYTES], Self) {
-        let nothing = Self {
+        let empty = Self {
             log_id,
             position: 0,
             next: FIRST_NUMBER,
             previous: 0,
             indexes: Indexes::default(),
         };
-        nothing.next_segment()
+        empty.next_segment()
     }
 
     /// Begins the next segment. Returns its header, which may be written only once all earlier
@@ -84,7 +83,7 @@ impl Tail {
     /// corruption.
     ///
     /// # Errors
-    /// If the batch cannot follow this tail. `into` is then unchanged.
+    /// Fails if the batch cannot follow this tail. `into` is then unchanged.
     pub fn encode(
         &self,
         batch: &Batch,
@@ -154,7 +153,7 @@ impl Tail {
 
 /// The range of entry indexes in a log. Both are 0 while it has none.
 ///
-/// The first entry may have any index: the caller knows the state before it.
+/// The first entry may have any index, because the caller holds the state before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Indexes {
     /// The index of the first entry, or that of the last cut or reset.
@@ -168,7 +167,7 @@ impl Indexes {
         self.next.saturating_sub(1)
     }
 
-    /// The range after an entry was written at `index`; `None` if it may not be written there.
+    /// The range after an entry is written at `index`; `None` if the index is invalid.
     pub(crate) fn append(self, index: u64) -> Option<Self> {
         let next = index.checked_add(1).filter(|_| index > 0)?;
         if self.next == 0 {
@@ -177,14 +176,13 @@ impl Indexes {
         (self.first <= index && index <= self.next).then_some(Self { next, ..self })
     }
 
-    /// The range after the entries below `index` were cut off; `None` if they may not be.
+    /// The range after the entries below `index` are cut; `None` if the index is invalid.
     pub(crate) fn cut(self, index: u64) -> Option<Self> {
         let next = self.next.max(1);
         (index > 0 && self.first <= index && index <= next).then_some(Self { first: index, next })
     }
 
-    /// The range after all entries were removed and the log continues at `index`; `None` if it may
-    /// not.
+    /// The range after a reset to `index`; `None` if the index is invalid.
     pub(crate) fn reset(self, index: u64) -> Option<Self> {
         (index > 0 && self.first <= index).then_some(Self { first: index, next: index })
     }

@@ -40,22 +40,19 @@ pub const SCRIPTS: &[(&str, &str)] = &[
 /// Runs a script. Returns it with its current output.
 ///
 /// # Panics
-/// If the script itself does not parse, or a command fails that is not expected to.
+/// Panics if the script does not parse, or a command fails unexpectedly.
 #[must_use]
 pub fn run(script: &str) -> String {
     let mut runner = Script { files: vec![Vec::new()], ..Script::default() };
     goldenscript::generate(&mut runner, script).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// Reads a batch from the arguments of a command. `next` is its number, unless they name one.
-///
-/// # Errors
-/// If an argument is not a record.
+/// Parses the arguments of a command as a batch. Its number defaults to `next`.
 pub fn batch(command: &Command, next: u64) -> Outcome<Batch> {
     let mut batch = Batch { number: next, records: Vec::new() };
     let mut args = command.consume_args();
     while let Some((key, text)) = args.next_key() {
-        let value = Bytes::from(text_of(text)?);
+        let value = Bytes::from(expand_text(text)?);
         match key.strip_prefix("slot") {
             Some(slot) => batch.records.push(Record::Set { slot: slot.parse()?, value }),
             None if key == "number" => batch.number = text.parse()?,
@@ -81,20 +78,21 @@ pub fn show(recovered: &Recovered) -> String {
         }
     }
     for (slot, value) in slots {
-        let _ = writeln!(out, "slot {slot} = {}", brief(value));
+        let _ = writeln!(out, "slot {slot} = {}", abbreviate(value));
     }
     for (index, payload) in entries {
-        let _ = writeln!(out, "entry {index} = {}", brief(payload));
+        let _ = writeln!(out, "entry {index} = {}", abbreviate(payload));
     }
     if let Some(torn) = torn {
-        let of = if segments.len() > 1 { format!("segment {}: ", torn.segment) } else { "".into() };
+        let prefix =
+            if segments.len() > 1 { format!("segment {}: ", torn.segment) } else { "".into() };
         let Torn { segment: _, at, bytes, why } = torn;
-        let _ = writeln!(out, "torn: {of}cut {bytes} bytes at byte {at}: {why}");
+        let _ = writeln!(out, "torn: {prefix}cut {bytes} bytes at byte {at}: {why}");
     }
     out
 }
 
-fn brief(bytes: &[u8]) -> String {
+fn abbreviate(bytes: &[u8]) -> String {
     const SHOWN: usize = 24;
     if bytes.len() <= SHOWN {
         return format!("\"{}\"", bytes.escape_ascii());
@@ -102,7 +100,7 @@ fn brief(bytes: &[u8]) -> String {
     format!("\"{}…\" ({} bytes)", bytes[..SHOWN].escape_ascii(), bytes.len())
 }
 
-fn text_of(text: &str) -> Outcome<Vec<u8>> {
+fn expand_text(text: &str) -> Outcome<Vec<u8>> {
     match text.split_once('@') {
         Some((part, times)) => Ok(part.repeat(times.parse()?).into_bytes()),
         None => Ok(text.as_bytes().to_vec()),
@@ -151,7 +149,7 @@ impl Runner for Script {
             }
             "load" => self.load(number(&mut args, "at")?)?,
             "lose" => {
-                let segment = number(&mut args, "segment")?.ok_or("which segment?")?;
+                let segment = number(&mut args, "segment")?.ok_or("missing segment=N")?;
                 self.files.remove(segment);
             }
             "recover" => return Ok(show(&self.recover()?.0)),
@@ -193,11 +191,11 @@ impl Script {
     }
 
     fn file(&mut self) -> Outcome<&mut Vec<u8>> {
-        Ok(self.files.last_mut().ok_or("no log: say `new` first")?)
+        Ok(self.files.last_mut().ok_or("no log: run `new` first")?)
     }
 
     fn tail(&self) -> Outcome<Tail> {
-        Ok(self.tail.clone().ok_or("no log: say `new` first")?)
+        Ok(self.tail.clone().ok_or("no log: run `new` first")?)
     }
 
     fn batch(&mut self, command: &Command) -> Outcome<String> {
@@ -225,10 +223,10 @@ impl Script {
             return Ok(());
         };
         let saved = self.saved.last().ok_or("nothing is saved")?;
-        let kept = saved[at.min(saved.len())..].to_vec();
+        let suffix = saved[at.min(saved.len())..].to_vec();
         let file = self.file()?;
         file.resize(at, 0);
-        file.extend(kept);
+        file.extend(suffix);
         Ok(())
     }
 
@@ -275,7 +273,7 @@ impl Script {
             ("zero", Some(at), Some(bytes)) => write(at, &vec![0; bytes]),
             ("put", Some(at), None) => match args.take_key("hex") {
                 Some(hex) => write(at, &from_hex(hex)?),
-                None => write(at, &text_of(args.take_key("text").unwrap_or_default())?),
+                None => write(at, &expand_text(args.take_key("text").unwrap_or_default())?),
             },
             ("cut", Some(at), None) => file.truncate(at),
             ("grow", None, Some(bytes)) => file.resize(file.len() + bytes, 0),

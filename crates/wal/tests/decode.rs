@@ -18,12 +18,12 @@ fn log_of(payloads: &[(Vec<u8>, u8)], synced: bool) -> Vec<u8> {
     segments_of(payloads, synced, usize::MAX).remove(0)
 }
 
-/// A log of these payloads, with `each` of them in a segment.
-fn segments_of(payloads: &[(Vec<u8>, u8)], synced: bool, each: usize) -> Vec<Vec<u8>> {
+/// A log of these payloads, with `per_segment` batches in a segment.
+fn segments_of(payloads: &[(Vec<u8>, u8)], synced: bool, per_segment: usize) -> Vec<Vec<u8>> {
     let (header, mut tail) = Tail::begin(LOG_ID);
     let mut files = vec![header.to_vec()];
     for (index, (payload, slot)) in (1..).zip(payloads) {
-        if index > 1 && (index as usize - 1).is_multiple_of(each) {
+        if index > 1 && (index as usize - 1).is_multiple_of(per_segment) {
             let (header, next) = tail.next_segment();
             files.push(header.to_vec());
             tail = next;
@@ -34,28 +34,28 @@ fn segments_of(payloads: &[(Vec<u8>, u8)], synced: bool, each: usize) -> Vec<Vec
             Record::Append { index, payload },
         ];
         let batch = Batch { number: tail.next(), records };
-        let safe = if synced { tail.next() - 1 } else { 0 };
-        let file = files.last_mut().expect("there is one");
-        tail = tail.encode(&batch, safe, file).expect("the batch fits");
+        let last_synced = if synced { tail.next() - 1 } else { 0 };
+        let file = files.last_mut().expect("the log has a segment");
+        tail = tail.encode(&batch, last_synced, file).expect("the batch fits");
     }
     files
 }
 
 /// Runs a recovery. Returns whether it succeeded, the largest single read, and the total size of
 /// reads.
-fn watched(bytes: &[u8], length: u64) -> (bool, usize, usize) {
-    let (mut most, mut all) = (0, 0);
+fn recover_and_measure(bytes: &[u8], length: u64) -> (bool, usize, usize) {
+    let (mut largest_read, mut total_read) = (0, 0);
     let outcome = recover(&[length], |_, at, into| {
-        most = most.max(into.len());
-        all += into.len();
-        assert!(at + into.len() as u64 <= length, "read behind the end");
+        largest_read = largest_read.max(into.len());
+        total_read += into.len();
+        assert!(at + into.len() as u64 <= length, "read past the end");
         for (at, byte) in (at..).zip(into) {
             *byte = bytes.get(at as usize).copied().unwrap_or(0);
         }
         Ok::<(), ()>(())
     });
     assert_ne!(outcome, Err(RecoverError::Read(())));
-    (outcome.is_ok(), most, all)
+    (outcome.is_ok(), largest_read, total_read)
 }
 
 proptest! {
@@ -65,8 +65,8 @@ proptest! {
     })]
 
     #[test]
-    fn any_bytes(bytes in prop::collection::vec(any::<u8>(), 0..400), headed: bool) {
-        let mut file = if headed { Tail::begin(LOG_ID).0.to_vec() } else { Vec::new() };
+    fn any_bytes(bytes in prop::collection::vec(any::<u8>(), 0..400), has_header: bool) {
+        let mut file = if has_header { Tail::begin(LOG_ID).0.to_vec() } else { Vec::new() };
         file.extend(bytes);
         fuzz_recover(&[&file]);
     }
@@ -75,13 +75,13 @@ proptest! {
     fn a_log_with_random_bytes_in_it(
         payloads in batches(),
         synced: bool,
-        places in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..4),
+        corruptions in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..4),
         moved in any::<(prop::sample::Index, prop::sample::Index, prop::sample::Index)>(),
         cut in any::<prop::sample::Index>(),
     ) {
         let mut file = log_of(&payloads, synced);
-        for (place, byte) in places {
-            let at = place.index(file.len());
+        for (corruption, byte) in corruptions {
+            let at = corruption.index(file.len());
             file[at] = byte;
         }
         fuzz_recover(&[&file]);
@@ -100,20 +100,20 @@ proptest! {
     #[test]
     fn segments_in_any_state(
         payloads in batches(),
-        each in 1..4_usize,
-        place in any::<(prop::sample::Index, prop::sample::Index, u8)>(),
+        per_segment in 1..4_usize,
+        corruption in any::<(prop::sample::Index, prop::sample::Index, u8)>(),
         lost in prop::option::of(any::<prop::sample::Index>()),
         swapped in any::<(prop::sample::Index, prop::sample::Index)>(),
         swap: bool,
     ) {
-        let mut files = segments_of(&payloads, true, each);
-        let whole: Vec<&[u8]> = files.iter().map(Vec::as_slice).collect();
-        let (recovered, _) = wal::recover_segments(&whole).expect("it is whole");
+        let mut files = segments_of(&payloads, true, per_segment);
+        let intact: Vec<&[u8]> = files.iter().map(Vec::as_slice).collect();
+        let (recovered, _) = wal::recover_segments(&intact).unwrap();
         let entries = recovered.entries;
         prop_assert_eq!(entries.len(), payloads.len());
 
         let count = files.len();
-        let (file, at, byte) = place;
+        let (file, at, byte) = corruption;
         let file = &mut files[file.index(count)];
         let at = at.index(file.len());
         file[at] = byte;
@@ -138,7 +138,7 @@ proptest! {
         let mut file = log_of(&payloads, synced);
         let end = file.len();
         file.resize(end + zeros, 0);
-        let (recovered, _) = wal::recover_bytes(&file).expect("it is whole");
+        let (recovered, _) = wal::recover_bytes(&file).unwrap();
         prop_assert_eq!(recovered.end, end as u64);
         prop_assert_eq!(recovered.torn, None);
         let entries: Vec<_> =
@@ -156,7 +156,7 @@ fn a_log_inside_a_value_is_only_a_value() {
     let mut inner = header.to_vec();
     for number in 1..=9 {
         let batch = Batch { number, records: Vec::new() };
-        inner_tail = inner_tail.encode(&batch, number - 1, &mut inner).expect("it fits");
+        inner_tail = inner_tail.encode(&batch, number - 1, &mut inner).unwrap();
     }
     let (header, tail) = Tail::begin(LOG_ID);
     let mut file = header.to_vec();
@@ -165,10 +165,10 @@ fn a_log_inside_a_value_is_only_a_value() {
     payload.extend(inner);
     let record = Record::Append { index: 1, payload: Bytes::from(payload) };
     let batch = Batch { number: 1, records: vec![record] };
-    tail.encode(&batch, 0, &mut file).expect("it fits");
+    tail.encode(&batch, 0, &mut file).unwrap();
     // The outer batch has no valid header now, so only the inner batches could be found.
     file[SEGMENT_HEADER_BYTES] = 0;
-    let (recovered, _) = wal::recover_bytes(&file).expect("it is torn, not corrupt");
+    let (recovered, _) = wal::recover_bytes(&file).expect("the log is torn, not corrupt");
     assert_eq!((recovered.next, recovered.torn.is_some()), (1, true));
 }
 
@@ -177,10 +177,10 @@ fn a_log_inside_a_value_is_only_a_value() {
 fn memory_is_bounded_by_the_piece() {
     let file = log_of(&[(vec![1; 30], 0)], true);
     let length = 64 * 1024 * 1024;
-    let (whole, most, all) = watched(&file, length);
-    assert!(whole);
-    assert!(most < 512 * 1024, "{most} bytes at once");
-    assert!(all < length as usize * 5 / 4, "{all} bytes for {length}");
+    let (recovered, largest_read, total_read) = recover_and_measure(&file, length);
+    assert!(recovered);
+    assert!(largest_read < 512 * 1024, "{largest_read} bytes at once");
+    assert!(total_read < length as usize * 5 / 4, "{total_read} bytes for {length}");
 }
 
 /// A batch with a large length in its header is read only up to the end of the file, and up to the
@@ -191,11 +191,11 @@ fn memory_is_bounded_by_the_limit() {
     let batch = Batch { number: 1, records: vec![Record::Append { index: 1, payload }] };
     let (header, tail) = Tail::begin(LOG_ID);
     let mut file = header.to_vec();
-    tail.encode(&batch, 0, &mut file).expect("it fits");
-    let (_, most, _) = watched(&file, file.len() as u64);
-    assert!(most <= BATCH_BYTES);
+    tail.encode(&batch, 0, &mut file).unwrap();
+    let (_, largest_read, _) = recover_and_measure(&file, file.len() as u64);
+    assert!(largest_read <= BATCH_BYTES);
     file.truncate(1000);
-    let (whole, most, _) = watched(&file, 1000);
-    assert!(whole);
-    assert!(most <= 1000);
+    let (recovered, largest_read, _) = recover_and_measure(&file, 1000);
+    assert!(recovered);
+    assert!(largest_read <= 1000);
 }
