@@ -29,10 +29,9 @@ async fn members_of_both_builds_work_together() {
         if index > 0 {
             // A request works at every member if both builds support it.
             assert_all_serve(&servers, &format!("{index} are new")).await;
-            let refused =
-                servers[0].kv().put(append("a", "lost")).await.expect_err("the new field");
+            let refused = servers[0].kv().put(append("a", "lost")).await.expect_err("append");
             assert_eq!(refused.message(), "etcdserver: not capable");
-            let refused = double(&servers[index - 1], "a").await.expect_err("the new operation");
+            let refused = double(&servers[index - 1], "a").await.expect_err("double");
             assert_eq!(refused.text(), "etcdserver: not capable");
             assert_eq!(level(&servers[0]).await, node::LEVEL - 1);
         }
@@ -106,8 +105,7 @@ async fn hash(server: &Server) -> u32 {
 /// Calls the new operation as a console does, because etcd's gRPC API has no such call.
 async fn double(server: &Server, key: &str) -> api::Result<Response> {
     let url = format!("ws://{}/relay", server.address());
-    let (mut socket, _): (Socket, _) =
-        tokio_tungstenite::connect_async(url).await.expect("connect");
+    let (mut socket, _): (Socket, _) = tokio_tungstenite::connect_async(url).await.expect("dial");
     let (cluster, who) = ("default".into(), ClientKind::Console);
     let register = Register { cluster, build: String::new(), who };
     send(&mut socket, Frame::Register(register).encode()).await;

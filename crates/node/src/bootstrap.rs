@@ -174,10 +174,8 @@ mod tests {
     #[test]
     fn a_majority_waits_for_the_others_at_first() {
         let (mut bootstrap, vote) = (Bootstrap::default(), Vote::default());
-        let mut at = |now, connectivity| {
-            bootstrap
-                .propose((now, 1000), connectivity, ("a", &vote), || list(&["a", "b"]))
-                .is_some()
+        let mut at = |now, peers| {
+            bootstrap.propose((now, 1000), peers, ("a", &vote), || list(&["a", "b"])).is_some()
         };
         assert!(!at(0, Connectivity { connected: 1, ..TWO_OF_THREE }));
         assert!(!at(1, TWO_OF_THREE));
@@ -210,8 +208,7 @@ mod tests {
         let (mut a, mut b) = (Vote::default(), Vote::default());
         let (first, second) = (list(&["a", "b"]), list(&["b", "c"]));
         let mut one = Bootstrap::default();
-        let old =
-            one.propose((0, 0), TWO_OF_THREE, ("a", &a), || first.clone()).expect("a proposal");
+        let old = one.propose((0, 0), TWO_OF_THREE, ("a", &a), || first.clone()).expect("a ballot");
         let newer = Proposal { ballot: Ballot { round: 9, proposer: "b".into() }, list: None };
         b.vote_on(&newer);
         let decided = decide(&mut one, old, &mut [("a", &mut a), ("b", &mut b)], &first);

@@ -1,6 +1,7 @@
 //! A member's monotonic time, its timers, and flags for work that is left for the next turn.
 
 /// All times are in milliseconds.
+#[derive(Default)]
 pub(crate) struct Clock {
     pub(crate) now: u64,
     /// The sum of all steps back of the host's clock.
@@ -34,21 +35,7 @@ pub(crate) struct Clock {
 
 impl Clock {
     pub(crate) fn new(now: u64) -> Self {
-        Self {
-            now,
-            stepped_back: 0,
-            ticked: now,
-            campaign_at: None,
-            campaigns: 0,
-            campaign_term: 0,
-            campaign_pause: 0,
-            transferred_at: None,
-            progress_sent_at: now,
-            watches_pending: false,
-            entries_pending: false,
-            proposals_pending: false,
-            must_yield: false,
-        }
+        Self { now, ticked: now, progress_sent_at: now, ..Self::default() }
     }
 
     /// Converts the host's time to the member's. If the host's clock steps back, the member's time

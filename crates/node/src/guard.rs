@@ -48,11 +48,8 @@ impl Guard<'_> {
             return Err("invalid snapshot index or term");
         }
         let listed = members.binary_search(&self.id).is_ok();
-        if !is_valid
-            || !listed
-            || !conf.voters_outgoing.is_empty()
-            || !conf.learners_next.is_empty()
-        {
+        let is_joint = !conf.voters_outgoing.is_empty() || !conf.learners_next.is_empty();
+        if !is_valid || !listed || is_joint {
             return Err("invalid snapshot membership");
         }
         self.check_committed(metadata.index, metadata.term)

@@ -115,8 +115,7 @@ impl LeaderRequests {
 pub(crate) fn is_leader_request(request: &Request) -> bool {
     match request {
         Request::LeaseKeepAlive(_) => true,
-        // Every member has the keys of a lease: it reads them locally, then asks the leader for the
-        // TTL.
+        // A member reads the keys of a lease locally, then asks the leader for the TTL.
         Request::LeaseTimeToLive(request) => !request.keys,
         _ => false,
     }

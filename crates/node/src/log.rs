@@ -88,8 +88,7 @@ impl RaftLog {
         self.entries.extend(entries.iter().cloned());
     }
 
-    /// Truncates the log up to and including `index`. Returns that entry's position, or `None` if
-    /// it is not in the log.
+    /// Truncates the log through `index`, if that entry is in the log. Returns its position.
     pub(crate) fn cut(&mut self, index: u64) -> Option<LogPosition> {
         let position = LogPosition::of(self.entry(index)?);
         for entry in self.entries.drain(..(index - self.anchor.index) as usize) {
@@ -129,8 +128,7 @@ impl RaftLog {
         self.state.hard_state = hard_state.clone();
     }
 
-    /// The lowest anchor that leaves at most `max_entries` entries and `max_bytes` bytes in the
-    /// log.
+    /// The lowest anchor that keeps at most `max_entries` entries and `max_bytes` bytes.
     pub(crate) fn lowest_anchor(&self, max_entries: u64, max_bytes: usize) -> u64 {
         let mut bytes = 0;
         let kept = self.entries.iter().rev().take_while(|entry| {
@@ -283,10 +281,9 @@ mod tests {
         assert_eq!(indexes(2, 5, 1), Ok(vec![2]), "at least one");
         assert_eq!(indexes(2, 9, 300), Ok(vec![2, 3]));
         assert!(indexes(2, 11, 1).is_err());
-        assert_eq!(
-            (log.lowest_anchor(4, 10_000), log.lowest_anchor(100, 250), log.lowest_anchor(9, 99)),
-            (5, 7, 9)
-        );
+        let anchors =
+            [(4, 10_000), (100, 250), (9, 99)].map(|(n, size)| log.lowest_anchor(n, size));
+        assert_eq!(anchors, [5, 7, 9]);
     }
 
     #[test]

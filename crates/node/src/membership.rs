@@ -101,8 +101,7 @@ impl ClusterMember {
 /// The suffix of the placeholder URL of a member that is only reachable through a relay.
 const RELAY_URL_SUFFIX: &str = ".relay:2380";
 
-/// The placeholder peer URL of a member that cannot be dialed. etcd's clients need a URL to add a
-/// member.
+/// The placeholder URL with which etcd's clients can add a member that cannot be dialed.
 pub(crate) fn relay_url(name: &str) -> String {
     format!("http://{name}{RELAY_URL_SUFFIX}")
 }
@@ -262,11 +261,8 @@ impl Members {
     ) -> Result<RaftId> {
         match request {
             Request::MemberAdd(add) => {
-                let id = rules.cluster.added_member((
-                    request_id.raft,
-                    request_id.nonce,
-                    request_id.sequence,
-                ));
+                let RequestId { raft, nonce, sequence } = request_id;
+                let id = rules.cluster.added_member((raft, nonce, sequence));
                 match &add.invitation {
                     Some(invitation) => self.invite(id, invitation)?,
                     None => self.add(rules, id, add)?,
@@ -311,12 +307,9 @@ impl Members {
     }
 
     /// Applies a status change, unless the member was removed meanwhile.
-    pub(crate) fn apply_status_change(
-        &mut self,
-        StatusChange { id, votes, is_permanent }: StatusChange,
-    ) {
-        if let Some(member) = self.list.iter_mut().find(|member| member.id == id) {
-            (member.votes, member.is_permanent) = (votes, is_permanent);
+    pub(crate) fn apply_status_change(&mut self, change: StatusChange) {
+        if let Some(member) = self.list.iter_mut().find(|member| member.id == change.id) {
+            (member.votes, member.is_permanent) = (change.votes, change.is_permanent);
         }
     }
 
@@ -390,8 +383,7 @@ impl Members {
 
     fn add(&mut self, rules: Rules, id: RaftId, add: &MemberAddRequest) -> Result<()> {
         self.check_urls(&add.peer_urls, None)?;
-        let learners =
-            self.list.iter().filter(|member| member.learner && !rules.is_guest(member)).count();
+        let learners = self.list.iter().filter(|m| m.learner && !rules.is_guest(m)).count();
         if add.is_learner && learners >= limits::LEARNERS.max(add.max_learners as usize) {
             return Err(Error::TooManyLearners);
         }

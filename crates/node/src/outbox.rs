@@ -20,6 +20,7 @@ pub(crate) enum OnDurable {
 }
 
 /// Collects records into batches, and outputs for the host.
+#[derive(Default)]
 pub(crate) struct Outbox {
     outputs: VecDeque<Output>,
     records: Vec<Record>,
@@ -41,16 +42,7 @@ const BATCH_BYTES: usize = 4 * 1024 * 1024;
 
 impl Outbox {
     pub(crate) fn new(next: u64) -> Self {
-        Self {
-            outputs: VecDeque::new(),
-            records: Vec::new(),
-            bytes: 0,
-            next,
-            durable: next - 1,
-            barrier: 0,
-            held: VecDeque::new(),
-            actions: VecDeque::new(),
-        }
+        Self { next, durable: next - 1, ..Self::default() }
     }
 
     /// The number of the batch that is being collected.

@@ -118,8 +118,7 @@ impl Peer {
     /// The best link to a boot. Prefers a complete handshake, then a direct link, then the newest.
     fn best_link(&self, peer_boot: Boot) -> Option<(LinkId, &Handshake)> {
         let paths = self.handshakes.iter().filter(|((boot, _), _)| *boot == peer_boot);
-        let best = paths
-            .max_by_key(|((_, link), handshake)| (handshake.answered, handshake.direct, *link));
+        let best = paths.max_by_key(|((_, link), h)| (h.answered, h.direct, *link));
         best.map(|((_, link), handshake)| (*link, handshake))
     }
 
@@ -129,8 +128,7 @@ impl Peer {
         let Some(active) = self.active.as_mut().filter(|active| active.link != link) else {
             return;
         };
-        let answered =
-            |link| self.handshakes.get(&(active.boot, link)).filter(|handshake| handshake.answered);
+        let answered = |link| self.handshakes.get(&(active.boot, link)).filter(|h| h.answered);
         let (new, old) = (answered(link), answered(active.link));
         if new.is_some_and(|new| new.direct || old.is_none_or(|old| !old.direct)) {
             active.link = link;
@@ -190,15 +188,8 @@ impl Peers {
     ) -> Self {
         let peer = || Peer { is_member: true, ..Peer::default() };
         let by_name = names.map(|name| (name.clone(), peer())).collect();
-        let cipher = key.map(Cipher::new);
-        Self {
-            links: LiteMap::new(),
-            by_name,
-            names: LiteMap::new(),
-            cipher,
-            decrypt_failures: 0,
-            rng,
-        }
+        let (links, names) = (LiteMap::new(), LiteMap::new());
+        Self { links, by_name, names, cipher: key.map(Cipher::new), decrypt_failures: 0, rng }
     }
 
     /// Sets the key of the cluster; `None` if the cluster is not private.
@@ -277,8 +268,7 @@ impl Peers {
         let is_removed =
             |handshake: &Handshake| handshake.identity.formed.is_some_and(|(_, raft)| raft == id);
         let links = peer.handshakes.iter().filter(|(_, handshake)| is_removed(handshake));
-        let links =
-            links.map(|((_, link), handshake)| (*link, handshake.identity.clone())).collect();
+        let links = links.map(|((_, link), h)| (*link, h.identity.clone())).collect();
         peer.handshakes.retain(|_, handshake| !is_removed(handshake));
         if peer.raft == Some(id) {
             (peer.active, peer.raft) = (None, None);
@@ -305,10 +295,7 @@ impl Peers {
     /// The connected peers that belong to no cluster yet, each with the newest link to it.
     pub(crate) fn unformed(&self) -> Vec<(String, LinkId)> {
         let newest = |peer: &Peer| {
-            peer.handshakes
-                .iter()
-                .rfind(|(_, handshake)| handshake.unformed)
-                .map(|((_, link), _)| *link)
+            peer.handshakes.iter().rfind(|(_, h)| h.unformed).map(|((_, link), _)| *link)
         };
         let peers = self.by_name.iter();
         peers.filter_map(|(name, peer)| Some((name.clone(), newest(peer)?))).collect()
@@ -339,8 +326,7 @@ impl Peers {
         self.links.get_mut(&link)?.early_identity.take()
     }
 
-    /// Records the peer at the other end of a direct link. Returns the older links of the same
-    /// boot.
+    /// Records the peer at the other end of a direct link. Returns that boot's older links.
     pub(crate) fn set_remote(&mut self, link: LinkId, identity: &MemberIdentity) -> Vec<LinkId> {
         let remote = Some((identity.name.clone(), identity.boot));
         let older = |(other, held): (&LinkId, &Link)| {
@@ -432,7 +418,7 @@ impl Peers {
 
     /// Removes a boot that a relay has reported as gone. Returns the raft id if that was the last
     /// link to the active boot.
-    pub(crate) fn remove_gone_boot(
+    pub(crate) fn remove_gone(
         &mut self,
         link: LinkId,
         identity: &MemberIdentity,

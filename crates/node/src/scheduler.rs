@@ -28,9 +28,10 @@ pub(crate) enum JobKind {
 }
 
 /// The state of the next generation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Next {
     /// There is no next generation.
+    #[default]
     None,
     /// The next generation is being filled, either with a peer's snapshot or with a copy of the
     /// current generation.
@@ -48,6 +49,7 @@ pub(crate) const RETRY_MS: u64 = 1000;
 const COPY_RETRY_MS: u64 = 60_000;
 
 /// The state of the store's files, and of the job that changes them.
+#[derive(Default)]
 pub(crate) struct StoreScheduler {
     pub(crate) in_progress: Option<JobKind>,
     /// The current generation, or 0 before there is a file.
@@ -78,21 +80,8 @@ pub(crate) struct StoreScheduler {
 
 impl StoreScheduler {
     pub(crate) fn new(stored: Option<Stored>) -> Self {
-        Self {
-            in_progress: None,
-            generation: stored.map_or(0, |stored| stored.generation),
-            recorded: stored,
-            next: Next::None,
-            pending_flush: None,
-            purges: 0,
-            history_until: 0,
-            archived: i64::MAX,
-            space_retry_at: 0,
-            copy_retry_at: 0,
-            copied_bytes: 0,
-            requested_generation: 0,
-            copy_error: String::new(),
-        }
+        let generation = stored.map_or(0, |stored| stored.generation);
+        Self { generation, recorded: stored, archived: i64::MAX, ..Self::default() }
     }
 
     /// The generation to which changes are flushed: the current one, or the first if there is none.
@@ -117,7 +106,7 @@ impl StoreScheduler {
     pub(crate) fn copy_job(
         &self,
         base: &SharedBase,
-        min_bytes: u64,
+        min_size: u64,
         now: u64,
     ) -> Option<(JobKind, Job)> {
         if let Next::Filling(Source::Here) = self.next {
@@ -125,7 +114,7 @@ impl StoreScheduler {
         }
         let size = base.size();
         let mostly_free =
-            size > min_bytes && size / BLOAT_RATIO > base.summary().bytes + min_bytes / BLOAT_RATIO;
+            size > min_size && size / BLOAT_RATIO > base.summary().bytes + min_size / BLOAT_RATIO;
         // If the last copy hardly saved space, the next one will not either.
         let shrinks = mostly_free && size / 2 > self.copied_bytes;
         let due = shrinks && now >= self.copy_retry_at;

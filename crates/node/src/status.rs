@@ -3,7 +3,7 @@
 use api::report::MemberReport;
 
 /// The shortest time between reports in which only counters changed.
-const COUNTER_REPORT_INTERVAL_MS: u64 = 200;
+const MIN_INTERVAL_MS: u64 = 200;
 
 /// The last report, and the time at which it was sent.
 #[derive(Default)]
@@ -34,8 +34,7 @@ impl Reporter {
         self.counters_changed |=
             counters != (last.commit, last.applied, last.last, last.synced, last.revision);
         (last.commit, last.applied, last.last, last.synced, last.revision) = counters;
-        last != report
-            || (self.counters_changed && now >= self.sent_at + COUNTER_REPORT_INTERVAL_MS)
+        last != report || (self.counters_changed && now >= self.sent_at + MIN_INTERVAL_MS)
     }
 }
 

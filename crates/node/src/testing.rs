@@ -195,7 +195,7 @@ pub fn show_command(bytes: &[u8]) -> String {
 #[must_use]
 pub fn command(raft: RaftId, nonce: u64, sequence: u64, request: Request) -> Vec<u8> {
     let id = RequestId { raft, nonce, sequence };
-    prost::Message::encode_to_vec(&Command { id, request, ..Command::default() })
+    Command { id, request, ..Command::default() }.encode_to_vec()
 }
 
 /// A command that puts a key.
@@ -255,15 +255,12 @@ pub fn kept() -> Vec<(&'static str, Vec<u8>)> {
     });
     let status_change = Some(StatusChange { id: RaftId(1), votes: true, is_permanent: true });
     let mut kept = vec![
-        ("a level", prost::Message::encode_to_vec(&LevelChange { level: 2 })),
-        ("a claim", prost::Message::encode_to_vec(&Command { claim, ..Command::default() })),
-        (
-            "a standing",
-            prost::Message::encode_to_vec(&Command { status_change, ..Command::default() }),
-        ),
+        ("a level", LevelChange { level: 2 }.encode_to_vec()),
+        ("a claim", Command { claim, ..Command::default() }.encode_to_vec()),
+        ("a standing", Command { status_change, ..Command::default() }.encode_to_vec()),
         ("an entry", entry.encode_to_vec()),
         ("slot 3, a hard state", hard_state.encode_to_vec()),
-        ("the store's note", prost::Message::encode_to_vec(&AppliedState::sample())),
+        ("the store's note", AppliedState::sample().encode_to_vec()),
     ];
     kept.extend(crate::identity::samples());
     kept

@@ -70,10 +70,8 @@ pub(crate) fn next_change(
     if let Some(guest) = disconnected {
         return Some(VoteChange::Demote(guest.id));
     }
-    let waiting = guests.iter().find(|guest| is_promotable(guest) && state_of(guest).is_connected);
-    waiting
-        .filter(|_| voting.len() < max_voting_guests(voters))
-        .map(|guest| VoteChange::Promote(guest.id))
+    let guest = guests.iter().find(|guest| is_promotable(guest) && state_of(guest).is_connected)?;
+    (voting.len() < max_voting_guests(voters)).then_some(VoteChange::Promote(guest.id))
 }
 
 /// The guest that has to lose its vote before another member is removed, if there is one.
@@ -91,7 +89,7 @@ mod tests {
     use api::identity::{ClusterId, Incarnation};
 
     use super::*;
-    use crate::membership::{Claim, relay_url};
+    use crate::membership::{Claim, StatusChange, relay_url};
     use crate::request_id::RequestId;
 
     const RULES: Rules = Rules { cluster: ClusterId(7), has_guests: true };
@@ -121,25 +119,15 @@ mod tests {
     }
 
     /// Makes all changes that are due. Returns the numbers of servers and guests that then vote.
-    fn settled(
-        members: &mut Members,
-        is_connected: impl Fn(&ClusterMember) -> bool,
-    ) -> (usize, usize) {
-        let state_of = |member: &ClusterMember| PeerState {
-            is_connected: is_connected(member),
-            is_caught_up: true,
-        };
+    fn settled(members: &mut Members, is_up: impl Fn(&ClusterMember) -> bool) -> (usize, usize) {
+        let state_of = |m: &ClusterMember| PeerState { is_connected: is_up(m), is_caught_up: true };
         while let Some(change) = next_change(members, RULES, state_of) {
             let (id, votes) = match change {
                 VoteChange::Promote(id) => (id, true),
                 VoteChange::Demote(id) => (id, false),
             };
             let is_permanent = members.get(id).is_some_and(|member| member.is_permanent);
-            members.apply_status_change(crate::membership::StatusChange {
-                id,
-                votes,
-                is_permanent,
-            });
+            members.apply_status_change(StatusChange { id, votes, is_permanent });
             let (servers, guests) = votes_of(members);
             let majority = (servers + guests) / 2 + 1;
             assert!(servers == 0 || majority == servers / 2 + 1, "{servers} and {guests} vote");
@@ -163,22 +151,14 @@ mod tests {
                 assert_eq!(settled(&mut members, |_| true), (servers.into(), expected));
             }
         }
-        assert_eq!(
-            settled(&mut cluster(0, 3), |_| true),
-            (0, 3),
-            "without servers all guests vote"
-        );
+        assert_eq!(settled(&mut cluster(0, 3), |_| true), (0, 3), "only guests");
     }
 
     #[test]
     fn another_guest_gets_the_vote_of_one_that_leaves() {
         let mut members = cluster(2, 2);
         assert_eq!(settled(&mut members, |_| true), (2, 1));
-        let voting = members
-            .iter()
-            .find(|member| member.votes && !member.is_permanent)
-            .expect("a guest votes")
-            .id;
+        let voting = members.iter().find(|m| m.votes && !m.is_permanent).expect("a voter").id;
         assert_eq!(settled(&mut members, |member| member.id != voting), (2, 1));
         assert!(!members.get(voting).expect("the guest stays a member").votes);
     }
@@ -188,11 +168,7 @@ mod tests {
         let mut members = cluster(2, 1);
         settled(&mut members, |_| true);
         let find = |permanent| {
-            members
-                .iter()
-                .find(|member| member.votes && member.is_permanent == permanent)
-                .expect("a voter")
-                .id
+            members.iter().find(|m| m.votes && m.is_permanent == permanent).expect("a voter").id
         };
         assert_eq!(guest_before(&members, RULES, find(true)), Some(find(false)));
         assert_eq!(guest_before(&members, RULES, find(false)), None);

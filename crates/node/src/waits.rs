@@ -17,27 +17,3 @@ pub(crate) struct Wait<N> {
     /// The error that the caller gets at the deadline.
     pub(crate) timeout_error: Error,
 }
-
-/// All waiting callers.
-pub(crate) struct Waits<N>(Vec<Wait<N>>);
-
-impl<N> Default for Waits<N> {
-    fn default() -> Self {
-        Self(Vec::new())
-    }
-}
-
-impl<N> Waits<N> {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    pub(crate) fn add(&mut self, wait: Wait<N>) {
-        self.0.push(wait);
-    }
-
-    /// Takes all waiting callers, to check their conditions.
-    pub(crate) fn take(&mut self) -> Vec<Wait<N>> {
-        std::mem::take(&mut self.0)
-    }
-}

@@ -138,10 +138,8 @@ impl Cluster {
         self.last_id += 1;
         let id = self.last_id;
         let bytes = ClientMessage::Request(Call { id, request, ..<_>::default() }).encode_to_vec();
-        self.members
-            .get_mut(&member)
-            .expect("the member runs")
-            .handle(self.now, Event::Request(&bytes));
+        let running = self.members.get_mut(&member).expect("the member runs");
+        running.handle(self.now, Event::Request(&bytes));
         self.until(|cluster| {
             let at = cluster.answers.iter().position(|(answered, _)| *answered == id)?;
             Some(cluster.answers.swap_remove(at).1)

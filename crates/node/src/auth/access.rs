@@ -144,12 +144,10 @@ impl Users {
     /// The key ranges that a user may read or write.
     fn granted(&self, user: &User, access: PermissionType) -> impl Iterator<Item = KeyRange> {
         let roles = user.roles.iter().filter_map(|role| self.role(role));
-        let permissions = roles.flat_map(|role| &role.key_permission);
-        let grants_access =
-            move |allowed| allowed == access || allowed == PermissionType::ReadWrite;
-        permissions
-            .filter(move |perm| grants_access(perm.perm_type()))
-            .map(|perm| KeyRange::new(&perm.key, &perm.range_end))
+        let grants = move |allowed| allowed == access || allowed == PermissionType::ReadWrite;
+        let perms = roles.flat_map(|role| &role.key_permission);
+        let perms = perms.filter(move |perm| grants(perm.perm_type()));
+        perms.map(|perm| KeyRange::new(&perm.key, &perm.range_end))
     }
 
     /// Prepares the permission check for the keys of a request's leases, if it needs one. Renewing

@@ -17,8 +17,7 @@ pub trait SignedTokens: Send + Sync {
     /// Fails if this member can only verify tokens.
     fn sign(&self, user: &str, revision: u64) -> Result<String>;
 
-    /// Verifies a token, and returns its user and auth revision; `None` if it is invalid or
-    /// expired.
+    /// Verifies a token, and returns its user and auth revision; `None` if invalid or expired.
     fn read(&self, token: &str) -> Option<(String, u64)>;
 }
 

@@ -229,8 +229,7 @@ impl Node {
             }
             _ if claim.is_some() || status_change.is_some() => {
                 let claim_result = claim.map_or(Ok(()), |claim| self.apply_claim(claim));
-                let status_result = status_change
-                    .map_or(Ok(()), |status_change| self.apply_status_change(status_change));
+                let status_result = status_change.map_or(Ok(()), |c| self.apply_status_change(c));
                 let done = claim_result.and(status_result).map(|()| Response::Nothing);
                 Work::Done(done.map_err(Error::Damaged))
             }

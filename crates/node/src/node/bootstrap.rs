@@ -42,13 +42,9 @@ impl Node {
     }
 
     fn connectivity(&self) -> Connectivity {
-        let connected = self.peers.unformed();
-        let is_first = connected.first().is_none_or(|(first, _)| self.config.name < *first);
-        Connectivity {
-            initial: self.config.initial.len(),
-            connected: connected.len() + 1,
-            is_first,
-        }
+        let others = self.peers.unformed();
+        let is_first = others.first().is_none_or(|(first, _)| self.config.name < *first);
+        Connectivity { initial: self.config.initial.len(), connected: others.len() + 1, is_first }
     }
 
     /// Asks all connected initial members for their votes, including this one. This member's vote

@@ -56,9 +56,8 @@ impl Node {
         }
         self.snapshot_job().or_else(|| self.flush_job()).or_else(|| self.purge_job()).or_else(
             || {
-                let (base, min_bytes) =
-                    (self.state.store.base()?, self.config.limits.rewrite_bytes);
-                self.scheduler.copy_job(base, min_bytes, self.clock.now)
+                let (base, min_size) = (self.state.store.base()?, self.config.limits.rewrite_bytes);
+                self.scheduler.copy_job(base, min_size, self.clock.now)
             },
         )
     }
@@ -77,8 +76,7 @@ impl Node {
         let (alarms, level) = (self.state.alarms.clone(), self.state.level.agreed);
         let users = Some(&self.state.users).filter(|users| !users.is_untouched()).cloned();
         let members = self.changed_members();
-        let followed =
-            Some(self.state.followed).filter(|followed| *followed != Followed::default());
+        let followed = Some(self.state.followed).filter(|f| *f != Followed::default());
         let applied_state = AppliedState { applied, alarms, users, level, members, followed };
         let applied_state = applied_state.encode_to_vec();
         let layer = self.state.store.freeze(Bytes::from(applied_state))?;
@@ -115,10 +113,10 @@ impl Node {
 
     /// Whether the disk or the quota is nearly full, so that purges must not wait for the archive.
     fn is_short_of_space(&self) -> bool {
-        let threshold = self.config.limits.quota_bytes / 4 * 3;
+        let limit = self.config.limits.quota_bytes / 4 * 3;
         !self.state.alarms.is_empty()
             || self.space.is_disk_low()
-            || self.state.store.bytes() > threshold
+            || self.state.store.bytes() > limit
     }
 
     /// Handles the result of a job.
@@ -161,7 +159,7 @@ impl Node {
                 self.scheduler.next = Next::None;
                 match kind {
                     JobKind::Finish(Source::Here) => {
-                        self.scheduler.give_up_copy(self.clock.now, why)
+                        self.scheduler.give_up_copy(self.clock.now, why);
                     }
                     _ => self.snapshots.drop_incoming(),
                 }

@@ -32,13 +32,11 @@ impl Node {
     /// connected to all relays.
     pub(super) fn transfer_to_server(&mut self) {
         let (now, own_urls) = (self.clock.now, self.config.urls.get(&self.config.name));
+        let is_server = own_urls.is_some_and(|urls| !urls.client.is_empty());
         let is_too_soon =
             self.clock.transferred_at.is_some_and(|at| now < at + TRANSFER_INTERVAL_MS);
         let Some(raft) = self.raft.as_mut().filter(|raft| raft.is_leader()) else { return };
-        if own_urls.is_some_and(|urls| !urls.client.is_empty())
-            || is_too_soon
-            || !self.peers.misses_member()
-        {
+        if is_server || is_too_soon || !self.peers.misses_member() {
             return;
         }
         let mut servers = self.peers.servers_up();

@@ -74,8 +74,7 @@ impl Node {
             return;
         }
         match Frame::decode(bytes) {
-            // A starting member may not send yet. It keeps only the frames that peers do not
-            // resend.
+            // A starting member cannot answer yet. It keeps only frames that are never resent.
             Ok(frame) if matches!(self.phase, Phase::Starting) => match frame {
                 Frame::Present(identity) if self.peers.is_direct(link) => {
                     self.peers.keep_early(link, identity);
@@ -145,7 +144,7 @@ impl Node {
                 self.outbox.push(lost(Origin::Link(link), session, private_cluster_error()));
             }
             Frame::Client { session, body } => {
-                self.handle_client_frame(Origin::Link(link), session, body)
+                self.handle_client_frame(Origin::Link(link), session, body);
             }
             Frame::Refused { code, reason } => self.handle_relay_refusal(code, reason),
             Frame::Register(_)
@@ -173,7 +172,7 @@ impl Node {
 
     /// Handles a relay's report that a peer has disconnected.
     fn handle_gone(&mut self, link: LinkId, identity: &MemberIdentity) {
-        if let Some(id) = self.peers.remove_gone_boot(link, identity) {
+        if let Some(id) = self.peers.remove_gone(link, identity) {
             self.handle_peer_lost(id);
         }
     }
@@ -280,7 +279,7 @@ impl Node {
             },
             PeerBody::FreeSpace { bytes } => self.handle_peer_free_space(from, bytes),
             PeerBody::Ask { id, from: revision, anew } => {
-                self.handle_piece_request(from, id, revision, anew)
+                self.handle_piece_request(from, id, revision, anew);
             }
             PeerBody::Offer { id, message } => {
                 let offered = self.handle_offer(from, id, message);
@@ -321,12 +320,12 @@ impl Node {
     fn handle_relay_refusal(&mut self, code: CloseCode, reason: String) {
         match code {
             CloseCode::Foreign | CloseCode::NameTaken | CloseCode::Rebound => {
-                self.enter_refused(reason)
+                self.enter_refused(reason);
             }
             // A member that has joined is not refused: the relay's server just has not applied its
             // admission yet.
             CloseCode::Uninvited if self.identity.formation().is_none() => {
-                self.enter_refused(reason)
+                self.enter_refused(reason);
             }
             // These codes concern the link or the page, not the member.
             CloseCode::Malformed

@@ -62,7 +62,7 @@ use crate::sessions::Sessions;
 use crate::snapshots::Snapshots;
 use crate::space::Space;
 use crate::status::Reporter;
-use crate::waits::Waits;
+use crate::waits::Wait;
 
 /// Counting keys gets the budget of reads divided by this. The share is small, because no caller
 /// waits for the counts.
@@ -86,7 +86,7 @@ pub struct Node {
     scheduler: StoreScheduler,
     snapshots: Snapshots,
     space: Space,
-    waits: Waits<Self>,
+    waits: Vec<Wait<Self>>,
     passwords: Passwords,
     outbox: Outbox,
     reporter: Reporter,
@@ -189,7 +189,7 @@ impl Node {
             scheduler: StoreScheduler::new(stored(&recovered.slots)?),
             snapshots: Snapshots::default(),
             space: Space::default(),
-            waits: Waits::default(),
+            waits: Vec::new(),
             passwords: Passwords::default(),
             outbox,
             reporter: Reporter::default(),
@@ -328,9 +328,8 @@ impl Node {
             return;
         }
         let (term, timeout) = (raft.term(), self.config.timing.read_retry_ms());
-        if let Some(context) =
-            self.state.reads.next_context((me, nonce), self.clock.now, timeout, term)
-        {
+        let context = self.state.reads.next_context((me, nonce), self.clock.now, timeout, term);
+        if let Some(context) = context {
             raft.read_index(context);
         }
     }

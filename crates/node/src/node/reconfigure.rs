@@ -106,8 +106,7 @@ impl Node {
         }
         let handshakes =
             self.peers.by_name.get(&name).into_iter().flat_map(|peer| peer.handshakes.iter());
-        let matching =
-            handshakes.filter(|(_, handshake)| handshake.identity.incarnation == incarnation);
+        let matching = handshakes.filter(|(_, h)| h.identity.incarnation == incarnation);
         let links: Vec<_> = matching.map(|((_, link), _)| *link).collect();
         for link in links {
             if let Some(action) = self.greeting().send_admission(link, &name, id) {
@@ -117,11 +116,8 @@ impl Node {
         self.sync_membership()
     }
 
-    pub(super) fn apply_status_change(
-        &mut self,
-        status_change: StatusChange,
-    ) -> Result<(), String> {
-        self.state.members.apply_status_change(status_change);
+    pub(super) fn apply_status_change(&mut self, change: StatusChange) -> Result<(), String> {
+        self.state.members.apply_status_change(change);
         self.sync_membership()
     }
 
@@ -311,9 +307,7 @@ impl Node {
         let me = self.me().map(|(_, me)| me);
         let is_healthy =
             |id| self.peers.up_since(id).is_some_and(|at| at + HEALTH_INTERVAL_MS < self.clock.now);
-        self.permanent_members()
-            .filter(|member| Some(member.id) == me || is_healthy(member.id))
-            .count()
+        self.permanent_members().filter(|m| Some(m.id) == me || is_healthy(m.id)).count()
     }
 
     fn check_started(&self, started: usize, voters: usize) -> Result<()> {
@@ -330,10 +324,8 @@ impl Node {
             self.check_started(started, voters + 1)?;
         }
         // The new member is not connected yet.
-        match self.config.changes.strict
-            && voters > 1
-            && self.connected_count() < voters.div_ceil(2) + 1
-        {
+        let strict = self.config.changes.strict;
+        match strict && voters > 1 && self.connected_count() < voters.div_ceil(2) + 1 {
             true => Err(Error::Unhealthy),
             false => Ok(()),
         }
@@ -348,10 +340,8 @@ impl Node {
         let (votes, voters) = (member.votes, self.voter_count(None));
         if !member.learner && !self.rules().is_guest(member) {
             self.check_started(self.started_count(Some(id)), voters - 1)?;
-            if self.config.changes.strict
-                && is_up
-                && self.connected_count() - 1 < (voters - 1) / 2 + 1
-            {
+            let strict = self.config.changes.strict;
+            if strict && is_up && self.connected_count() - 1 < (voters - 1) / 2 + 1 {
                 return Err(Error::Unhealthy);
             }
         }

@@ -71,18 +71,14 @@ impl Node {
                 }
             }
             ClientMessage::Watch(WatchCall { request, credentials }) => {
-                match self.check_serving() {
-                    Ok(()) => {
-                        if self.state.sessions.is_held(origin) {
-                            self.state.watchers.hold(number, true);
-                        }
-                        self.handle_watch(number, request, credentials);
-                    }
-                    Err(error) => {
-                        self.outbox.push(lost(origin, session, error));
-                        self.end_session(origin, session);
-                    }
+                if let Err(error) = self.check_serving() {
+                    self.outbox.push(lost(origin, session, error));
+                    return self.end_session(origin, session);
                 }
+                if self.state.sessions.is_held(origin) {
+                    self.state.watchers.hold(number, true);
+                }
+                self.handle_watch(number, request, credentials);
             }
             ClientMessage::End(_) | ClientMessage::Nothing => {}
         }
@@ -204,8 +200,7 @@ impl Node {
         self.state.leader_requests.add(caller, request, Vec::new(), deadline)
     }
 
-    /// Handles a watch request. If authorization fails, it is checked again as in
-    /// [`Self::handle_request`].
+    /// Handles a watch request. A failed authorization is retried, as for other requests.
     fn handle_watch(
         &mut self,
         session: u64,

@@ -26,8 +26,7 @@ const STUCK_ELECTION_TIMEOUTS: u64 = 5;
 const NO_CALLER: Caller = Caller { session: 0, id: 0 };
 
 impl Node {
-    /// Handles the host's report of the log's free bytes. `low` means that only the reserve is
-    /// left.
+    /// Handles the host's report of the log's free bytes. `low` if only the reserve is left.
     pub(super) fn handle_free_space(&mut self, bytes: u64, low: bool) {
         (self.space.free_space, self.space.log_low) = (Some(bytes), low);
         self.send_free_space();

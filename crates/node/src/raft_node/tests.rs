@@ -117,10 +117,8 @@ fn a_leaders_uncommitted_writes_fit_into_the_reserve() {
         let mut raft = Raft::leading();
         let admitted = raft.fill(bytes);
         assert_eq!(admitted, LIMITS.log_bytes.div_ceil(bytes) * bytes);
-        assert!(
-            (admitted + LIMITS.margin_bytes(true)) as u64 <= LIMITS.log_reserve_bytes(),
-            "{admitted}"
-        );
+        let needed = (admitted + LIMITS.margin_bytes(true)) as u64;
+        assert!(needed <= LIMITS.log_reserve_bytes(), "{admitted}");
         // Commands that free space are still admitted.
         assert_eq!(raft.node.admits(bytes, false), Admit::Now);
         // Once these are committed, there is space for as many again.
