@@ -58,7 +58,7 @@ async fn remove_in(cluster: &str) -> Result<(), JsValue> {
 async fn remove_entry(parent: &FileSystemDirectoryHandle, name: &str) -> Result<(), JsValue> {
     let options = FileSystemRemoveOptions::new();
     options.set_recursive(true);
-    match JsFuture::parent(parent.remove_entry_with_options(name, &options)).await {
+    match JsFuture::from(parent.remove_entry_with_options(name, &options)).await {
         Err(e) if is_not_found(&e) => Ok(()),
         other => other.map(drop),
     }

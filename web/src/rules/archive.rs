@@ -40,7 +40,7 @@ mod tests {
 
     #[test]
     fn a_backup_is_offered_after_an_hour_with_changes() {
-        let last = offered(5.0, 7);
+        let last = encode_offer(5.0, 7);
         assert!(is_offer_due(&last, 5.0 + OFFER_INTERVAL_MS, 8));
         assert!(!is_offer_due(&last, 4.0 + OFFER_INTERVAL_MS, 8));
         assert!(!is_offer_due(&last, 5.0 + OFFER_INTERVAL_MS, 7));

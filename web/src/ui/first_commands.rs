@@ -8,7 +8,7 @@ use crate::rules::address::DEFAULT_CLUSTER;
 use crate::rules::source::Source;
 
 #[component]
-pub(super) fn FirstMinute() -> impl IntoView {
+pub(super) fn FirstCommands() -> impl IntoView {
     let (source, is_reached) = (page().source, is_reached_by_shells());
     let commands = ["put key1 value1", "get key1"];
     let commands = commands.map(|command| view! { <Command command=command.to_owned()/> });
