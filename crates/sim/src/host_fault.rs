@@ -31,9 +31,8 @@ pub enum HostFault {
 impl HostFault {
     /// Whether this batch is reported as durable before it is.
     pub(crate) fn persists_early(self, batch: &Batch) -> bool {
-        let sets = |wanted_slot| {
-            let is_set = |record: &Record| matches!(record, Record::Set { slot, .. } if *slot == wanted_slot);
-            batch.records.iter().any(is_set)
+        let sets = |wanted| {
+            batch.records.iter().any(|r| matches!(r, Record::Set { slot, .. } if *slot == wanted))
         };
         let appends = batch.records.iter().any(|record| matches!(record, Record::Append { .. }));
         match self {

@@ -38,7 +38,7 @@ pub(crate) struct Hub {
     /// The pieces of large answers that consoles have received, by console and session.
     pieces: BTreeMap<(String, u64), Vec<u8>>,
     last_conn: u64,
-    /// The number of calls of [`Cluster::send_forbidden_frame`] so far. Their connection ids count down from
+    /// The number of forbidden frames so far. The ids of their connections count down from
     /// the maximum, so that they do not change the ids of other connections.
     strangers: u64,
 }

@@ -231,7 +231,7 @@ impl Cluster {
     }
 
     /// Drops all frames between two machines, in both directions.
-    pub fn part(&mut self, a: &str, b: &str) {
+    pub fn partition(&mut self, a: &str, b: &str) {
         for (from, to) in [(a, b), (b, a)] {
             let Some(machine) = self.machines.get(from) else { continue };
             let (from, to) = (Some(machine.member.clone()), Some(to.to_string()));

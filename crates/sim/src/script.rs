@@ -245,7 +245,7 @@ impl Runner {
             }
             "part" => {
                 let (a, b) = (next_arg(&mut args)?, next_arg(&mut args)?);
-                self.cluster.part(&a, &b);
+                self.cluster.partition(&a, &b);
             }
             "forge" => self.forge(&mut args)?,
             // Simulates a relay that tampers with a frame.

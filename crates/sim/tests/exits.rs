@@ -10,23 +10,23 @@ fn vopr(args: &[&str]) -> (Option<i32>, String) {
 
 #[test]
 fn a_successful_run() {
-    let (code, message) = vopr(&["one", "0"]);
+    let (code, stdout) = vopr(&["one", "0"]);
     assert_eq!(code, Some(0));
-    assert!(message.starts_with("seed 0: Plan {") && message.contains("trace hash "), "{message}");
-    assert!(!message.contains("FAILED"), "{message}");
+    assert!(stdout.starts_with("seed 0: Plan {") && stdout.contains("trace hash "), "{stdout}");
+    assert!(!stdout.contains("FAILED"), "{stdout}");
 }
 
 /// A failed run prints the end of its trace, the violated invariant, and the command to replay it.
 #[test]
 fn a_failed_run() {
     let failing_run = |seed: u64| {
-        let (code, message) = vopr(&["one", &seed.to_string(), "of", "an entry lost on restart"]);
-        (code != Some(0)).then_some((seed, code, message))
+        let (code, stdout) = vopr(&["one", &seed.to_string(), "of", "an entry lost on restart"]);
+        (code != Some(0)).then_some((seed, code, stdout))
     };
-    let (seed, code, message) = (0..20).find_map(failing_run).expect("a seed fails");
+    let (seed, code, stdout) = (0..20).find_map(failing_run).expect("a seed fails");
     assert_eq!(code, Some(129));
     let end = format!("FAILED seed {seed}: safety, ");
-    let (trace, end) = message.split_once(&end).expect("the failure is printed");
+    let (trace, end) = stdout.split_once(&end).expect("the failure is printed");
     let lines = trace.lines().filter(|line| line.contains(" append ")).count();
     assert!(lines > 0, "the trace is missing:\n{trace}");
     assert!(end.ends_with(&format!("replay with: cargo xtask vopr {seed}\n")), "{end}");

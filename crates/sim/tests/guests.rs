@@ -80,8 +80,8 @@ impl Fixture {
 
 #[test]
 fn guests_that_leave_do_not_cost_the_majority() {
-    let number = |name: &str, usual: u64| {
-        env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(usual)
+    let number = |name: &str, default: u64| {
+        env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default)
     };
     let minutes = number("MINUTES", 3);
     for seed in 0..number("SEEDS", 5) {

@@ -19,7 +19,7 @@ fn run_shard(shard: u64) -> Stats {
         }
         let outcome = simulate(seed);
         if let Err(failure) = outcome.result {
-            let trace = simulate_with(seed, None, &[Kind::Reply, Kind::Role]).account;
+            let trace = simulate_with(seed, None, &[Kind::Reply, Kind::Role]).trace;
             panic!("{}\nseed {seed}, {:?}: {failure}", trace.join("\n"), Plan::of(seed));
         }
         stats.add(&outcome.stats);
@@ -80,7 +80,7 @@ fn a_run_depends_only_on_its_seed() {
         let (one, other) = (simulate_with(seed, None, &kinds), simulate_with(seed, None, &kinds));
         assert_eq!(one, other);
         assert_eq!(one.hash, trace_hash(seed));
-        assert!(one.account.len() > 200);
+        assert!(one.trace.len() > 200);
     }
     assert_ne!(trace_hash(0), trace_hash(1));
 }

@@ -72,10 +72,10 @@ fn main() -> ExitCode {
 fn run_one(seed: u64, fault: Option<HostFault>) -> ExitCode {
     println!("seed {seed}: {:?}", Plan::of(seed));
     let outcome = simulate_with(seed, fault, &KINDS);
-    let skip = outcome.account.len().saturating_sub(TAIL_LINES);
+    let skip = outcome.trace.len().saturating_sub(TAIL_LINES);
     if outcome.result.is_err() {
-        println!("the last {TAIL_LINES} lines of {}:", outcome.account.len());
-        outcome.account.iter().skip(skip).for_each(|line| println!("{line}"));
+        println!("the last {TAIL_LINES} lines of {}:", outcome.trace.len());
+        outcome.trace.iter().skip(skip).for_each(|line| println!("{line}"));
     }
     print_stats(&outcome.stats);
     println!("trace hash {:016x}", outcome.hash);
@@ -134,8 +134,8 @@ fn is_detected(name: &str, fault: Option<HostFault>, within: u64) -> bool {
         Err(Failure::Crash(_) | Failure::Liveness(_)) | Ok(()) => None,
     });
     match &detected {
-        Some((seed, how)) => {
-            println!("{name}: noticed at seed {seed} of {within}: {:.100}", how.to_string());
+        Some((seed, failure)) => {
+            println!("{name}: noticed at seed {seed} of {within}: {:.100}", failure.to_string());
         }
         None => println!("FAILED {name}: not noticed in {within} seeds"),
     }

@@ -36,7 +36,7 @@ impl Hashes {
         let (known, first_machine) = known.or_insert_with(|| (hash, machine.into()));
         ensure(*known == hash, "equal_hash_at_equal_revision", || {
             format!(
-                "at revision {revision} {machine} has hash {hash:08x}, {first_machine} had {known:08x}"
+                "revision {revision}: {machine} has {hash:08x}, {first_machine} had {known:08x}"
             )
         })
     }

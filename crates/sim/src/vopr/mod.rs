@@ -129,7 +129,7 @@ pub struct Outcome {
     /// The success or failure.
     pub result: Result<(), Failure>,
     /// The trace, oldest line first. Empty unless it was requested.
-    pub account: Vec<String>,
+    pub trace: Vec<String>,
 }
 
 /// Runs the simulation of a seed.

@@ -173,13 +173,13 @@ pub(crate) fn snapshot(input: &[u8]) -> String {
     assert_eq!(Summary::read(&summary.write()).as_ref(), Ok(summary));
     let base = match install_snapshot(rows.clone(), summary.clone()) {
         Ok(base) => base,
-        Err(refused) => {
+        Err(reason) => {
             // If the summary has a wrong size, correct it and try again.
-            let found = refused.strip_prefix("it has ").and_then(|rest| rest.split(' ').next());
-            let Some(bytes) = found.and_then(|found| found.parse().ok()) else { return refused };
+            let found = reason.strip_prefix("it has ").and_then(|rest| rest.split(' ').next());
+            let Some(bytes) = found.and_then(|found| found.parse().ok()) else { return reason };
             match install_snapshot(rows, Summary { bytes, ..summary.clone() }) {
                 Ok(base) => base,
-                Err(refused) => return refused,
+                Err(reason) => return reason,
             }
         }
     };

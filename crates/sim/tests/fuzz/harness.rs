@@ -99,10 +99,10 @@ impl Fuzzer<'_> {
     ) -> Option<Vec<u8>> {
         let started = Instant::now();
         let outcome = catch_unwind(AssertUnwindSafe(|| run(&input)));
-        let (took, memory) = (started.elapsed(), memory_kib());
+        let (elapsed, memory) = (started.elapsed(), memory_kib());
         let failure = match &outcome {
             Err(_) => Some("an input panicked: see above".to_owned()),
-            Ok(_) if took > INPUT_TIMEOUT => Some(format!("an input took {took:?}")),
+            Ok(_) if elapsed > INPUT_TIMEOUT => Some(format!("an input took {elapsed:?}")),
             Ok(_) if memory > MEMORY_KIB => Some(format!("the process used {memory} KiB")),
             Ok(_) => None,
         };

@@ -185,17 +185,17 @@ impl<'a> Forger<'a> {
         cluster.run_until(cluster.now() + 300);
         let names: Vec<String> = names.into_iter().filter(|name| *name != machine).collect();
         let (input, peers) = (Reader(input), Vec::new());
-        let mut this =
+        let mut forger =
             Self { input, cluster, machine: machine.clone(), names: names.clone(), peers };
-        names.iter().for_each(|name| this.learn_route(name));
-        this.part();
+        names.iter().for_each(|name| forger.learn_route(name));
+        forger.partition();
         if role == Role::Candidate {
-            let until = this.cluster.now() + TIMEOUT_MS;
+            let until = forger.cluster.now() + TIMEOUT_MS;
             let is_candidate =
                 |cluster: &Cluster| role_of(cluster, &machine) == Some(ReportedRole::Candidate);
-            assert!(this.cluster.run_to(until, is_candidate), "the member does not campaign");
+            assert!(forger.cluster.run_to(until, is_candidate), "the member does not campaign");
         }
-        this
+        forger
     }
 
     /// Intercepts a frame of a peer, and records its route. This may fail, because a learner or a
@@ -224,13 +224,13 @@ impl<'a> Forger<'a> {
         self.cluster.run_until(self.cluster.now() + 200);
         self.peers.retain(|peer| peer.name != name);
         self.learn_route(&name);
-        self.part();
+        self.partition();
     }
 
-    fn part(&mut self) {
+    fn partition(&mut self) {
         let all = [self.names.as_slice(), std::slice::from_ref(&self.machine)].concat();
         for (at, a) in all.iter().enumerate() {
-            all[at + 1..].iter().for_each(|b| self.cluster.part(a, b));
+            all[at + 1..].iter().for_each(|b| self.cluster.partition(a, b));
         }
     }
 
