@@ -40,7 +40,7 @@ impl Lab {
     /// Whether an invariant was violated, which ends the run.
     #[must_use]
     pub fn is_over(&self) -> bool {
-        self.world.over
+        self.world.is_over
     }
 
     /// Simulates the cluster up to a moment, in no more than `steps` steps. Returns whether that
@@ -50,7 +50,7 @@ impl Lab {
         for _ in 0..steps {
             let input =
                 self.script.inputs.get(self.applied_inputs).filter(|input| input.at <= until);
-            if self.world.over || (input.is_none() && self.now() >= until) {
+            if self.world.is_over || (input.is_none() && self.now() >= until) {
                 return true;
             }
             let stop = input.map_or(until, |input| input.at);
@@ -75,7 +75,7 @@ impl Lab {
         let action = self.script.parse_action(text)?;
         let mut script = self.script.clone();
         script.add(Input { at, action })?;
-        if at < self.now() || self.world.over {
+        if at < self.now() || self.world.is_over {
             *self = Self::new(script);
         } else {
             self.script = script;

@@ -9,8 +9,8 @@ use crate::script::{Action, LinkCondition, MemberNumber, Operation, Rule};
 /// Describes an action of the user. `logs` are the logs of the affected members.
 pub(crate) fn act(action: &Action, logs: &[&Log]) -> String {
     match action {
-        Action::Crash(all) => crash(all, logs),
-        Action::Start(all) => start(all, logs),
+        Action::Crash(numbers) => crash(numbers, logs),
+        Action::Start(numbers) => start(numbers, logs),
         Action::Freeze(m) => format!("You freeze member {m}: it is suspended while time passes."),
         Action::Thaw(m) => format!("Member {m} resumes."),
         Action::Link(a, b, condition) => link(*a, *b, *condition),
@@ -26,8 +26,9 @@ pub(crate) fn act(action: &Action, logs: &[&Log]) -> String {
     }
 }
 
-fn crash(all: &[MemberNumber], logs: &[&Log]) -> String {
-    let (subject, disks) = (members(all), if all.len() == 1 { "its disk" } else { "their disks" });
+fn crash(numbers: &[MemberNumber], logs: &[&Log]) -> String {
+    let (subject, disks) =
+        (members(numbers), if numbers.len() == 1 { "its disk" } else { "their disks" });
     let lost: u64 = logs.iter().map(|log| log.last - log.synced).sum();
     let lost = match lost {
         0 => format!("All of the [log] was [synced] to {disks}."),
@@ -37,11 +38,15 @@ fn crash(all: &[MemberNumber], logs: &[&Log]) -> String {
     format!("The power of {subject} fails. {lost}")
 }
 
-fn start(all: &[MemberNumber], logs: &[&Log]) -> String {
+fn start(numbers: &[MemberNumber], logs: &[&Log]) -> String {
     let last: Vec<String> = logs.iter().map(|log| log.last.to_string()).collect();
-    match (all, last.as_slice()) {
+    match (numbers, last.as_slice()) {
         ([m], [last]) => format!("Member {m} starts with the {last} entries on its disk."),
-        _ => format!("The {} start with {} entries on their disks.", members(all), last.join(", ")),
+        _ => format!(
+            "The {} start with {} entries on their disks.",
+            members(numbers),
+            last.join(", ")
+        ),
     }
 }
 

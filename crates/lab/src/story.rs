@@ -121,8 +121,8 @@ impl Story {
         let (term, campaigns) = (message.term, Subject::Campaigns(to.into()));
         let text = match message.reject {
             false => format!(
-                "Member {from} gives member {to} its [vote]: {to} asked first in [term] {term}, and \
-                 its log is at least as up to date."
+                "Member {from} gives member {to} its [vote]: {to} asked first in [term] {term}, \
+                 and its log is at least as up to date."
             ),
             true => format!(
                 "Member {from} refuses member {to} its [vote]: it has voted in [term] {term}, \
@@ -136,9 +136,9 @@ impl Story {
     }
 
     /// Records that a member cannot start from its directory.
-    pub(crate) fn start_failed(&mut self, at: u64, member: &str, why: &str) {
+    pub(crate) fn start_failed(&mut self, at: u64, member: &str, reason: &str) {
         let cause = self.last(&Subject::Action);
-        self.push(at, Kind::Broken, cause, format!("Member {member} does not start: {why}."));
+        self.push(at, Kind::Broken, cause, format!("Member {member} does not start: {reason}."));
     }
 
     /// Records the current state of a member, and an event for each change. `durable` has the last
@@ -184,12 +184,12 @@ impl Story {
                 (self.last(&campaigns), text, Subject::Leads(term))
             }
             (Role::Leader, _) => {
-                let why = match term > before.term {
+                let reason = match term > before.term {
                     true => format!("it has seen [term] {term}"),
                     false => "it cannot reach a [quorum]".into(),
                 };
                 let cause = self.last(&Subject::Leads(term)).or(self.last(&Subject::Action));
-                (cause, format!("Member {name} steps down: {why}."), lost_leader)
+                (cause, format!("Member {name} steps down: {reason}."), lost_leader)
             }
             (_, Role::Candidate) if term > before.term => {
                 let text = format!(
@@ -236,8 +236,8 @@ impl Story {
         let dropped: Vec<&str> = dropped.map(|entry| entry.text.as_str()).collect();
         if !dropped.is_empty() {
             let text = format!(
-                "Member {} drops {}, which was never [committed]: the log of the [leader] has other \
-                 entries.",
+                "Member {} drops {}, which was never [committed]: the log of the [leader] has \
+                 other entries.",
                 now.member.name,
                 dropped.join(", ")
             );

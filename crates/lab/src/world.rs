@@ -50,7 +50,7 @@ pub(crate) struct World {
     process_ids: BTreeMap<String, u64>,
     pub(crate) story: Story,
     /// Whether an invariant was violated, which ends the simulation.
-    pub(crate) over: bool,
+    pub(crate) is_over: bool,
 }
 
 impl World {
@@ -78,7 +78,7 @@ impl World {
             history: History::default(),
             process_ids: BTreeMap::new(),
             story: Story::default(),
-            over: false,
+            is_over: false,
         };
         for name in &names {
             // The directory is empty, so the member always starts.
@@ -96,7 +96,7 @@ impl World {
     /// Runs the next event, if it is not later than `until`. Otherwise advances the time to
     /// `until`. Returns whether there was an event.
     pub(crate) fn step(&mut self, until: u64) -> bool {
-        if self.over {
+        if self.is_over {
             return false;
         }
         let happened = self.cluster.step(until);
@@ -109,7 +109,7 @@ impl World {
 
     /// Applies an action to the cluster.
     pub(crate) fn act(&mut self, action: &Action) {
-        if self.over {
+        if self.is_over {
             return;
         }
         if !matches!(action, Action::Request(..)) {
@@ -267,7 +267,7 @@ impl World {
             check = check.and(answer);
         }
         if let Err(Violation { property, text }) = check {
-            self.over = true;
+            self.is_over = true;
             self.story.broken(now, property, &text);
         }
     }
@@ -309,7 +309,9 @@ impl World {
             report::Role::Leader => (Role::Leader, None),
             report::Role::Candidate => (Role::Candidate, None),
             report::Role::Follower | report::Role::Waiting { .. } => (Role::Follower, None),
-            report::Role::Refused(why) | report::Role::Halted(why) => (Role::Follower, Some(why)),
+            report::Role::Refused(reason) | report::Role::Halted(reason) => {
+                (Role::Follower, Some(reason))
+            }
         };
         let lifecycle = match (&reason, self.cluster.is_frozen(name)) {
             (Some(_), _) => ProcessState::Down,

@@ -54,9 +54,9 @@ fn MemberActions(name: String) -> impl IntoView {
     let set_clock = move |event| {
         player.act(&format!("clock {} {}", stored_name.read_value(), event_target_value(&event)));
     };
-    let clock = move |(percent, words): (u64, &'static str)| {
+    let clock = move |(percent, label): (u64, &'static str)| {
         let chosen = move || detail.with(|d| d.as_ref().is_some_and(|d| d.clock == percent));
-        view! { <option value=percent.to_string() selected=chosen>{words}</option> }
+        view! { <option value=percent.to_string() selected=chosen>{label}</option> }
     };
     view! {
         <div class="actions" role="group" aria-label=format!("Member {name}")>
@@ -136,8 +136,8 @@ fn LinkActions(a: String, b: String) -> impl IntoView {
 fn ClusterActions() -> impl IntoView {
     let player = player();
     let faults = Memo::new(move |_| player.view.with(|view| !view.scene.faults.is_empty()));
-    let rule = move |(name, words): (&'static str, &'static str)| {
-        view! { <option value=name>{words}</option> }
+    let rule = move |(name, label): (&'static str, &'static str)| {
+        view! { <option value=name>{label}</option> }
     };
     let set_rule = move |event| player.act(&format!("break {}", event_target_value(&event)));
     view! {
