@@ -15,7 +15,7 @@ use crate::{root, run};
 const MUTANTS_FILE: &str = "crates/sim/mutants.txt";
 
 /// The variable that names the mutant of a run.
-const MUTANT_ENV: &str = "KVORUM_MUTANT";
+const ENV_VAR: &str = "KVORUM_MUTANT";
 
 /// A deliberate bug.
 #[derive(Debug, PartialEq)]
@@ -42,17 +42,17 @@ pub(crate) fn check() -> Result<()> {
 }
 
 /// Checks that the simulator detects each faulty host and each mutant whose name contains `filter`.
-pub(crate) fn run(word: &str) -> Result<()> {
-    run::run(vopr(&mut run::cargo()).args(["mutants", word]))?;
+pub(crate) fn run(filter: &str) -> Result<()> {
+    run::run(vopr(&mut run::cargo()).args(["mutants", filter]))?;
     let mutants = read()?;
     let copy = copy(&mutants)?;
     let mut failed = Vec::new();
-    for Mutant { name, within, .. } in mutants.iter().filter(|m| m.name.contains(word)) {
+    for Mutant { name, within, .. } in mutants.iter().filter(|m| m.name.contains(filter)) {
         let mut cargo = copy.cargo();
         let args = ["notice", name, "within", &within.to_string()];
         if !vopr(&mut cargo)
             .args(args)
-            .env(MUTANT_ENV, name)
+            .env(ENV_VAR, name)
             .status()
             .context("cannot start cargo")?
             .success()
@@ -119,7 +119,7 @@ fn copy(mutants: &[Mutant]) -> Result<SourceCopy> {
 fn condition(name: &str) -> String {
     format!(
         "*std::sync::LazyLock::force({{ static ON: std::sync::LazyLock<bool> = \
-         std::sync::LazyLock::new(|| std::env::var({MUTANT_ENV:?}).is_ok_and(|on| on == {name:?})); \
+         std::sync::LazyLock::new(|| std::env::var({ENV_VAR:?}).is_ok_and(|on| on == {name:?})); \
          &ON }})"
     )
 }

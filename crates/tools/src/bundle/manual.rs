@@ -118,9 +118,9 @@ fn text_of<'a>(event: &'a Event<'_>) -> Option<&'a str> {
 
 /// The id of a heading.
 fn anchor(heading: &str) -> String {
-    let kept = heading.to_lowercase();
-    let kept = kept.chars().filter(|c| c.is_alphanumeric() || [' ', '-', '_'].contains(c));
-    kept.map(|c| if c == ' ' { '-' } else { c }).collect()
+    let chars = heading.to_lowercase();
+    let chars = chars.chars().filter(|c| c.is_alphanumeric() || [' ', '-', '_'].contains(c));
+    chars.map(|c| if c == ' ' { '-' } else { c }).collect()
 }
 
 /// The target of a link on the site. Files that exist only in the repository have no page, so links

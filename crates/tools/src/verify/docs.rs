@@ -28,18 +28,18 @@ fn findings(text: &str, crates: &BTreeSet<String>) -> Vec<String> {
     let missing = crates
         .iter()
         .filter(|dir| !listed_dirs.contains(*dir))
-        .text(|dir| format!("ARCHITECTURE.md does not name `{dir}`"));
+        .map(|dir| format!("ARCHITECTURE.md does not name `{dir}`"));
     let gone = listed_dirs
         .iter()
         .filter(|dir| dir.starts_with("crates/") && !crates.contains(*dir))
-        .text(|dir| format!("ARCHITECTURE.md names `{dir}`, which is not a crate"));
+        .map(|dir| format!("ARCHITECTURE.md names `{dir}`, which is not a crate"));
     missing.chain(gone).collect()
 }
 
 /// The directories in the list, from entries such as `- **crates/NAME**`.
 fn listed_dirs(text: &str) -> BTreeSet<String> {
     let entries = text.lines().filter_map(|line| line.strip_prefix("- **")?.split_once("**"));
-    entries.text(|(dir, _)| dir.to_owned()).collect()
+    entries.map(|(dir, _)| dir.to_owned()).collect()
 }
 
 #[cfg(test)]
@@ -48,7 +48,7 @@ mod tests {
 
     #[test]
     fn missing_and_removed_crates_are_found() {
-        let crates = ["crates/api", "web"].text(String::from).into();
+        let crates = ["crates/api", "web"].map(String::from).into();
         let findings = |text| findings(text, &crates).len();
         assert_eq!(findings("- **crates/api**: data\n- **web** (`kvorum-web`): the page"), 0);
         assert_eq!(findings("- **crates/api**: data, for **web**"), 1);
