@@ -47,12 +47,11 @@ fn marker_cluster(entry: &str) -> Option<ClusterId> {
 
 /// Removes all directories under a cluster's name. Fails while a Worker still has one open.
 pub(crate) async fn remove(cluster: &str) -> Result<(), String> {
-    remove_in(cluster).await.map_err(|e| js::error_text(&e))
-}
-
-async fn remove_in(cluster: &str) -> Result<(), JsValue> {
-    let Some(top) = child(&root().await?, TOP).await? else { return Ok(()) };
-    remove_entry(&top, cluster).await
+    let remove = async || -> Result<(), JsValue> {
+        let Some(top) = child(&root().await?, TOP).await? else { return Ok(()) };
+        remove_entry(&top, cluster).await
+    };
+    remove().await.map_err(|e| js::error_text(&e))
 }
 
 async fn remove_entry(parent: &FileSystemDirectoryHandle, name: &str) -> Result<(), JsValue> {

@@ -38,8 +38,3 @@ pub(crate) fn secret() -> String {
         Err(_) => String::new(),
     }
 }
-
-/// A random number in `0.0..1.0`.
-pub(crate) fn random() -> f64 {
-    js_sys::Math::random()
-}

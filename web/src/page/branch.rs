@@ -20,7 +20,6 @@ use crate::rules::address::Address;
 use crate::rules::branch::Record;
 use crate::rules::bytes::readable_key;
 use crate::rules::changes::{self, Change, Changes};
-use crate::rules::lifecycle::Lifecycle;
 use crate::rules::progress::Progress;
 use crate::rules::scope::Scope;
 use crate::rules::source::Source;
@@ -55,11 +54,8 @@ pub(crate) struct Branch {
 impl Branch {
     /// The branches that are saved in this browser.
     pub(crate) fn kept() -> Vec<Record> {
-        storage::get_local(STORAGE_KEY)
-            .unwrap_or_default()
-            .lines()
-            .filter_map(Record::read)
-            .collect()
+        let lines = storage::get_local(STORAGE_KEY).unwrap_or_default();
+        lines.lines().filter_map(Record::read).collect()
     }
 
     /// Opens the branch that the page's URL names, or creates a new one.
@@ -134,10 +130,7 @@ impl Branch {
         page.start_branch(MEMBER, backup, !in_files);
         while !page.has_leader.get_untracked() {
             let (lifecycle, card) = untrack(|| (page.lifecycle(MEMBER), page.card(MEMBER)));
-            if !lifecycle
-                .as_ref()
-                .is_some_and(|lifecycle| lifecycle.is_starting() || Lifecycle::runs(lifecycle))
-            {
+            if !lifecycle.is_some_and(|lifecycle| lifecycle.is_starting() || lifecycle.runs()) {
                 page.terminate_worker(MEMBER);
                 let why = card.note.unwrap_or(card.text);
                 return Err(format!("The branch did not start. Is it open in another tab? {why}"));

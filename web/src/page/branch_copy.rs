@@ -76,10 +76,9 @@ impl KeyCopy {
             let after = self.pairs.last().map(|pair| pair.key.clone()).unwrap_or_default();
             let request =
                 ArchiveRangeRequest { at, prefix: folder.to_owned().into(), after }.into();
-            let answer =
-                self.origin.request_with_timeouts(&request, ARCHIVE_TIMEOUTS).await.result?;
+            let answer = self.origin.request_within(&request, ARCHIVE_TIMEOUTS).await.result?;
             let Response::ArchiveRange(page) = answer else {
-                return Err(Error::Unavailable("the response has an unexpected type".into()));
+                return Err(super::requests::unexpected_response());
             };
             (self.cluster, self.revision) = (page.header.cluster_id, page.header.revision);
             self.add(page.kvs)?;

@@ -10,6 +10,7 @@ use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
 use super::pages::Pages;
+use super::requests::unexpected_response;
 use super::{Page, progress};
 use crate::rules::progress::Progress;
 use crate::rules::scope::Scope;
@@ -162,7 +163,7 @@ impl BulkUndo {
     async fn txn(self, txn: TxnRequest) -> Result<(bool, Vec<ResponseOp>), Error> {
         match self.page.request(&Request::Txn(txn)).await.result? {
             Response::Txn(txn) => Ok((txn.succeeded, txn.responses)),
-            _ => Err(Error::Unavailable("the response has an unexpected type".into())),
+            _ => Err(unexpected_response()),
         }
     }
 }
@@ -171,7 +172,7 @@ fn describe_counts(Counts { restored, skipped }: Counts) -> String {
     let skipped = match skipped {
         0 => String::new(),
         skipped => {
-            format!(" {} skipped: changed since, or with an expired lease.", text::keys(skipped))
+            format!(" {} skipped (changed, or lease expired).", text::keys(skipped))
         }
     };
     format!("{} as before.{skipped}", text::sentence(&text::keys(restored)))

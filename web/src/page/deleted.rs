@@ -73,9 +73,7 @@ impl Deleted {
 
     /// Restores the last deleted key.
     pub(crate) fn undo(self) {
-        let busy = self
-            .outcome
-            .with_untracked(|outcome| outcome.as_ref().is_some_and(|f| f.pending().is_some()));
+        let busy = self.outcome.read_untracked().as_ref().is_some_and(|o| o.pending().is_some());
         let last = self.pairs.with_untracked(|pairs| pairs.last().cloned());
         let Some(kv) = last.filter(|_| !busy) else { return };
         let name = name(&kv.key);
@@ -88,11 +86,8 @@ impl Deleted {
                     self.pairs.update(|pairs| pairs.retain(|pair| *pair != kv));
                     let answered = self.page.answered(&response, answer.millis);
                     let done = matches!(&response, Response::Txn(txn) if txn.succeeded);
-                    let text = if done {
-                        description
-                    } else {
-                        format!("{name} was put again since, and stays")
-                    };
+                    let skipped = format!("{name} was put again since, and stays");
+                    let text = if done { description } else { skipped };
                     Outcome::Done(text, answered)
                 }
                 Err(error) => Outcome::of_write(&description, &error),

@@ -120,7 +120,7 @@ impl Editor {
                 let absent = || basis::absent(key, header.revision);
                 Ok((kvs.pop().unwrap_or_else(absent), header.revision))
             }
-            _ => Err(Error::Unavailable("the response has an unexpected type".into())),
+            _ => Err(super::requests::unexpected_response()),
         }
     }
 
@@ -135,18 +135,14 @@ impl Editor {
     }
 
     fn set_pending(self, description: String) {
-        self.outcome
-            .set(Some(Outcome::Pending(PendingRequest { description, sent_ms: time::now_ms() })));
+        let pending = PendingRequest { description, sent_ms: time::now_ms() };
+        self.outcome.set(Some(Outcome::Pending(pending)));
     }
 
     /// Watches the key for changes by other clients.
     fn watch_key(self, key: &Bytes, start_revision: i64) {
         self.unwatch_key();
-        let create = WatchCreateRequest {
-            key: key.clone(),
-            start_revision,
-            ..WatchCreateRequest::default()
-        };
+        let create = WatchCreateRequest { key: key.clone(), start_revision, ..<_>::default() };
         let watch = self.page.watch(create, move |response| self.handle_watch_response(response));
         self.watch.set_value(Some(watch));
     }
@@ -267,7 +263,7 @@ impl Editor {
                 Err(error) => {
                     self.outcome.set(Some(Outcome::of_write(&description, &error)));
                     if outcome::is_unknown(&error) {
-                        self.resolve_unknown_outcome(action, description, seen, value);
+                        self.resolve_put(action, description, seen, value);
                     }
                 }
             }
@@ -298,13 +294,7 @@ impl Editor {
     }
 
     /// Determines the outcome of an unanswered put, as soon as its key can be read.
-    fn resolve_unknown_outcome(
-        self,
-        action: u64,
-        description: String,
-        seen: KeyValue,
-        value: Bytes,
-    ) {
+    fn resolve_put(self, action: u64, description: String, seen: KeyValue, value: Bytes) {
         spawn_local(async move {
             loop {
                 time::sleep(OUTCOME_POLL_MS).await;
@@ -315,13 +305,8 @@ impl Editor {
                     continue;
                 };
                 if !self.is_superseded(action) {
-                    self.outcome.set(Some(outcome::resolve_put(
-                        &description,
-                        &seen,
-                        &value,
-                        &now,
-                        revision,
-                    )));
+                    let outcome = outcome::resolve_put(&description, &seen, &value, &now, revision);
+                    self.outcome.set(Some(outcome));
                     self.watch_key(&now.key, revision + 1);
                     let is_ours = now.value == value && now.version > 0;
                     let seen = if is_ours { now.clone() } else { seen };

@@ -14,22 +14,12 @@ use crate::rules::scene::{Fault, FaultKind};
 type OnMessage = Box<dyn Fn(RecordedMessage)>;
 
 /// The frozen members of this page, and the faults of links. Copies share the same state.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(crate) struct Experiments {
     pub(crate) frozen: RwSignal<BTreeSet<String>>,
     pub(crate) faults: RwSignal<Vec<Fault>>,
     /// Receives the messages of this page's members. Without a listener, Workers report none.
     listener: StoredValue<Option<OnMessage>, LocalStorage>,
-}
-
-impl Default for Experiments {
-    fn default() -> Self {
-        Self {
-            frozen: RwSignal::default(),
-            faults: RwSignal::default(),
-            listener: StoredValue::new_local(None),
-        }
-    }
 }
 
 impl Page {
@@ -127,7 +117,7 @@ impl Page {
         names
     }
 
-    fn hosted(self) -> Vec<String> {
+    pub(super) fn hosted(self) -> Vec<String> {
         self.lifecycles.with_untracked(|lifecycles| lifecycles.keys().cloned().collect())
     }
 

@@ -71,9 +71,7 @@ impl Page {
             SocketEvent::Closed { code, .. } => self.link_lost(code),
         });
         match socket {
-            Ok(socket) => {
-                self.hub.update_value(|hub| hub.transport = Some(Transport::Socket(socket)))
-            }
+            Ok(socket) => self.set_transport(Transport::Socket(socket)),
             Err(_) => self.link_lost(0),
         }
     }
@@ -93,8 +91,12 @@ impl Page {
             }
         });
         let Some(shared) = shared else { return self.link.set(Link::Alone) };
-        self.hub.update_value(|hub| hub.transport = Some(Transport::Shared(shared)));
+        self.set_transport(Transport::Shared(shared));
         self.register();
+    }
+
+    fn set_transport(self, transport: Transport) {
+        self.hub.update_value(|hub| hub.transport = Some(transport));
     }
 
     /// Closes the link, and does not reconnect.
@@ -116,12 +118,8 @@ impl Page {
     }
 
     fn register(self) {
-        let cluster = self.address().cluster;
-        self.send(&Frame::Register(Register {
-            cluster,
-            build: self.build(),
-            who: ClientKind::Console,
-        }));
+        let (cluster, build) = (self.address().cluster, self.build());
+        self.send(&Frame::Register(Register { cluster, build, who: ClientKind::Console }));
     }
 
     fn handle_frame(self, bytes: &[u8]) {
@@ -139,13 +137,13 @@ impl Page {
             Ok(Frame::Rebound { reason }) => {
                 self.rebind_answered(if reason.is_empty() { Ok(()) } else { Err(reason) });
             }
-            Ok(Frame::Refused { code: CloseCode::Reload, .. }) => self.set_old_build(),
+            Ok(Frame::Refused { code: CloseCode::Reload, .. }) => self.link.set(Link::OldBuild),
             // The reason is repeated when the link is closed.
             Ok(Frame::Refused { .. }) => {}
             // Consoles do not receive frames between members.
             Ok(_) => {}
             // The hub sends frames of another version: it is newer or older than the page.
-            Err(error) if error.close_code() == CloseCode::Reload => self.set_old_build(),
+            Err(error) if error.close_code() == CloseCode::Reload => self.link.set(Link::OldBuild),
             Err(_) => {}
         }
     }
@@ -193,13 +191,9 @@ impl Page {
         }
     }
 
-    fn set_old_build(self) {
-        self.link.set(Link::OldBuild);
-    }
-
     fn link_lost(self, code: u16) {
         if code == CloseCode::Reload as u16 {
-            self.set_old_build();
+            self.link.set(Link::OldBuild);
         }
         let mut failures = 0;
         let mut link_number = 0;
@@ -219,7 +213,7 @@ impl Page {
         }
         self.reroute();
         spawn_local(async move {
-            time::sleep(backoff::HUB.jittered_ms(failures, time::random())).await;
+            time::sleep(backoff::HUB.jittered_ms(failures, js_sys::Math::random())).await;
             // Firefox delays new WebSockets after each failed one, by up to a minute. So in Firefox
             // the server is probed by HTTP first.
             let probes_first =

@@ -4,7 +4,7 @@
 
 use api::kv::RangeRequest;
 use api::session::{Request, Response};
-use api::{Bytes, Code, Error};
+use api::{Bytes, Code};
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 use web_sys::File;
@@ -117,10 +117,8 @@ impl Import {
     }
 
     async fn put(self, pairs: &[Pair]) -> Result<(), String> {
-        match self
-            .request_with_retries(&Request::Txn(import::txn(pairs, self.overwrite.get_untracked())))
-            .await?
-        {
+        let txn = import::txn(pairs, self.overwrite.get_untracked());
+        match self.request_with_retries(&Request::Txn(txn)).await? {
             Response::Txn(answer) => {
                 import::check_imported(pairs, &answer)?;
                 self.undo.remember_puts(&answer);
@@ -135,7 +133,7 @@ impl Import {
         loop {
             match self.page.request(request).await.result {
                 Ok(response) => return Ok(response),
-                Err(error) if attempts < ATTEMPTS && is_transient(&error) => {
+                Err(error) if attempts < ATTEMPTS && error.code() == Code::Unavailable => {
                     attempts += 1;
                     time::sleep(RETRY_INTERVAL_MS).await;
                 }
@@ -143,8 +141,4 @@ impl Import {
             }
         }
     }
-}
-
-fn is_transient(error: &Error) -> bool {
-    error.code() == Code::Unavailable
 }

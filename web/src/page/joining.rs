@@ -74,13 +74,9 @@ impl Page {
         let Response::MemberList(list) = self.response(MemberListRequest::default()).await? else {
             return Err(unexpected_answer());
         };
-        let open = list.invitations.into_iter();
-        let open = open.map(|invitation| OpenInvitation {
-            id: invitation.id,
-            uses: invitation.uses.max(1),
-            votes: invitation.votes,
-        });
-        Ok(open.collect())
+        let open =
+            |Invitation { id, uses, votes, .. }| OpenInvitation { id, uses: uses.max(1), votes };
+        Ok(list.invitations.into_iter().map(open).collect())
     }
 
     /// Revokes an invitation.

@@ -63,6 +63,7 @@ pub(crate) struct Keys {
 }
 
 /// The requests in flight, and the running timers.
+#[derive(Default)]
 pub(super) struct Tasks {
     /// Incremented for each search, so that results of an older one are ignored.
     search_number: u64,
@@ -81,17 +82,7 @@ pub(super) struct Tasks {
 impl Keys {
     /// Reads all keys, and reads again whenever the filters change.
     pub(crate) fn open(page: Page) -> Self {
-        let tasks = Tasks {
-            search_number: 0,
-            listing_number: 0,
-            call: None,
-            watch: None,
-            values: BTreeSet::new(),
-            read_timer: None,
-            value_timer: None,
-            draw_timer: None,
-            draws: Throttle::new(DRAW_INTERVAL_MS),
-        };
+        let tasks = Tasks { draws: Throttle::new(DRAW_INTERVAL_MS), ..Tasks::default() };
         let keys = Self {
             page,
             prefix: RwSignal::default(),
@@ -110,10 +101,8 @@ impl Keys {
 
     /// Whether the page reaches a member, and whether there is a leader.
     pub(crate) fn connectivity(self) -> Connectivity {
-        Connectivity {
-            is_reachable: self.page.is_reachable.get(),
-            has_leader: self.page.has_leader.get(),
-        }
+        let (is_reachable, has_leader) = (self.page.is_reachable.get(), self.page.has_leader.get());
+        Connectivity { is_reachable, has_leader }
     }
 
     /// The scope in the filter fields.
@@ -238,9 +227,8 @@ impl Keys {
         let next = page.header.revision + 1;
         self.table.update(|table| table.show(scope.clone(), page, answered));
         if scope.revision.is_none() {
-            let watch = self
-                .page
-                .watch(scope.watch(next), move |response| self.handle_watch_response(response));
+            let on_response = move |response| self.handle_watch_response(response);
+            let watch = self.page.watch(scope.watch(next), on_response);
             self.tasks.update_value(|tasks| tasks.watch = Some(watch));
         }
         self.read_next();
@@ -290,7 +278,7 @@ impl Keys {
             self.unwatch();
         }
         // Without a leader this would fail again. The keys are read once there is a leader.
-        if is_transient(error) && self.page.has_leader.get_untracked() {
+        if error.code() == api::Code::Unavailable && self.page.has_leader.get_untracked() {
             self.read_after(RETRY_DELAY);
         }
     }
@@ -301,14 +289,4 @@ pub(super) fn clear(timer: &mut Option<TimeoutHandle>) {
     if let Some(timer) = timer.take() {
         timer.clear();
     }
-}
-
-/// Whether the same request may succeed later.
-fn is_transient(error: &Error) -> bool {
-    error.code() == api::Code::Unavailable
-}
-
-/// Milliseconds since the page was opened.
-pub(super) fn now() -> u64 {
-    time::now_ms() as u64
 }

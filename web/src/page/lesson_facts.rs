@@ -36,9 +36,7 @@ impl LessonFacts {
 
     /// Adds the request counts and the keys to `facts`.
     pub(crate) fn add_to(self, facts: &mut Facts) {
-        self.request_counts.with(|request_counts| {
-            request_counts.iter().for_each(|(name, count)| facts.set(*name, count))
-        });
+        self.request_counts.read().iter().for_each(|(name, count)| facts.set(*name, count));
         self.keys.with(|keys| keys.values().for_each(|kv| live::add_key(facts, kv)));
     }
 }
@@ -70,11 +68,7 @@ impl Page {
             self.lesson_facts.keys.update(|keys| {
                 keys.extend(found.kvs.into_iter().map(|kv| (kv.key.to_vec(), kv)));
             });
-            let create = WatchCreateRequest {
-                key: key.into(),
-                start_revision,
-                ..WatchCreateRequest::default()
-            };
+            let create = WatchCreateRequest { key: key.into(), start_revision, ..<_>::default() };
             let watch = self.watch(create, move |response| self.key_changed(response));
             self.lesson_facts.watches.update_value(|watches| watches.push(watch));
         });

@@ -5,7 +5,7 @@ use wasm_bindgen_futures::spawn_local;
 
 use super::Page;
 use super::members::LOCK_WAIT_MS;
-use crate::browser::locks::{self, LockGuard};
+use crate::browser::locks;
 use crate::browser::time;
 use crate::rules::lifecycle::Lifecycle;
 use crate::rules::plan;
@@ -48,7 +48,7 @@ impl Page {
     pub(super) fn update_active_lock(self, name: &str, was_active: bool) {
         let is_active = self.is_active(name);
         if was_active && !is_active {
-            self.set_active_lock(name, None);
+            self.update_host(name, |host| host.active_lock = None);
         }
         if is_active && !was_active {
             let name = name.to_owned();
@@ -56,18 +56,10 @@ impl Page {
                 let lock = locks::acquire(&self.active_lock_name(&name), LOCK_WAIT_MS).await;
                 // The member may have stopped meanwhile.
                 if lock.is_some() && self.is_active(&name) {
-                    self.set_active_lock(&name, lock);
+                    self.update_host(&name, |host| host.active_lock = lock);
                 }
             });
         }
-    }
-
-    fn set_active_lock(self, name: &str, lock: Option<LockGuard>) {
-        self.hosts.update_value(|hosts| {
-            if let Some(host) = hosts.get_mut(name) {
-                host.active_lock = lock;
-            }
-        });
     }
 
     fn is_active(self, name: &str) -> bool {

@@ -36,7 +36,7 @@ pub(crate) struct Host {
     /// Fires when the member has left.
     leaving: Option<DropSignal>,
     /// Incremented for each Worker, so that messages of an older one are ignored.
-    worker_number: u32,
+    worker_id: u32,
 }
 
 impl Page {
@@ -147,10 +147,7 @@ impl Page {
                 Verdict::Leave => self.terminate_worker(&name),
             }
         }
-        for name in self
-            .lifecycles
-            .with_untracked(|lifecycles| lifecycles.keys().cloned().collect::<Vec<_>>())
-        {
+        for name in self.hosted() {
             if plan::is_of_other_cluster(&name, binding, &directories) {
                 self.terminate_worker(&name);
             }
@@ -203,7 +200,7 @@ impl Page {
             _lock: lock,
             active_lock: None,
             leaving: None,
-            worker_number: 0,
+            worker_id: 0,
         };
         self.hosts.update_value(|hosts| drop(hosts.insert(name.clone(), host)));
         self.lifecycles.update(|lifecycles| drop(lifecycles.insert(name.clone(), lifecycle)));
@@ -212,15 +209,11 @@ impl Page {
 
     fn load_worker(self, name: &str) {
         self.end_worker(name);
-        let Some(worker_number) = self.worker_number_of(name) else { return };
+        let Some(worker_id) = self.worker_id(name) else { return };
         let (page, owner) = (self, name.to_owned());
-        let on_message = move |message| page.handle_worker_message(&owner, worker_number, message);
+        let on_message = move |message| page.handle_worker_message(&owner, worker_id, message);
         match Worker::new(&format!("{} {name}", self.address().cluster), on_message) {
-            Ok(worker) => self.hosts.update_value(|hosts| {
-                if let Some(host) = hosts.get_mut(name) {
-                    host.worker = Some(worker);
-                }
-            }),
+            Ok(worker) => self.update_host(name, |host| host.worker = Some(worker)),
             Err(reason) => self.apply_event(name, MemberEvent::Crashed(reason)),
         }
     }
@@ -286,10 +279,11 @@ impl Page {
         });
     }
 
-    fn handle_worker_message(self, name: &str, worker_number: u32, message: FromWorker) {
-        if self.hosts.with_value(|hosts| {
-            hosts.get(name).is_none_or(|host| host.worker_number != worker_number)
-        }) {
+    fn handle_worker_message(self, name: &str, worker_id: u32, message: FromWorker) {
+        if self
+            .hosts
+            .with_value(|hosts| hosts.get(name).is_none_or(|host| host.worker_id != worker_id))
+        {
             return;
         }
         match message {
@@ -339,7 +333,8 @@ impl Page {
         }
         self.update_active_lock(name, before.is_active());
         if before.phase == Phase::Leaving && self.phase(name) != Some(Phase::Leaving) {
-            self.wake_leave_waiters(name);
+            // Dropping the signal wakes the tasks that wait for the member to leave.
+            self.update_host(name, |host| host.leaving = None);
         }
         match reaction {
             Reaction::None => {}
@@ -353,33 +348,37 @@ impl Page {
     }
 
     fn start_after(self, name: String, pause_ms: u32) {
-        let worker_number = self.worker_number_of(&name);
+        let worker_id = self.worker_id(&name);
         spawn_local(async move {
             time::sleep(pause_ms).await;
             let crashed = matches!(self.phase(&name), Some(Phase::Crashed { .. }));
-            if crashed && self.worker_number_of(&name) == worker_number {
+            if crashed && self.worker_id(&name) == worker_id {
                 self.start_worker(&name);
             }
         });
     }
 
-    fn worker_number_of(self, name: &str) -> Option<u32> {
-        self.hosts.with_value(|hosts| hosts.get(name).map(|host| host.worker_number))
+    fn worker_id(self, name: &str) -> Option<u32> {
+        self.hosts.with_value(|hosts| hosts.get(name).map(|host| host.worker_id))
     }
 
     fn phase(self, name: &str) -> Option<Phase> {
-        self.lifecycles.with_untracked(|lifecycles| {
-            lifecycles.get(name).map(|lifecycle| lifecycle.phase.clone())
-        })
+        self.lifecycle_untracked(name).map(|lifecycle| lifecycle.phase)
+    }
+
+    pub(super) fn update_host(self, name: &str, update: impl FnOnce(&mut Host)) {
+        self.hosts.update_value(|hosts| {
+            if let Some(host) = hosts.get_mut(name) {
+                update(host);
+            }
+        });
     }
 
     fn end_worker(self, name: &str) {
-        self.hosts.update_value(|hosts| {
-            if let Some(host) = hosts.get_mut(name) {
-                host.worker = None;
-                host.is_started = false;
-                host.worker_number += 1;
-            }
+        self.update_host(name, |host| {
+            host.worker = None;
+            host.is_started = false;
+            host.worker_id += 1;
         });
         self.local.update(|reports| drop(reports.remove(name)));
     }
@@ -431,28 +430,18 @@ impl Page {
             self.apply_event(name, MemberEvent::Left);
             return;
         }
-        let worker_number = self.worker_number_of(name);
+        let worker_id = self.worker_id(name);
         let message = if lifecycle.in_memory() { ToWorker::Pause } else { ToWorker::Stop };
         self.send_to_worker(name, &message);
         self.apply_event(name, MemberEvent::LeaveRequested);
         self.wait_until_left(name).await;
-        if self.phase(name) == Some(Phase::Leaving) && self.worker_number_of(name) == worker_number
-        {
+        if self.phase(name) == Some(Phase::Leaving) && self.worker_id(name) == worker_id {
             // A Worker that does not answer is terminated anyway, which the log survives. An
             // in-memory member keeps running, because terminating it would lose its data.
-            let timeout_event =
+            let event =
                 if lifecycle.in_memory() { MemberEvent::Resumed } else { MemberEvent::Left };
-            self.apply_event(name, timeout_event);
+            self.apply_event(name, event);
         }
-    }
-
-    /// Wakes the tasks that wait for a member to leave, by dropping their signal.
-    fn wake_leave_waiters(self, name: &str) {
-        self.hosts.update_value(|hosts| {
-            if let Some(host) = hosts.get_mut(name) {
-                host.leaving = None;
-            }
-        });
     }
 
     /// Waits until a member has left, but at most [`LEAVE_TIMEOUT_MS`].

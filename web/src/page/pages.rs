@@ -5,6 +5,7 @@ use api::kv::{RangeRequest, RangeResponse};
 use api::session::{Request, Response};
 
 use super::Page;
+use super::requests::unexpected_response;
 use crate::rules::scope::key_after;
 
 /// The initial limit of a page. It is lowered if the values are large.
@@ -27,9 +28,7 @@ impl Pages {
         let read = loop {
             match self.page.request(&Request::Range(range.clone())).await.result {
                 Ok(Response::Range(read)) => break read,
-                Ok(_) => {
-                    return Err(Error::Unavailable("the response has an unexpected type".into()));
-                }
+                Ok(_) => return Err(unexpected_response()),
                 // The response exceeds the size limit of a link.
                 Err(Error::Invalid(_)) if range.limit > 1 => range.limit = (range.limit / 4).max(1),
                 Err(error) => return Err(error),

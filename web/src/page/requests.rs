@@ -84,15 +84,11 @@ impl Page {
 
     /// Sends a request, and waits for the answer.
     pub(crate) async fn request(self, request: &Request) -> Answer {
-        self.request_with_timeouts(request, TIMEOUTS).await
+        self.request_within(request, TIMEOUTS).await
     }
 
     /// Like [`request`](Self::request), with explicit timeouts.
-    pub(super) async fn request_with_timeouts(
-        self,
-        request: &Request,
-        timeouts: Timeouts,
-    ) -> Answer {
+    pub(super) async fn request_within(self, request: &Request, timeouts: Timeouts) -> Answer {
         let slot = Rc::new(Cell::new(None));
         let answered = Promise::new(&mut |resolve, _| {
             let slot = slot.clone();
@@ -328,7 +324,12 @@ impl Page {
     }
 }
 
-/// The time by the client's clock.
-fn now() -> u64 {
+/// The error for a response whose type does not match its request.
+pub(super) fn unexpected_response() -> Error {
+    Error::Unavailable("the response has an unexpected type".into())
+}
+
+/// Whole milliseconds since the page was opened.
+pub(super) fn now() -> u64 {
     time::now_ms() as u64
 }

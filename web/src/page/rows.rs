@@ -10,7 +10,8 @@ use api::{Bytes, Error};
 use leptos::prelude::*;
 
 use super::TIMEOUTS;
-use super::keys::{DEBOUNCE, Keys, clear, now};
+use super::keys::{DEBOUNCE, Keys, clear};
+use super::requests::now;
 use crate::rules::key_table::KeyTable;
 
 /// The minimum interval between two redraws of the list.
@@ -129,12 +130,8 @@ impl Keys {
     }
 
     fn read_value(self, key: Bytes, revision: i64) {
-        let request = RangeRequest {
-            key: key.clone(),
-            revision,
-            serializable: true,
-            ..RangeRequest::default()
-        };
+        let request =
+            RangeRequest { key: key.clone(), revision, serializable: true, ..<_>::default() };
         let listing_number = self.tasks.with_value(|tasks| tasks.listing_number);
         self.page.call(&Request::Range(request), TIMEOUTS, move |answer| {
             if self.tasks.with_value(|tasks| tasks.listing_number) != listing_number {

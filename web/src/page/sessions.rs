@@ -25,9 +25,7 @@ impl Page {
                     Some(error) => reply(Err(error)),
                     None => {
                         let Call { credentials, request, .. } = call;
-                        self.call_as(credentials, &request, TIMEOUTS, move |answer| {
-                            reply(answer.result)
-                        });
+                        self.call_as(credentials, &request, TIMEOUTS, move |a| reply(a.result));
                     }
                 }
             }

@@ -31,9 +31,7 @@ impl Record {
     pub fn line(&self) -> String {
         let Self { name, cluster, revision, folder, sent } = self;
         let line = format!("{name} {cluster} {revision} {}", link::escaped(folder.as_bytes()));
-        sent.iter()
-            .fold(line, |line, (in_branch, in_cluster)| format!("{line} {in_branch} {in_cluster}"))
-            + "\n"
+        sent.iter().fold(line, |line, pair| format!("{line} {} {}", pair.0, pair.1)) + "\n"
     }
 
     /// Parses a [`line`](Self::line).
@@ -104,10 +102,7 @@ mod tests {
         let line = "b 18446744073709551615 7 a%20b%0A/%C3%A9 8 20 9 31";
         assert_eq!(record.line(), format!("{line}\n"));
         assert_eq!(Record::read(line), Some(record));
-        assert_eq!(
-            Record::read("b 1 7 ").map(|parsed| parsed.describe()).unwrap(),
-            "all keys at revision 7"
-        );
+        assert_eq!(Record::read("b 1 7 ").unwrap().describe(), "all keys at revision 7");
         assert_eq!(Record::read("b 1"), None);
     }
 }

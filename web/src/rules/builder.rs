@@ -16,14 +16,10 @@ pub const RESULTS: &[&str] = &["=", "≠", "<", ">"];
 pub const VERBS: &[&str] = &["put", "get", "delete"];
 
 /// The fields of a line: either key, property, comparison and operand, or operation, key and value.
-pub type LineFields = Vec<String>;
+pub type Fields = Vec<String>;
 
 /// Builds the transaction. The error is for the user.
-pub fn txn(
-    guards: &[LineFields],
-    then: &[LineFields],
-    otherwise: &[LineFields],
-) -> Result<TxnRequest, String> {
+pub fn txn(guards: &[Fields], then: &[Fields], otherwise: &[Fields]) -> Result<TxnRequest, String> {
     Ok(TxnRequest {
         compare: guards.iter().map(|fields| guard(fields)).collect::<Result<_, _>>()?,
         success: then.iter().map(|fields| operation(fields)).collect::<Result<_, _>>()?,
@@ -103,7 +99,7 @@ pub fn describe(answer: &TxnResponse) -> Vec<String> {
 mod tests {
     use super::*;
 
-    fn fields(line: &str) -> LineFields {
+    fn fields(line: &str) -> Fields {
         line.split('|').map(String::from).collect()
     }
 

@@ -97,6 +97,25 @@ pub struct Card {
     pub remove: bool,
 }
 
+impl Card {
+    /// A card without buttons.
+    pub(super) fn read_only((state, text, note): StateText, location: Location) -> Self {
+        Self {
+            state,
+            text,
+            note,
+            location,
+            stop: false,
+            restart: false,
+            run_here: false,
+            own_tab: false,
+            new_cluster: false,
+            replace: false,
+            remove: false,
+        }
+    }
+}
+
 impl State {
     /// The value of `data-role`.
     pub fn role(self) -> &'static str {
@@ -224,11 +243,7 @@ fn unhosted_state(facts: &Facts) -> StateText {
     }
     if facts.lock_elsewhere {
         return if facts.binding == Binding::Unknown {
-            state_text(
-                State::Stopped,
-                "unknown",
-                Some("Its state is unknown without the hub.".into()),
-            )
+            state_text(State::Stopped, "unknown", Some("The hub would know more.".into()))
         } else {
             state_text(State::Stopped, "stopped", None)
         };

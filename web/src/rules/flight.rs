@@ -49,9 +49,8 @@ impl Flights {
 
     /// Handles a recorded message. Returns false if it is not drawn.
     pub fn add(&mut self, now: f64, recorded: RecordedMessage) -> bool {
-        if self.in_flight.len() >= IN_FLIGHT_MAX
-            || (is_heartbeat(recorded.kind) && !self.is_due(now, &recorded))
-        {
+        let is_full = self.in_flight.len() >= IN_FLIGHT_MAX;
+        if is_full || (is_heartbeat(recorded.kind) && !self.is_due(now, &recorded)) {
             return false;
         }
         self.last_id += 1;
@@ -77,16 +76,13 @@ impl Flights {
     /// The current positions of the messages. Messages that have arrived are removed.
     pub fn messages(&mut self, now: f64) -> Vec<Message> {
         self.in_flight.retain(|(_, started, _)| now < started + FLIGHT_MS);
+        let progress = |started: f64| ((now - started) / FLIGHT_MS).clamp(0.0, 1.0);
         let message = |(id, started, recorded): &(u64, f64, RecordedMessage)| Message {
             id: *id,
             from: recorded.from.clone(),
             to: recorded.to.clone(),
             kind: recorded.kind,
-            progress: if self.reduced_motion {
-                0.5
-            } else {
-                ((now - started) / FLIGHT_MS).clamp(0.0, 1.0)
-            },
+            progress: if self.reduced_motion { 0.5 } else { progress(*started) },
         };
         self.in_flight.iter().map(message).collect()
     }

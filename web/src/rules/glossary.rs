@@ -86,11 +86,7 @@ const TERMS: &[(&str, &str)] = &[
         "Compares keys, then runs one of two lists of operations, atomically and at one revision.",
     ),
     ("version", "Counts the changes of one key since it was created. A deleted key has none."),
-    (
-        "vote",
-        "A member votes for at most one candidate in each term, and syncs its vote before it \
-         answers.",
-    ),
+    ("vote", "A member votes once in each term, and syncs its vote before it answers."),
     (
         "watch",
         "Reports every change of some keys in order, from a revision on, even across reconnects.",

@@ -130,10 +130,7 @@ impl KeyTable {
 
     /// Records a failed read. Rows of the same scope stay, because they are still correct.
     pub fn failed(&mut self, error: &str) {
-        let context = self
-            .requested
-            .as_ref()
-            .map_or_else(|_| String::new(), |requested| requested.read() + ": ");
+        let context = self.requested.as_ref().map(|scope| scope.read() + ": ").unwrap_or_default();
         self.error = Some(context + error);
         if !self.matches_request() {
             self.shown = None;
@@ -258,18 +255,15 @@ impl KeyTable {
         let keys = text::sentence(&scope.keys()) + &copy.unwrap_or_default();
         let newest = listing.newest_revision();
         let behind = |why| (Freshness::Behind, format!("{keys} as of revision {newest}. {why}"));
+        let Connectivity { is_reachable, has_leader } = connectivity;
         let (kind, text) = match scope.revision {
             Some(revision) => {
                 let text =
                     format!("{keys} as they were at revision {revision}. They do not change.");
                 (Freshness::Past, text)
             }
-            None if !connectivity.is_reachable => {
-                behind("No member is reached, so changes are not seen.")
-            }
-            None if !connectivity.has_leader => {
-                behind("There is no leader, so newer changes may be missing.")
-            }
+            None if !is_reachable => behind("No member is reached, so changes are not seen."),
+            None if !has_leader => behind("There is no leader, so newer changes may be missing."),
             None => {
                 (Freshness::Live, format!("{keys}, live since revision {}.", answered.revision))
             }

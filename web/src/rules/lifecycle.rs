@@ -26,9 +26,10 @@ pub enum Storage {
 }
 
 /// The phase of a member in this page.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Phase {
     /// The page holds the lock, but waits for the hub to report which cluster owns the name.
+    #[default]
     Held,
     /// The member's Worker is started, but the member has not reported yet.
     Starting,
@@ -56,7 +57,7 @@ pub enum Phase {
 }
 
 /// The state of a member in this page, besides its reports.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Lifecycle {
     /// The member's phase.
     pub phase: Phase,
@@ -109,12 +110,6 @@ pub enum Reaction {
     End,
     /// Terminate the Worker, and start another one after this many milliseconds.
     StartAfter(u32),
-}
-
-impl Default for Lifecycle {
-    fn default() -> Self {
-        Self { phase: Phase::Held, storage: None, crashes: 0, runs_since: None }
-    }
 }
 
 impl Lifecycle {

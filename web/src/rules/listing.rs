@@ -331,11 +331,8 @@ mod tests {
         };
         listing.set_search("red", true);
         // The last key was changed after its value was read.
-        listing.add_value_matches(&[
-            with("a", 2, "a Red one"),
-            with("b", 2, "blue"),
-            with("c", 1, "red"),
-        ]);
+        let kvs = [with("a", 2, "a Red one"), with("b", 2, "blue"), with("c", 1, "red")];
+        listing.add_value_matches(&kvs);
         assert_eq!(keys(&listing), ["a"]);
         let change = |kv| Event { kind: EventType::Put.into(), kv, prev_kv: None };
         listing.apply(change(with("b", 4, "red")));

@@ -20,7 +20,7 @@ pub fn names<'a>(reports: impl Iterator<Item = &'a MemberReport>) -> Vec<String>
 /// The card of a member, from the report of the server's own member. It has no buttons, because the
 /// page cannot control servers.
 pub fn card(name: &str, server: Option<&MemberReport>) -> Card {
-    let (state, text, note) = match server {
+    let state = match server {
         Some(report) if report.name == name => reported(report),
         Some(report) => peer(name, report),
         None => state_text(State::Stopped, "unknown", Some("The server would know more.".into())),
@@ -30,19 +30,7 @@ pub fn card(name: &str, server: Option<&MemberReport>) -> Card {
         Some(_) => Location::OtherServer,
         None => Location::SomeServer,
     };
-    Card {
-        state,
-        text,
-        note,
-        location,
-        stop: false,
-        restart: false,
-        run_here: false,
-        own_tab: false,
-        new_cluster: false,
-        replace: false,
-        remove: false,
-    }
+    Card::read_only(state, location)
 }
 
 /// The state of another member, according to the server's own member.

@@ -110,10 +110,8 @@ fn members_notice(situation: &Situation) -> Option<Notice> {
     if running == 0 && all.iter().any(|(_, card)| card.state == State::Away) {
         return Some(Notice::Away { older: situation.older });
     }
-    if situation.alone
-        && running == 0
-        && all.iter().any(|(_, card)| card.location == Location::OtherTab)
-    {
+    let in_other_tab = all.iter().any(|(_, card)| card.location == Location::OtherTab);
+    if situation.alone && running == 0 && in_other_tab {
         return Some(Notice::OtherTab);
     }
     let missing = |predicate: &dyn Fn(&Card) -> bool| -> Vec<String> {
@@ -234,19 +232,7 @@ mod tests {
     use super::*;
 
     fn card(state: State) -> Card {
-        Card {
-            state,
-            text: String::new(),
-            note: None,
-            location: Location::Here,
-            stop: false,
-            restart: false,
-            run_here: false,
-            own_tab: false,
-            new_cluster: false,
-            replace: false,
-            remove: false,
-        }
+        Card::read_only((state, String::new(), None), Location::Here)
     }
 
     fn with(states: [State; 3]) -> Situation {

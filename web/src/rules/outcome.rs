@@ -216,10 +216,8 @@ mod tests {
             KeyValue { key: "k".into(), value, mod_revision, version: 1, ..KeyValue::default() }
         };
         let message = |now: KeyValue| {
-            let resolve_put = resolve_put("Put k", &kv("old", 4), b"new", &now, 9);
-            resolve_put
-                .done()
-                .unwrap_or_else(|| resolve_put.failed().unwrap_or_default().to_owned())
+            let outcome = resolve_put("Put k", &kv("old", 4), b"new", &now, 9);
+            outcome.done().unwrap_or_else(|| outcome.failed().unwrap_or_default().to_owned())
         };
         assert_eq!(
             message(kv("new", 7)),

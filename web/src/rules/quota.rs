@@ -56,16 +56,10 @@ mod tests {
             "Data in this browser: 3.0 MiB used, 10.0 GiB left by its own estimate. The browser \
              has agreed to keep it until you remove it."
         );
-        assert!(
-            StorageEstimate { persisted: Some(false), ..StorageEstimate::default() }
-                .text()
-                .starts_with("The browser was")
-        );
-        assert!(
-            StorageEstimate { bytes: Some((7, 5)), ..StorageEstimate::default() }
-                .text()
-                .ends_with("0 bytes left by its own estimate.")
-        );
+        let refused = StorageEstimate { persisted: Some(false), ..StorageEstimate::default() };
+        assert!(refused.text().starts_with("The browser was"));
+        let full = StorageEstimate { bytes: Some((7, 5)), ..StorageEstimate::default() };
+        assert!(full.text().ends_with("0 bytes left by its own estimate."));
         assert_eq!(StorageEstimate::default().text(), "");
     }
 
@@ -75,10 +69,7 @@ mod tests {
         assert!(expires(&format!("{prefix}(KHTML, like Gecko) Version/26.1 Safari/605.1.15")));
         assert!(!expires(&format!("{prefix}(KHTML, like Gecko) Chrome/156.0 Safari/537.36")));
         assert!(!expires("Mozilla/5.0 (X11; Linux x86_64; rv:153.0) Gecko/20100101 Firefox/153.0"));
-        assert!(
-            StorageEstimate { expires: true, ..StorageEstimate::default() }
-                .text()
-                .contains("save a backup")
-        );
+        let expiring = StorageEstimate { expires: true, ..StorageEstimate::default() };
+        assert!(expiring.text().contains("save a backup"));
     }
 }

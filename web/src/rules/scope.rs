@@ -24,12 +24,7 @@ impl Scope {
             "" => None,
             text => match text.parse() {
                 Ok(number) if number > 0 => Some(number),
-                _ => {
-                    return Err(format!(
-                        "“{}” is not a revision: {REVISION_HINT}",
-                        text::short(text)
-                    ));
-                }
+                _ => return Err(format!("“{}” is not a revision: {HINT}", text::short(text))),
             },
         };
         Ok(Self { prefix: prefix.into(), revision, serializable })
@@ -83,7 +78,7 @@ impl Scope {
     }
 }
 
-const REVISION_HINT: &str = "enter a positive integer, or nothing for the latest.";
+const HINT: &str = "enter a positive integer, or nothing for the latest.";
 
 /// The smallest key after `key`.
 pub fn key_after(key: &[u8]) -> Bytes {

@@ -1,7 +1,7 @@
 //! Limits the rate of an action.
 
 /// Allows an action at most once in `interval_ms`.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Throttle {
     interval_ms: u64,
     last: Option<u64>,
@@ -33,9 +33,6 @@ mod tests {
         let mut throttle = Throttle::new(100);
         assert_eq!(throttle.wait(5), 0);
         throttle.done(5);
-        assert_eq!(
-            (throttle.wait(5), throttle.wait(65), throttle.wait(105), throttle.wait(900)),
-            (100, 40, 0, 0)
-        );
+        assert_eq!([5, 65, 105, 900].map(|now| throttle.wait(now)), [100, 40, 0, 0]);
     }
 }

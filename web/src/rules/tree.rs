@@ -370,12 +370,8 @@ impl Window {
                 Node::Key(meta) => RowKind::Key(*meta),
                 Node::Folder(folder) => RowKind::Folder { open: folder.open, keys: folder.keys },
             };
-            self.rows.push(Row {
-                key: Bytes::copy_from_slice(&self.path),
-                name_offset,
-                depth,
-                kind,
-            });
+            let key = Bytes::copy_from_slice(&self.path);
+            self.rows.push(Row { key, name_offset, depth, kind });
         }
         if let Node::Folder(folder) = &entry.node
             && folder.open

@@ -87,9 +87,7 @@ pub(super) fn BackupOffer() -> impl IntoView {
             backups.page.status_line("archived until").is_some_and(|line| !line.contains(';'));
         let revision =
             backups.page.revision().filter(|_| backups.page.has_leader.get() && !is_archived);
-        revision.is_some_and(|current| {
-            archive::is_offer_due(&backups.last_offer(), Date::now(), current)
-        })
+        revision.is_some_and(|now| archive::is_offer_due(&backups.last_offer(), Date::now(), now))
     };
     let later = move |_| backups.remember(archive::encode_offer(Date::now(), 0));
     view! {

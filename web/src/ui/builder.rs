@@ -3,9 +3,10 @@
 use api::session::{Request, Response};
 use leptos::prelude::*;
 
+use self::FieldKind::{Choice, Text};
 use super::context::page;
 use crate::page::TIMEOUTS;
-use crate::rules::builder::{self, LineFields, RESULTS, TARGETS, VERBS};
+use crate::rules::builder::{self, Fields, RESULTS, TARGETS, VERBS};
 use crate::rules::command;
 
 /// The kind of a field: free text with a placeholder, or a drop-down list.
@@ -14,14 +15,8 @@ enum FieldKind {
     Choice(&'static [&'static str]),
 }
 
-const GUARD: &[FieldKind] = &[
-    FieldKind::Text("key"),
-    FieldKind::Choice(TARGETS),
-    FieldKind::Choice(RESULTS),
-    FieldKind::Text(""),
-];
-const OPERATION: &[FieldKind] =
-    &[FieldKind::Choice(VERBS), FieldKind::Text("key"), FieldKind::Text("value")];
+const GUARD: &[FieldKind] = &[Text("key"), Choice(TARGETS), Choice(RESULTS), Text("")];
+const OPERATION: &[FieldKind] = &[Choice(VERBS), Text("key"), Text("value")];
 
 /// A line of the form.
 #[derive(Clone)]
@@ -30,7 +25,7 @@ struct Line {
     values: Vec<RwSignal<String>>,
 }
 
-fn read(lines: RwSignal<Vec<Line>>) -> Vec<LineFields> {
+fn read(lines: RwSignal<Vec<Line>>) -> Vec<Fields> {
     let values = |line: &Line| line.values.iter().map(|value| value.get()).collect();
     lines.with(|lines| lines.iter().map(values).collect())
 }
@@ -96,9 +91,9 @@ fn Lines(
     }
     let remove = move |id| lines.update(|lines| lines.retain(|line| line.id != id));
     let field = move |kind: &FieldKind, value: RwSignal<String>| match kind {
-        FieldKind::Text(what) => view! {
+        FieldKind::Text(hint) => view! {
             <input type="text" class="mono" size="8" autocomplete="off" spellcheck="false"
-                autocapitalize="off" placeholder=*what aria-label=format!("{name}: {what}")
+                autocapitalize="off" placeholder=*hint aria-label=format!("{name}: {hint}")
                 bind:value=value/>
         }
         .into_any(),

@@ -19,9 +19,9 @@ use crate::rules::{json, kube, link, yaml};
 /// Clears a failure that was caused by unavailability, once the cluster has a leader again.
 fn clear_transient_failure(page: Page, outcome: RwSignal<Option<Outcome>>) {
     Effect::new(move |_| {
-        if page.has_leader.get()
-            && outcome.with_untracked(|o| o.as_ref().is_some_and(Outcome::is_transient))
-        {
+        let is_transient =
+            outcome.with_untracked(|o| o.as_ref().is_some_and(Outcome::is_transient));
+        if page.has_leader.get() && is_transient {
             outcome.set(None);
         }
     });
@@ -158,9 +158,7 @@ fn Yaml() -> impl IntoView {
     // The last checked value, and the result.
     let checked = RwSignal::new((String::new(), String::new()));
     let is_yaml = Memo::new(move |_| editor.value.with(|value| yaml::is_likely(value)));
-    let is_checked = move || {
-        checked.with(|(checked_value, _)| editor.value.with(|value| checked_value == value))
-    };
+    let is_checked = move || checked.with(|(last, _)| editor.value.with(|value| last == value));
     let check = move |_| {
         spawn_local(async move {
             let value = editor.value.get_untracked();
@@ -256,9 +254,7 @@ fn Conflict() -> impl IntoView {
             let (theirs, _) = theirs.as_ref()?;
             let change = if theirs.version == 0 { "deleted" } else { "changed" };
             let revision = theirs.mod_revision;
-            Some(format!(
-                "This key was {change} at revision {revision}, while you were editing it."
-            ))
+            Some(format!("This key was {change} at revision {revision}, during your edit."))
         })
     };
     let theirs_exists =

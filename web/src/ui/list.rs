@@ -103,10 +103,8 @@ impl List {
     fn scrolled(self) {
         let Some(node) = self.node.get_untracked() else { return };
         let top = usize::try_from(node.scroll_top()).unwrap_or(0) / self.row_px;
-        self.keys.scrolled((
-            (top / SCROLL_STEP_ROWS * SCROLL_STEP_ROWS).saturating_sub(SCROLL_STEP_ROWS),
-            DRAWN_ROWS,
-        ));
+        let first = (top / SCROLL_STEP_ROWS * SCROLL_STEP_ROWS).saturating_sub(SCROLL_STEP_ROWS);
+        self.keys.scrolled((first, DRAWN_ROWS));
     }
 
     /// Opens or closes a folder, or opens a key.

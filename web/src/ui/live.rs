@@ -113,10 +113,8 @@ impl Live {
         if !in_flight.is_empty() || is_replaying {
             self.animate();
         }
-        if self
-            .replay
-            .with_untracked(|r| r.as_ref().is_some_and(|(r, started)| now > started + r.ms))
-        {
+        let is_over = |(replay, started): &(Replay, f64)| now > started + replay.ms;
+        if self.replay.with_untracked(|replay| replay.as_ref().is_some_and(is_over)) {
             self.replay.set(None);
         }
         self.frame.set(now);
@@ -191,12 +189,11 @@ fn MemberControls(name: String) -> impl IntoView {
     let page = page();
     let stored_name = StoredValue::new(name.clone());
     let card = Memo::new(move |_| page.card(&stored_name.read_value()));
-    let can_crash = move || {
-        page.lifecycle(&stored_name.read_value()).is_some_and(|lifecycle| lifecycle.can_crash())
-    };
+    let lifecycle = move || page.lifecycle(&stored_name.read_value());
+    let can_crash = move || lifecycle().is_some_and(|lifecycle| lifecycle.can_crash());
     let frozen =
         move || page.experiments.frozen.with(|all| all.contains(&*stored_name.read_value()));
-    let is_here = move || page.lifecycle(&stored_name.read_value()).is_some();
+    let is_here = move || lifecycle().is_some();
     let can_restart = move || card.with(|card| card.restart);
     // While the member changes its state, the button keeps its text.
     let action_label = Memo::new(move |before: Option<&Option<&'static str>>| {

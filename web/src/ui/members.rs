@@ -142,11 +142,9 @@ fn location_text(location: Location) -> &'static str {
 /// Term, commit, applied and revision.
 #[component]
 fn Figures(report: Signal<Option<MemberReport>>) -> impl IntoView {
-    let figure = move |name: &'static str,
-                       field: &'static str,
-                       select: fn(&MemberReport) -> i128| {
+    let figure = move |name: &'static str, field: &'static str, get: fn(&MemberReport) -> i128| {
         let text = move || {
-            report.with(|r| r.as_ref().map_or_else(|| "–".to_owned(), |r| select(r).to_string()))
+            report.with(|r| r.as_ref().map_or_else(|| "–".to_owned(), |r| get(r).to_string()))
         };
         view! {
             <div>

@@ -62,8 +62,8 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
         toggle();
     } else {
         let on_key = window_event_listener(ev::keydown, move |event| {
-            let is_escape =
-                event.key() == "Escape" && open.get_untracked() && is_in_terminal(&event);
+            let is_inside = closest(&event, "kvorum-terminal");
+            let is_escape = event.key() == "Escape" && open.get_untracked() && is_inside;
             if is_escape || event.key() == KEY && !is_shortcut_or_input(&event) {
                 event.prevent_default();
                 toggle();
@@ -121,10 +121,6 @@ fn run_in_terminal(command: &str) {
 fn closest(event: &KeyboardEvent, selector: &str) -> bool {
     let target = event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok());
     target.is_some_and(|target| target.closest(selector).is_ok_and(|found| found.is_some()))
-}
-
-fn is_in_terminal(event: &KeyboardEvent) -> bool {
-    closest(event, "kvorum-terminal")
 }
 
 /// Whether a key belongs to a shortcut or is input for a field.

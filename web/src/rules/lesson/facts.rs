@@ -88,13 +88,9 @@ const OPERATORS: [(&str, Comparison); 6] = [
 impl Condition {
     /// Parses a condition.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let split = |(operator, comparison): &(&str, Comparison)| {
+        let split = |&(operator, comparison): &(&str, Comparison)| {
             let (fact, operand) = text.split_once(operator)?;
-            Some(Self {
-                fact: fact.trim().into(),
-                comparison: *comparison,
-                operand: operand.trim().into(),
-            })
+            Some(Self { fact: fact.trim().into(), comparison, operand: operand.trim().into() })
         };
         OPERATORS.iter().find_map(split).ok_or_else(|| {
             format!("`{text}` is not a condition; write one as `revision > before` or `leader = 2`")
