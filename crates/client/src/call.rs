@@ -67,7 +67,6 @@ impl Calls {
         self.unsent.insert(id);
     }
 
-    /// The message of the next call to send.
     pub(crate) fn pop_unsent(&mut self) -> Option<Vec<u8>> {
         let id = self.unsent.pop_first()?;
         let call = self.calls.get_mut(&id)?;

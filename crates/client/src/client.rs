@@ -21,7 +21,6 @@ const BACKOFF_MAX_MS: u64 = 1000;
 
 /// A client at one end of a link: the calls, watches and raw streams of all its callers.
 pub struct Client {
-    /// Whether the link is up.
     up: bool,
     /// The highest session number used.
     last_session: u64,
@@ -78,14 +77,8 @@ impl Client {
     pub fn handle(&mut self, now: u64, input: Input<'_>) {
         match input {
             Input::Up => self.link_up(now),
-            Input::Down { reason } => {
-                self.pieces.clear();
-                self.link_down(now, reason);
-            }
-            Input::Leave { reason } => {
-                self.pieces.clear();
-                self.leave(now, reason);
-            }
+            Input::Down { reason } => self.link_down(now, reason),
+            Input::Leave { reason } => self.leave(now, reason),
             Input::Message { session, body } => {
                 // A complete message replaces the pieces of an unfinished one.
                 self.pieces.remove(&session);
@@ -238,6 +231,7 @@ impl Client {
 
     fn link_down(&mut self, now: u64, reason: &str) {
         self.up = false;
+        self.pieces.clear();
         self.session = None;
         self.losses = 0;
         self.backoff_until = None;
@@ -290,7 +284,6 @@ impl Client {
         }
     }
 
-    /// Adds a piece to its answer.
     fn handle_piece(&mut self, now: u64, session: u64, last: bool, body: &[u8]) {
         let is_shared_session = self.session.as_ref().is_some_and(|s| s.number == session);
         if !is_shared_session && !self.streams.contains(StreamId(session)) {

@@ -57,7 +57,6 @@ impl Streams {
         self.0.remove(&id).is_some()
     }
 
-    /// The sessions of all streams.
     pub(crate) fn sessions(&self) -> impl Iterator<Item = u64> {
         self.0.keys().map(|stream| stream.0)
     }

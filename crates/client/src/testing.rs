@@ -16,9 +16,7 @@ use api::kv::{
 };
 use api::maintenance::StatusRequest;
 use api::session::{Answer, Call, ClientMessage, End, Request, Response, ServerMessage, WatchCall};
-use api::watch::{
-    Event, EventType, WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
-};
+use api::watch::{Event, EventType, WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Bytes, Message};
 
 use crate::{CallId, Client, Input, Output, StreamId, Timeouts, WatchId};
@@ -36,11 +34,17 @@ enum Command {
     /// The link is up.
     Up,
     /// The link is down.
-    Down { reason: String },
+    Down {
+        reason: String,
+    },
     /// The host switches to another link.
-    Leave { reason: String },
+    Leave {
+        reason: String,
+    },
     /// Sets the time.
-    At { now: u64 },
+    At {
+        now: u64,
+    },
     /// A call: `get`, `put`, `read` and `write` (transactions), `members`, `status`.
     Call {
         what: String,
@@ -51,9 +55,12 @@ enum Command {
         wait: u64,
     },
     /// A put whose message exceeds the limit by this many bytes.
-    Large { extra: i64 },
-    /// Abandons a call.
-    Abandon { call: u64 },
+    Large {
+        extra: i64,
+    },
+    Abandon {
+        call: u64,
+    },
     /// Starts a watch.
     Watch {
         key: String,
@@ -61,7 +68,9 @@ enum Command {
         rev: i64,
     },
     /// Ends a watch.
-    Unwatch { watch: i64 },
+    Unwatch {
+        watch: i64,
+    },
     /// Opens a raw stream.
     Open,
     /// Creates a watch on a raw stream.
@@ -72,13 +81,25 @@ enum Command {
         fragment: bool,
     },
     /// Ends a raw stream.
-    Close { stream: u64 },
+    Close {
+        stream: u64,
+    },
     /// A member answers a call.
-    Answer { session: u64, call: u64 },
+    Answer {
+        session: u64,
+        call: u64,
+    },
     /// A member answers a call with an error.
-    Refuse { session: u64, call: u64 },
+    Refuse {
+        session: u64,
+        call: u64,
+    },
     /// A member has created a watch at a revision.
-    Created { session: u64, watch: i64, rev: i64 },
+    Created {
+        session: u64,
+        watch: i64,
+        rev: i64,
+    },
     /// A member sends events, each `KEY@REVISION`.
     Events {
         session: u64,
@@ -88,7 +109,11 @@ enum Command {
         fragment: bool,
     },
     /// A member reports that nothing has happened up to a revision.
-    Progress { session: u64, watch: i64, rev: i64 },
+    Progress {
+        session: u64,
+        watch: i64,
+        rev: i64,
+    },
     /// A member ends a watch.
     Canceled {
         session: u64,
@@ -99,11 +124,18 @@ enum Command {
         created: bool,
     },
     /// The session is lost.
-    Lost { session: u64, reason: String },
+    Lost {
+        session: u64,
+        reason: String,
+    },
     /// The session is lost because the member is overloaded.
-    Busy { session: u64 },
+    Busy {
+        session: u64,
+    },
     /// A member sends something unreadable.
-    Garbage { session: u64 },
+    Garbage {
+        session: u64,
+    },
     /// Prints the current connection error.
     Trouble,
 }
@@ -315,10 +347,9 @@ fn show_message(message: &ClientMessage) -> String {
         ClientMessage::Watch(WatchCall { request: WatchRequest::Cancel(cancel), .. }) => {
             format!("cancel watch {}", cancel.watch_id)
         }
-        ClientMessage::Watch(WatchCall {
-            request: WatchRequest::Progress(WatchProgressRequest {}),
-            ..
-        }) => "progress".into(),
+        ClientMessage::Watch(WatchCall { request: WatchRequest::Progress(_), .. }) => {
+            "progress".into()
+        }
         ClientMessage::End(End {}) => "End".into(),
         ClientMessage::Watch(WatchCall { request: WatchRequest::Nothing, .. })
         | ClientMessage::Nothing => "nothing".into(),

@@ -73,6 +73,7 @@ struct Member {
     in_flight: VecDeque<WatchResponse>,
 }
 
+#[derive(Default)]
 struct World {
     now: u64,
     up: bool,
@@ -87,20 +88,6 @@ struct World {
 }
 
 impl World {
-    fn new() -> Self {
-        Self {
-            now: 0,
-            up: false,
-            client: Client::new(),
-            history: Vec::new(),
-            behind: 0,
-            member: None,
-            seen: BTreeMap::new(),
-            start_revisions: BTreeMap::new(),
-            ended: Vec::new(),
-        }
-    }
-
     fn revision(&self) -> i64 {
         self.history.last().map_or(1, |event| event.kv.mod_revision)
     }
@@ -301,7 +288,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
     #[test]
     fn resumed_watches_see_every_event_once(steps in proptest::collection::vec(step(), 0..120)) {
-        let mut world = World::new();
+        let mut world = World::default();
         for step in &steps {
             world.apply(step);
         }

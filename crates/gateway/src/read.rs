@@ -167,7 +167,6 @@ impl<'a> Reader<'a> {
         self.expect(close)
     }
 
-    /// Skips a value.
     fn skip(&mut self) -> Result<()> {
         match self.peek()? {
             '{' => self.list('{', '}', |reader| {

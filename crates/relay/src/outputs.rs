@@ -56,7 +56,6 @@ impl Outputs {
         }
     }
 
-    /// Sends a frame that is already encoded.
     pub(crate) fn send_encoded(&mut self, conn: u64, frame: Bytes) {
         self.queue.push_back(Output::Send { conn, frame });
     }

@@ -28,7 +28,6 @@ pub struct Relay {
     /// The durable bindings. Invariant: a room's `bound` equals the binding of its name.
     bindings: BTreeMap<String, ClusterId>,
     rooms: BTreeMap<String, Room>,
-    /// The open connections.
     conns: BTreeMap<u64, ConnState>,
     out: Outputs,
 }

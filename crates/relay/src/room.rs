@@ -18,6 +18,7 @@ use crate::session::{ConsoleSessions, MemberSessions};
 ///
 /// Its methods are in three files: this one handles connections, reports, and frames between
 /// members; `binding` admits members; `session` handles the sessions of consoles with members.
+#[derive(Default)]
 pub(crate) struct Room {
     pub(crate) name: String,
     /// The address of the page, for error messages.
@@ -64,18 +65,7 @@ enum Liveness {
 
 impl Room {
     pub(crate) fn new(name: String, bound: Option<ClusterId>, page: String, public: bool) -> Self {
-        Self {
-            name,
-            page,
-            public,
-            members: BTreeMap::new(),
-            consoles: BTreeMap::new(),
-            policies: BTreeMap::new(),
-            bound,
-            saving: None,
-            waiting: Vec::new(),
-            evicted: BTreeSet::new(),
-        }
+        Self { name, page, public, bound, ..Self::default() }
     }
 
     /// Whether no connection is here, and no change of `bound` is being saved.
@@ -246,7 +236,6 @@ impl Room {
         }
     }
 
-    /// Records whether the queue of a connection is nearly full.
     pub(crate) fn set_full(&mut self, conn: u64, full: bool) {
         if let Some(member) = self.members.get_mut(&conn) {
             member.full = full;

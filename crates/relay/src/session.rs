@@ -34,7 +34,6 @@ const LOST: u8 = 0x1a;
 /// Maps a console's session numbers to the member's connection and session number.
 pub(crate) type ConsoleSessions = BTreeMap<u64, (u64, u64)>;
 
-/// The sessions of a member.
 #[derive(Default)]
 pub(crate) struct MemberSessions {
     /// Maps the member's session numbers to the console's connection and session number.

@@ -127,7 +127,6 @@ enum Command {
 
 struct Runner {
     relay: Relay,
-    /// Connections that were opened.
     opened: BTreeSet<u64>,
 }
 
