@@ -34,17 +34,11 @@ enum Command {
     /// The link is up.
     Up,
     /// The link is down.
-    Down {
-        reason: String,
-    },
+    Down { reason: String },
     /// The host switches to another link.
-    Leave {
-        reason: String,
-    },
+    Leave { reason: String },
     /// Sets the time.
-    At {
-        now: u64,
-    },
+    At { now: u64 },
     /// A call: `get`, `put`, `read` and `write` (transactions), `members`, `status`.
     Call {
         what: String,
@@ -55,12 +49,9 @@ enum Command {
         wait: u64,
     },
     /// A put whose message exceeds the limit by this many bytes.
-    Large {
-        extra: i64,
-    },
-    Abandon {
-        call: u64,
-    },
+    Large { extra: i64 },
+    /// Abandons a call.
+    Abandon { call: u64 },
     /// Starts a watch.
     Watch {
         key: String,
@@ -68,9 +59,7 @@ enum Command {
         rev: i64,
     },
     /// Ends a watch.
-    Unwatch {
-        watch: i64,
-    },
+    Unwatch { watch: i64 },
     /// Opens a raw stream.
     Open,
     /// Creates a watch on a raw stream.
@@ -81,25 +70,13 @@ enum Command {
         fragment: bool,
     },
     /// Ends a raw stream.
-    Close {
-        stream: u64,
-    },
+    Close { stream: u64 },
     /// A member answers a call.
-    Answer {
-        session: u64,
-        call: u64,
-    },
+    Answer { session: u64, call: u64 },
     /// A member answers a call with an error.
-    Refuse {
-        session: u64,
-        call: u64,
-    },
+    Refuse { session: u64, call: u64 },
     /// A member has created a watch at a revision.
-    Created {
-        session: u64,
-        watch: i64,
-        rev: i64,
-    },
+    Created { session: u64, watch: i64, rev: i64 },
     /// A member sends events, each `KEY@REVISION`.
     Events {
         session: u64,
@@ -109,11 +86,7 @@ enum Command {
         fragment: bool,
     },
     /// A member reports that nothing has happened up to a revision.
-    Progress {
-        session: u64,
-        watch: i64,
-        rev: i64,
-    },
+    Progress { session: u64, watch: i64, rev: i64 },
     /// A member ends a watch.
     Canceled {
         session: u64,
@@ -124,18 +97,11 @@ enum Command {
         created: bool,
     },
     /// The session is lost.
-    Lost {
-        session: u64,
-        reason: String,
-    },
+    Lost { session: u64, reason: String },
     /// The session is lost because the member is overloaded.
-    Busy {
-        session: u64,
-    },
+    Busy { session: u64 },
     /// A member sends something unreadable.
-    Garbage {
-        session: u64,
-    },
+    Garbage { session: u64 },
     /// Prints the current connection error.
     Trouble,
 }

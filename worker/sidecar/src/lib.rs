@@ -75,14 +75,9 @@ impl Sidecar {
         log::start();
         let restore_is_relative = archive.as_ref().is_some_and(ArchiveOptions::restore_is_relative);
         let invalid = |error: String| JsError::new(&error);
-        let follow = follow
-            .map(|options| options.parse(memory_bytes.into()))
-            .transpose()
-            .map_err(invalid)?;
-        let archive = archive
-            .map(|options| options.parse(memory_bytes.into()))
-            .transpose()
-            .map_err(invalid)?;
+        let limit = u64::from(memory_bytes);
+        let follow = follow.map(|options| options.parse(limit)).transpose().map_err(invalid)?;
+        let archive = archive.map(|options| options.parse(limit)).transpose().map_err(invalid)?;
         let (archive, restore) = archive.unzip();
         Ok(Self { follow, archive, restore: restore.flatten(), restore_is_relative, running: None })
     }
