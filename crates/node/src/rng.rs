@@ -3,9 +3,9 @@
 
 /// A deterministic random number generator.
 #[derive(Clone, Debug)]
-pub(crate) struct Seed(u64);
+pub(crate) struct Rng(u64);
 
-impl Seed {
+impl Rng {
     pub(crate) fn new(seed: u64) -> Self {
         Self(seed)
     }
