@@ -127,7 +127,7 @@ impl Model {
         };
         match request.sort_order() {
             SortOrder::Descend => {
-                kvs.sort_by_key(|kv| std::cmp::Reverse((numeric_key(kv), bytes_key(kv))))
+                kvs.sort_by_key(|kv| std::cmp::Reverse((numeric_key(kv), bytes_key(kv))));
             }
             _ => kvs.sort_by_key(|kv| (numeric_key(kv), bytes_key(kv))),
         }

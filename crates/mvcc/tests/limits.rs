@@ -49,9 +49,9 @@ fn watches_of_a_member_are_limited() {
 fn leases_of_a_cluster_are_limited() {
     let mut store = Store::new();
     let mut grant = |id| store.grant(&LeaseGrantRequest { ttl: 60, id }).map(drop);
-    let most = limits::LEASES as i64;
-    (1..=most).for_each(|id| grant(id).expect("within the limit"));
-    let error = grant(most + 1).expect_err("beyond the limit");
+    let limit = limits::LEASES as i64;
+    (1..=limit).for_each(|id| grant(id).expect("within the limit"));
+    let error = grant(limit + 1).expect_err("beyond the limit");
     assert!(error.text().contains("attach several keys to one lease"), "{error}");
 }
 
@@ -146,13 +146,13 @@ fn drain_and_measure(
     store: &Store,
     measure: fn(&WatchResponse) -> usize,
 ) -> [usize; 2] {
-    let (mut most, mut total) = (0, 0);
+    let (mut peak, mut total) = (0, 0);
     loop {
         let step = watchers.step(store).unwrap();
         let sum: usize = step.messages.iter().map(|(_, response)| measure(response)).sum();
-        (most, total) = (sum.max(most), total + sum);
+        (peak, total) = (sum.max(peak), total + sum);
         if !step.more {
-            return [most, total];
+            return [peak, total];
         }
     }
 }
@@ -166,9 +166,9 @@ fn a_large_change_for_many_watches_is_delivered_in_slices() {
         watch(&mut watchers, &store, session, 0);
     }
     delete_keys(&mut store, keys);
-    let [most, total] = drain_and_measure(&mut watchers, &store, |response| response.events.len());
+    let [peak, total] = drain_and_measure(&mut watchers, &store, |response| response.events.len());
     assert_eq!(total, watches as usize * keys as usize);
-    assert!(most <= 2 * keys as usize, "{most} events in a step");
+    assert!(peak <= 2 * keys as usize, "{peak} events in a step");
 }
 
 /// With fragments, a large change is delivered in several messages.
@@ -217,9 +217,9 @@ fn history_is_read_in_slices_of_bytes() {
     let bytes = |response: &WatchResponse| {
         response.events.iter().map(|event| event.kv.value.len()).sum::<usize>()
     };
-    let [most, total] = drain_and_measure(&mut watchers, &store, bytes);
+    let [peak, total] = drain_and_measure(&mut watchers, &store, bytes);
     assert_eq!(total, 20 * 10 * VALUE);
-    assert!(most <= 1024 * 1024 + VALUE, "{most} bytes in a step");
+    assert!(peak <= 1024 * 1024 + VALUE, "{peak} bytes in a step");
 }
 
 /// A scan that finds no key also has to pause.
@@ -303,9 +303,9 @@ fn requests_above_the_defaults_are_detected_exactly() {
     };
     assert!(!check::is_beyond_defaults(&puts(TXN_OPS - 1)));
     assert!(check::is_beyond_defaults(&puts(TXN_OPS)));
-    let most = RequestLimits::MAX;
-    assert_eq!(check::request(&puts(TXN_OPS_MAX - 1), &most), Ok(()));
-    assert_eq!(check::request(&puts(TXN_OPS_MAX), &most), Err(Error::TooManyOps));
+    let max_limits = RequestLimits::MAX;
+    assert_eq!(check::request(&puts(TXN_OPS_MAX - 1), &max_limits), Ok(()));
+    assert_eq!(check::request(&puts(TXN_OPS_MAX), &max_limits), Err(Error::TooManyOps));
 }
 
 /// A transaction with 64 nested ones, each with 64 puts and deletions in both branches. The check

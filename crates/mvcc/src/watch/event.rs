@@ -53,13 +53,13 @@ pub(crate) fn fragments(mut response: WatchResponse) -> Vec<WatchResponse> {
     let mut piece = Vec::new();
     let mut bytes = 0;
     for event in std::mem::take(&mut response.events) {
-        let estimated_size = estimated_size(&event);
-        if !piece.is_empty() && bytes + estimated_size >= FRAGMENT_BYTES {
+        let size = estimated_size(&event);
+        if !piece.is_empty() && bytes + size >= FRAGMENT_BYTES {
             let events = std::mem::take(&mut piece);
             pieces.push(WatchResponse { events, fragment: true, ..response.clone() });
             bytes = 0;
         }
-        bytes += estimated_size;
+        bytes += size;
         piece.push(event);
     }
     pieces.push(WatchResponse { events: piece, ..response });

@@ -280,7 +280,7 @@ impl World {
                 self.send_request(*session, WatchCancelRequest { watch_id: *id }.into());
             }
             Action::Progress(session) => {
-                self.send_request(*session, WatchProgressRequest {}.into())
+                self.send_request(*session, WatchProgressRequest {}.into());
             }
             Action::Hold(session, held) => self.watchers.hold(*session, *held),
             Action::End(session) => {
