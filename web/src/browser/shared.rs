@@ -54,7 +54,6 @@ impl SharedLink {
                 Ok(frame) => SocketEvent::Frame(frame.to_vec()),
                 Err(closed) => SocketEvent::Closed {
                     code: js::get(&closed, "code").as_f64().unwrap_or_default() as u16,
-                    reason: js::get_string(&closed, "reason").unwrap_or_default(),
                 },
             });
         });

@@ -21,7 +21,7 @@ const ABNORMAL_CLOSURE: u16 = 1006;
 pub(crate) enum SocketEvent {
     Open,
     Frame(Vec<u8>),
-    Closed { code: u16, reason: String },
+    Closed { code: u16 },
 }
 
 /// A WebSocket. It is closed when this is dropped, and then has no more events.
@@ -48,7 +48,7 @@ impl Socket {
         let check = move || {
             checks.set(checks.get().map(|checks| checks + 1));
             if checks.get() == Some(SILENT_CHECKS) {
-                lost(SocketEvent::Closed { code: ABNORMAL_CLOSURE, reason: String::new() });
+                lost(SocketEvent::Closed { code: ABNORMAL_CLOSURE });
             }
         };
         let check_timer = set_interval_with_handle(check, CHECK_INTERVAL)?;
@@ -61,7 +61,7 @@ impl Socket {
             }
         });
         let on_close = Closure::new(move |event: CloseEvent| {
-            closed(SocketEvent::Closed { code: event.code(), reason: event.reason() });
+            closed(SocketEvent::Closed { code: event.code() });
         });
         inner.set_onopen(Some(on_open.as_ref().unchecked_ref()));
         inner.set_onmessage(Some(on_message.as_ref().unchecked_ref()));

@@ -68,7 +68,7 @@ impl Page {
         let socket = Socket::open(&self.relay_url(), move |event| match event {
             SocketEvent::Open => self.register(),
             SocketEvent::Frame(bytes) => self.handle_frame(&bytes),
-            SocketEvent::Closed { code, .. } => self.link_lost(code),
+            SocketEvent::Closed { code } => self.link_lost(code),
         });
         match socket {
             Ok(socket) => self.set_transport(Transport::Socket(socket)),

@@ -280,10 +280,7 @@ impl Page {
     }
 
     fn handle_worker_message(self, name: &str, worker_id: u32, message: FromWorker) {
-        if self
-            .hosts
-            .with_value(|hosts| hosts.get(name).is_none_or(|host| host.worker_id != worker_id))
-        {
+        if self.worker_id(name) != Some(worker_id) {
             return;
         }
         match message {

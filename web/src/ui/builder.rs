@@ -80,8 +80,8 @@ fn Lines(
     let add = move || {
         last_id.update_value(|last_id| *last_id += 1);
         let value = |kind: &FieldKind| match kind {
-            FieldKind::Text(_) => RwSignal::new(String::new()),
-            FieldKind::Choice(values) => RwSignal::new(values[0].to_owned()),
+            Text(_) => RwSignal::new(String::new()),
+            Choice(values) => RwSignal::new(values[0].to_owned()),
         };
         let values = kinds.iter().map(value).collect();
         lines.update(|lines| lines.push(Line { id: last_id.get_value(), values }));
@@ -91,13 +91,13 @@ fn Lines(
     }
     let remove = move |id| lines.update(|lines| lines.retain(|line| line.id != id));
     let field = move |kind: &FieldKind, value: RwSignal<String>| match kind {
-        FieldKind::Text(hint) => view! {
+        Text(hint) => view! {
             <input type="text" class="mono" size="8" autocomplete="off" spellcheck="false"
                 autocapitalize="off" placeholder=*hint aria-label=format!("{name}: {hint}")
                 bind:value=value/>
         }
         .into_any(),
-        FieldKind::Choice(values) => view! {
+        Choice(values) => view! {
             <select
                 aria-label=format!("{name}: what")
                 on:change=move |event| value.set(event_target_value(&event))

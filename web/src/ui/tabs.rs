@@ -26,9 +26,8 @@ pub(super) fn Tabs(name: &'static str, tabs: &'static [Tab]) -> impl IntoView {
         focus::move_to(&format!("#tab-{to}"));
     };
     let tab = |(at, (name, _)): (usize, &Tab)| {
-        let click = move |_| {
-            open_tab.update(|open_tab| *open_tab = Some(at).filter(|at| *open_tab != Some(*at)))
-        };
+        let click =
+            move |_| open_tab.update(|open| *open = Some(at).filter(|at| *open != Some(*at)));
         view! {
             <button
                 type="button"
