@@ -45,7 +45,6 @@ enum Level {
     Error,
 }
 
-/// The format of log lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Format {
     Console,

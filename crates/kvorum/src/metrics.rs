@@ -43,7 +43,7 @@ struct Inner {
     committed: IntGauge,
     applied: IntGauge,
     pending: IntGauge,
-    failed_proposals: IntCounter,
+    failed_writes: IntCounter,
     quota: IntGauge,
     size: IntGauge,
     size_in_use: IntGauge,
@@ -117,10 +117,7 @@ impl Metrics {
             committed: gauge("etcd_server_proposals_committed_total", "Last committed index"),
             applied: gauge("etcd_server_proposals_applied_total", "Last applied index"),
             pending: gauge("etcd_server_proposals_pending", "Writes that wait to be committed"),
-            failed_proposals: counter(
-                "etcd_server_proposals_failed_total",
-                "Writes that timed out",
-            ),
+            failed_writes: counter("etcd_server_proposals_failed_total", "Writes that timed out"),
             quota: gauge("etcd_server_quota_backend_bytes", "The storage quota in bytes"),
             size: gauge("etcd_mvcc_db_total_size_in_bytes", "Bytes of the store on the disk"),
             size_in_use: gauge(
@@ -184,7 +181,6 @@ impl Metrics {
         self
     }
 
-    /// Records a sync of the log.
     pub(crate) fn observe_sync(&self, elapsed: Duration) {
         self.0.syncs.observe(elapsed.as_secs_f64());
     }
@@ -199,9 +195,8 @@ impl Metrics {
         self.0.archived_until.set(saturating_i64(seconds));
     }
 
-    /// Records a write that timed out.
     pub(crate) fn write_failed(&self) {
-        self.0.failed_proposals.inc();
+        self.0.failed_writes.inc();
     }
 
     /// Records a linearizable read that timed out.
@@ -254,17 +249,16 @@ impl Metrics {
         inner.watch_streams.set(saturating_i64(watch_streams as u64));
     }
 
-    /// Sets the number of keys from the last count.
     pub(crate) fn set_keys(&self, keys: i64) {
         self.0.keys.set(keys);
     }
 
     /// Sets how many revisions this member is behind the cluster that it follows; `None` if that
     /// cluster does not answer.
-    pub(crate) fn set_follow_lag(&self, behind: Option<i64>) {
-        self.0.follow_connected.set(i64::from(behind.is_some()));
-        if let Some(behind) = behind {
-            self.0.follow_lag.set(behind);
+    pub(crate) fn set_follow_lag(&self, lag: Option<i64>) {
+        self.0.follow_connected.set(i64::from(lag.is_some()));
+        if let Some(lag) = lag {
+            self.0.follow_lag.set(lag);
         }
     }
 

@@ -115,8 +115,8 @@ async fn restorable_ranges(
     catalog: &Catalog,
 ) -> Result<Vec<(Moment, Moment)>> {
     let mut ranges: Vec<(Moment, Moment)> = Vec::new();
-    for (index, &(state, state_end)) in catalog.states.iter().enumerate() {
-        let moment = Moment { time_ms: state_end.time_ms, revision: state.revision };
+    for (index, &(state, marker)) in catalog.states.iter().enumerate() {
+        let moment = Moment { time_ms: marker.time_ms, revision: state.revision };
         let next = catalog.states.get(index + 1);
         // The last object with changes between this state and the next, if any.
         let changes = catalog.changes.iter().rev().find(|changes| {
@@ -131,9 +131,7 @@ async fn restorable_ranges(
             None => moment,
         };
         match ranges.last_mut() {
-            Some((_, last)) if !state_end.after_gap && last.revision >= state.revision => {
-                *last = end
-            }
+            Some((_, last)) if !marker.after_gap && last.revision >= state.revision => *last = end,
             _ => ranges.push((moment, end)),
         }
     }

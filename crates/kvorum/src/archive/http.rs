@@ -24,7 +24,6 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The slowest upload that does not time out.
 const MIN_UPLOAD_BYTES_PER_MS: u64 = 100;
 
-/// Makes clients for `object_store`.
 #[derive(Debug)]
 pub(super) struct Connector;
 
@@ -38,7 +37,6 @@ impl HttpConnector for Connector {
 #[derive(Clone, Default)]
 struct Client(Arc<Mutex<BTreeMap<String, Host>>>);
 
-/// A host and its idle connections.
 struct Host {
     address: Address,
     idle: Vec<SendRequest<HttpRequestBody>>,

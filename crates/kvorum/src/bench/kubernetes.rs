@@ -144,10 +144,7 @@ async fn watch(connection: Connection) -> Result<JoinHandle<()>> {
     let mut client = WatchClient::new(connection).max_decoding_message_size(usize::MAX);
     let mut events = client.watch(UnboundedReceiverStream::new(requests)).await?.into_inner();
     let created = events.message().await?;
-    ensure!(
-        created.is_some_and(|response| response.created && !response.canceled),
-        "cannot create the watch"
-    );
+    ensure!(created.is_some_and(|r| r.created && !r.canceled), "cannot create the watch");
     Ok(tokio::spawn(async move {
         // The server ends the stream once the sender is dropped.
         let _sender = sender;

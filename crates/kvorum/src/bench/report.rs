@@ -111,9 +111,7 @@ impl Outcome {
             let to = if bar == BARS { last } else { first * step.powi(bar as i32) };
             let up_to = match bar == BARS {
                 true => self.latencies.len(),
-                false => {
-                    self.record_turn.partition_point(|latency| latency.as_secs_f64() * 1000.0 <= to)
-                }
+                false => self.latencies.partition_point(|time| time.as_secs_f64() * 1000.0 <= to),
             };
             (to, up_to - std::mem::replace(&mut from, up_to))
         });
@@ -124,7 +122,7 @@ impl Outcome {
 /// A quantile of sorted latencies, in milliseconds.
 fn quantile_ms(latencies: &[Duration], quantile: f64) -> f64 {
     let index = (latencies.len() as f64 * quantile) as usize;
-    let latency = latencies.get(index.min(record_turn.len().saturating_sub(1)));
+    let latency = latencies.get(index.min(latencies.len().saturating_sub(1)));
     latency.copied().unwrap_or_default().as_secs_f64() * 1000.0
 }
 

@@ -161,7 +161,6 @@ type WatchStream = (WatchSender, Streaming<pb::WatchResponse>);
 type KeepAliveAnswers = Streaming<pb::LeaseKeepAliveResponse>;
 
 impl Caller {
-    /// Creates caller `number`.
     pub(crate) async fn new(work: &Work, connection: Connection, number: usize) -> Result<Self> {
         let kv = KvClient::new(connection.clone()).max_decoding_message_size(usize::MAX);
         let workload = match work {
@@ -265,10 +264,7 @@ async fn watch(key: &api::Bytes, watches: usize, connection: Connection) -> Resu
     let mut responses = client.watch(UnboundedReceiverStream::new(receiver)).await?.into_inner();
     for _ in 0..watches {
         let created = responses.message().await?;
-        anyhow::ensure!(
-            created.is_some_and(|response| response.created && !response.canceled),
-            "no watch"
-        );
+        anyhow::ensure!(created.is_some_and(|r| r.created && !r.canceled), "no watch");
     }
     Ok((requests, responses))
 }

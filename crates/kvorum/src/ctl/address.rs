@@ -13,7 +13,6 @@ use tokio_rustls::TlsConnector;
 use crate::net::tls::{self, Stream};
 use crate::net::url::server_name;
 
-/// The address of an endpoint.
 #[derive(Clone)]
 pub(crate) enum Address {
     Tcp { address: String, tls: Option<TlsConfig> },

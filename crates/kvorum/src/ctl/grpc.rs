@@ -49,7 +49,6 @@ struct Inner {
     state: Mutex<State>,
 }
 
-/// A connection to one member.
 #[derive(Clone)]
 enum Connection {
     Grpc {
@@ -255,7 +254,7 @@ impl Cluster for Members {
         tokio::spawn(async move {
             tokio::select! {
                 () = answer_sender.closed() => {}
-                result = members.stream::<M>(requests, &answer_sender) => if let Err(status) = result {
+                end = members.stream::<M>(requests, &answer_sender) => if let Err(status) = end {
                     if status.code() == tonic::Code::Unavailable {
                         members.inner.disconnect(&status);
                     }

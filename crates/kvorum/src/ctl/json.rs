@@ -75,7 +75,6 @@ impl Gateway {
         is_etcd.then(|| Self { address: address.clone(), token: token.map(str::to_owned) })
     }
 
-    /// Makes one call.
     pub(super) async fn call<M: Method>(
         &self,
         request: &M::Request,
@@ -100,8 +99,8 @@ impl Gateway {
         loop {
             tokio::select! {
                 Some(request) = requests.recv() => {
-                    let (gateway, answer_sender) = (self.clone(), answer_sender.clone());
-                    streams.spawn(async move { gateway.forward_answers::<M>(&request, &answer_sender).await });
+                    let (gateway, sender) = (self.clone(), answer_sender.clone());
+                    streams.spawn(async move { gateway.forward::<M>(&request, &sender).await });
                 }
                 Some(result) = streams.join_next() => {
                     result.map_err(|error| Status::internal(error.to_string()))??;
@@ -112,7 +111,7 @@ impl Gateway {
     }
 
     /// Sends one request of a stream, and forwards its responses.
-    async fn forward_answers<M: Method>(
+    async fn forward<M: Method>(
         &self,
         request: &M::Request,
         answer_sender: &mpsc::Sender<Result<M::Response, api::Error>>,
@@ -185,7 +184,6 @@ async fn speaks_http2(address: &Address) -> bool {
     }
 }
 
-/// Decodes a response from JSON.
 fn decode_message<M: Method>(call: &Call, json: &[u8]) -> Result<M::Response, Status> {
     let decode_error = |why: String| Status::internal(format!("cannot read the answer: {why}"));
     let bytes = call.response.protobuf(json).map_err(|error| decode_error(error.0))?;

@@ -15,7 +15,6 @@ use super::{files, metrics};
 use crate::net::stop;
 use crate::server::offline;
 
-/// The terminal in which this process runs.
 pub(crate) struct Terminal {
     started: Instant,
 }

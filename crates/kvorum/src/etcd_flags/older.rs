@@ -85,7 +85,6 @@ impl Unsupported {
         UNSUPPORTED.iter().find(|unsupported| unsupported.name == name)
     }
 
-    /// Whether the flag is boolean.
     pub(super) fn is_switch(&self) -> bool {
         ["true", "false"].contains(&self.harmless)
     }

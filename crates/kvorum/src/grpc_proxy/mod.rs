@@ -124,7 +124,6 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
     Ok(())
 }
 
-/// The state of the proxy's task.
 struct Proxy {
     members: Members,
     callers: Callers,
@@ -136,7 +135,6 @@ struct Proxy {
     results: mpsc::Receiver<CallResult>,
 }
 
-/// The result of a forwarded call.
 struct CallResult {
     id: u64,
     /// `None` if the response must not be cached.
@@ -160,7 +158,7 @@ impl Proxy {
     async fn run(mut self, mut requests: mpsc::UnboundedReceiver<TaskRequest>) {
         loop {
             tokio::select! {
-                request = requests.recv() => match request.map(|request| self.callers.handle_request(0, request)) {
+                next = requests.recv() => match next.map(|r| self.callers.handle_request(0, r)) {
                     Some(Some(ToMember::Call(call))) => self.call(call),
                     Some(Some(ToMember::Watch(stream, call))) => {
                         let token = call.credentials.unwrap_or_default().token;
@@ -176,8 +174,7 @@ impl Proxy {
                     Some(None) => {}
                     None => return,
                 },
-                Some(result_sender) = self.results.recv() => {
-                    let CallResult { id, cache_key, is_write, result } = result_sender;
+                Some(CallResult { id, cache_key, is_write, result }) = self.results.recv() => {
                     self.calls.remove(&id);
                     if is_write {
                         self.cache.invalidate();

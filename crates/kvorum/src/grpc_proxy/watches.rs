@@ -20,7 +20,6 @@ const NO_WATCH_ID: i64 = -1;
 /// A client's watch: its stream, and its id there.
 type ClientWatch = (u64, i64);
 
-/// All watches of the proxy.
 pub(super) struct Watches {
     members: Members,
     /// The upstream watches, by number.
@@ -61,7 +60,6 @@ impl Watches {
         Self { members, watches, shared, clients, progress, last_number: 0, sender, receiver }
     }
 
-    /// Waits for the next upstream response.
     pub(super) async fn next_answer(&mut self) -> WatchAnswer {
         self.receiver.recv().await.expect("self holds a sender")
     }
@@ -145,7 +143,6 @@ impl Watches {
         }
     }
 
-    /// Opens an upstream watch.
     fn open(
         &mut self,
         members: &Members,

@@ -43,10 +43,7 @@ mod tests {
             !turn(0, 40, 9, 3) && !turn(40, 80, 9, 6) && !turn(80, 120, 9, 9),
             "three quick entries are not slow"
         );
-        assert!(
-            !turn(9000, 9040, 10, 9) && !turn(9040, 9080, 10, 9),
-            "entry 10 is not applied yet"
-        );
+        assert!(!turn(9000, 9040, 10, 9) && !turn(9040, 9080, 10, 9), "10 is pending");
         assert!(turn(9080, 9120, 10, 10), "entry 10 took three turns");
         assert!(!turn(9120, 9130, 10, 10) && turn(9200, 9301, 10, 10), "a long turn");
     }

@@ -46,7 +46,6 @@ pub(super) struct Calls {
     unhealthy: IntCounter,
 }
 
-/// Metrics of one gRPC method.
 struct Method {
     kind: &'static str,
     started: IntCounter,
@@ -134,12 +133,8 @@ impl Calls {
         };
         Self {
             methods: gateway_methods.chain(GRPC_ONLY_METHODS).map(method).collect(),
-            healthy: counter(registry, "etcd_server_health_success", "Health checks that passed"),
-            unhealthy: counter(
-                registry,
-                "etcd_server_health_failures",
-                "Health checks that failed",
-            ),
+            healthy: counter(registry, "etcd_server_health_success", "Passed checks"),
+            unhealthy: counter(registry, "etcd_server_health_failures", "Failed checks"),
         }
     }
 
@@ -170,8 +165,10 @@ fn code_name(code: Code) -> String {
 /// A request that is being measured.
 pub(crate) enum Measurement {
     /// `/health`.
-    Health { healthy: IntCounter, unhealthy: IntCounter },
-    /// A gRPC call.
+    Health {
+        healthy: IntCounter,
+        unhealthy: IntCounter,
+    },
     Call(Call),
 }
 

@@ -22,7 +22,6 @@ const PREFIX: &str = "etcd_network_";
 /// etcd's buckets for round-trip times: from 0.1 ms, doubling.
 const ROUND_TRIP_BUCKETS: (f64, usize) = (0.0001, 16);
 
-/// The series of all peers.
 pub(super) struct Peers {
     /// The names of all known peers.
     names: Mutex<BTreeSet<String>>,

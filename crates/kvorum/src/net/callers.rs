@@ -8,7 +8,7 @@ use api::watch::WatchResponse;
 use api::{Error, Result};
 use tokio::sync::oneshot;
 
-use super::requires_leader::LeaderTracker;
+use super::leader::LeaderTracker;
 use super::task::{TaskRequest, WatchSender};
 
 /// All calls that wait for an answer, and all open watch streams.
@@ -39,12 +39,8 @@ impl Callers {
     }
 
     /// Handles a request of a caller. Returns what to send to the member, if anything.
-    pub(crate) fn handle_request(
-        &mut self,
-        now: u64,
-        task_request: TaskRequest,
-    ) -> Option<ToMember> {
-        match task_request {
+    pub(crate) fn handle_request(&mut self, now: u64, request: TaskRequest) -> Option<ToMember> {
+        match request {
             TaskRequest::Call { requires_leader: true, reply, .. }
                 if self.leaders.is_leaderless() =>
             {
@@ -82,12 +78,10 @@ impl Callers {
         self.calls.get(&id).is_some_and(|pending| pending.is_write)
     }
 
-    /// The number of open watch streams.
     pub(crate) fn streams(&self) -> usize {
         self.streams.len()
     }
 
-    /// Answers a call.
     pub(crate) fn answer(&mut self, id: u64, result: Result<Response>) {
         if let Some(pending) = self.calls.remove(&id) {
             let _ = pending.reply.send(result);

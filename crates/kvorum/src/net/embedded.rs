@@ -21,13 +21,10 @@ type Table = [(&'static str, Option<u64>, &'static [u8])];
 /// The page's files; none in a program that was built without them.
 static FILES: &Table = include!(concat!(env!("OUT_DIR"), "/site.rs"));
 
-/// The suffix of the names of compressed files.
 const BROTLI_SUFFIX: &str = ".br";
 
-/// The size of the buffer for decompression.
 const BUFFER_BYTES: usize = 4096;
 
-/// Whether the program was built with a page.
 pub(crate) fn has_page() -> bool {
     !FILES.is_empty()
 }
@@ -69,10 +66,8 @@ fn decompress(file: Option<EmbeddedFile>) -> io::Result<Bytes> {
 /// The modification time of all files. It is derived from the build id, so that browsers revalidate
 /// their cache after an upgrade.
 static MODIFIED: LazyLock<SystemTime> = LazyLock::new(|| {
-    let file: serde_json::Value = read(Path::new("build.json"))
-        .ok()
-        .and_then(|bytes| serde_json::from_slice(&bytes).ok())
-        .unwrap_or_default();
+    let bytes = read(Path::new("build.json")).unwrap_or_default();
+    let file: serde_json::Value = serde_json::from_slice(&bytes).unwrap_or_default();
     let build = file["build"].as_str().unwrap_or_default();
     let number = u64::from_str_radix(build, 16).unwrap_or_default();
     // The nanoseconds, which are part of the ETag, differ between builds. The seconds are an
@@ -85,20 +80,17 @@ static MODIFIED: LazyLock<SystemTime> = LazyLock::new(|| {
 pub(crate) struct Files(&'static Table);
 
 impl Files {
-    /// The page's files.
     pub(crate) fn page_files() -> Self {
         Self(FILES)
     }
 }
 
-/// The metadata of a file.
 #[derive(Clone, Debug)]
 pub(crate) struct FileMetadata {
     size: u64,
     is_dir: bool,
 }
 
-/// An open file.
 #[derive(Debug)]
 pub(crate) struct OpenFile(Cursor<Bytes>);
 

@@ -28,26 +28,22 @@ impl LeaderTracker {
         Self { members: BTreeMap::new(), leaderless_since: None, election_ms }
     }
 
-    /// Adds a connected member.
     pub(crate) fn add_member(&mut self, now: u64, name: String) {
         self.members.entry(name).or_default();
         self.update(now);
     }
 
-    /// Removes a disconnected member.
     pub(crate) fn remove_member(&mut self, now: u64, name: &str) {
         self.members.remove(name);
         self.update(now);
     }
 
-    /// Handles a report of a member.
     pub(crate) fn handle_report(&mut self, now: u64, report: &MemberReport) {
         let serves = !matches!(report.role, Role::Refused(_) | Role::Halted(_));
         self.members.insert(report.name.clone(), Some(serves && report.leader.is_some()));
         self.update(now);
     }
 
-    /// Forgets all members.
     pub(crate) fn clear(&mut self) {
         self.members.clear();
         self.leaderless_since = None;

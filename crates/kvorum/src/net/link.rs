@@ -88,7 +88,6 @@ impl<E: Event> Link<E> {
         Some(self.notify_if_writable(dequeued))
     }
 
-    /// The next item to write, if there is one already.
     pub(crate) fn try_next(&mut self) -> Option<Outgoing> {
         let dequeued = self.receiver.try_next()?;
         Some(self.notify_if_writable(dequeued))

@@ -67,11 +67,9 @@ pub(crate) enum Listener {
 pub(crate) struct Port {
     /// The kind of port, for log messages: `client` or `peer`.
     pub(crate) kind: &'static str,
-    /// The TLS configuration, if the port has a certificate.
     pub(crate) tls: Option<Arc<Tls>>,
     /// The most concurrent calls on one connection.
     pub(crate) streams: u32,
-    /// The metrics of the port's calls.
     pub(crate) metrics: Option<Metrics>,
     /// etcd's KV service, if the port has it.
     pub(crate) kv: Option<Kv>,
@@ -249,7 +247,7 @@ async fn serve_tcp(stream: TcpStream, from: SocketAddr, plain: bool, port: Port,
     let _ = stream.set_nodelay(true);
     let Some(tls) = port.tls.clone() else { return serve(stream, from, None, port, stop).await };
     let negotiated = tokio::select! {
-        negotiated = timeout(HEADER_TIMEOUT, negotiate_tls(stream, from, plain, &tls)) => negotiated,
+        result = timeout(HEADER_TIMEOUT, negotiate_tls(stream, from, plain, &tls)) => result,
         () = stop.signaled() => return,
     };
     let reason = match negotiated {

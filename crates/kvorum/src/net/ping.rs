@@ -6,7 +6,6 @@ use api::Bytes;
 use tokio::time::Instant;
 use tokio_tungstenite::tungstenite::{Error, Message};
 
-/// The pings of one socket.
 #[derive(Clone, Copy)]
 pub(super) struct Pings {
     opened: Instant,
@@ -17,7 +16,6 @@ impl Pings {
         Self { opened: Instant::now() }
     }
 
-    /// The next ping.
     pub(super) fn next(self) -> Message {
         let sent = u64::try_from(self.opened.elapsed().as_nanos()).unwrap_or(u64::MAX);
         Message::Ping(Bytes::copy_from_slice(&sent.to_be_bytes()))

@@ -15,13 +15,10 @@ use tokio::sync::mpsc;
 /// An item to write to a link.
 #[derive(Debug)]
 pub(crate) enum Outgoing {
-    /// A frame.
     Frame(Bytes),
     /// The end of the link.
     Close {
-        /// The WebSocket's close code.
         code: CloseCode,
-        /// The reason why the link ends.
         reason: String,
     },
 }
@@ -43,13 +40,11 @@ pub(crate) struct Queue {
     usage: SharedUsage,
 }
 
-/// The receiving end.
 pub(super) struct QueueReceiver {
     receiver: mpsc::UnboundedReceiver<Outgoing>,
     usage: SharedUsage,
 }
 
-/// An item that was taken from a queue.
 pub(super) struct Dequeued {
     pub(super) next: Outgoing,
     /// Whether to notify the sender that the queue has space again.
@@ -115,7 +110,6 @@ impl QueueReceiver {
         Some(self.dequeued(next))
     }
 
-    /// The next item, if there is one already.
     pub(super) fn try_next(&mut self) -> Option<Dequeued> {
         let next = self.receiver.try_recv().ok()?;
         Some(self.dequeued(next))

@@ -48,7 +48,6 @@ const SOCKETS_PER_ADDRESS: usize = 256;
 /// Saves durably which cluster owns a name; `None` releases the name.
 pub(crate) type Save = Box<dyn FnMut(&str, Option<ClusterId>) -> Result<()> + Send>;
 
-/// A link to the relay.
 pub(crate) type RelayLink = Link<Event>;
 
 /// A handle to the relay's task.
@@ -86,7 +85,6 @@ impl RelayHandle {
         Self(Links::new(inbox, FULL_BYTES))
     }
 
-    /// Opens a link to the relay.
     pub(crate) async fn open(&self, policy: AccessPolicy) -> Result<RelayLink, Ended> {
         self.0.open(|link, queue| Event::Up { link, policy, queue }).await
     }
@@ -99,7 +97,6 @@ pub(crate) struct RelayRoute {
     /// Returns the access policy for a new socket.
     pub(crate) policy: Arc<dyn Fn() -> AccessPolicy + Send + Sync>,
     pub(crate) stop: Stop,
-    /// The sockets of each address.
     pub(crate) sockets: Sockets,
 }
 

@@ -30,7 +30,6 @@ pub(crate) enum TaskRequest {
     End { id: u64 },
 }
 
-/// The options of a call or a stream.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CallOptions {
     /// Whether to fail if there is no leader.
@@ -89,7 +88,6 @@ impl TaskHandle {
         self.learner.load(Ordering::Relaxed)
     }
 
-    /// Sets whether the task's member is a learner.
     pub(crate) fn set_learner(&self, is_learner: bool) {
         self.learner.store(is_learner, Ordering::Relaxed);
     }

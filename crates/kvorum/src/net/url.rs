@@ -14,7 +14,6 @@ pub(crate) struct ListenUrl {
     pub(crate) host: String,
     /// The port; 0 means any free port.
     pub(crate) port: u16,
-    /// Whether connections use TLS.
     pub(crate) tls: bool,
     /// Whether this is a Unix socket, which has no port.
     pub(crate) is_unix: bool,
@@ -26,7 +25,6 @@ impl ListenUrl {
         Self { host: host.into(), port, tls: false, is_unix: false }
     }
 
-    /// The scheme of the URL.
     pub(crate) fn scheme(&self) -> &'static str {
         match self {
             Self { is_unix: true, tls: true, .. } => "unixs",

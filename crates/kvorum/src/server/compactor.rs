@@ -40,7 +40,6 @@ pub(crate) enum Mode {
 /// How much history is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Retention {
-    /// The history of this period.
     Period(Duration),
     /// This many of the newest revisions.
     Revisions(i64),
@@ -119,7 +118,6 @@ impl Compactor {
             .then_some(target)
     }
 
-    /// Records a compaction at this revision.
     fn compacted(&mut self, now: Duration, target: i64) {
         (self.compacted_at, self.compact_revision) = (now, target);
     }

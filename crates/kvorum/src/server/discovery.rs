@@ -138,9 +138,7 @@ impl DiscoveryArgs {
         for endpoint in &self.discovery_endpoints {
             match connection.connect(std::slice::from_ref(endpoint), 1).await {
                 Ok(connections) => {
-                    return Ok(KvClient::new(
-                        connections.into_iter().next().expect("a connection"),
-                    ));
+                    return Ok(KvClient::new(connections.into_iter().next().expect("count is 1")));
                 }
                 Err(error) => last_error = Some(error),
             }
@@ -149,7 +147,6 @@ impl DiscoveryArgs {
     }
 }
 
-/// Reads the number of initial members.
 fn parse_size(value: Option<&[u8]>) -> Result<usize> {
     let Some(value) = value else { bail!("discovery: size key not found") };
     let size = str::from_utf8(value).ok().and_then(|text| text.trim().parse().ok());

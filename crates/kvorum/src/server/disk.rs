@@ -123,9 +123,7 @@ fn sync_parent(dir: &Path) -> std::io::Result<()> {
 pub(crate) enum DiskEvent {
     /// Batches up to this one are durable.
     Durable(u64),
-    /// The free space of the log.
     FreeSpace(FreeSpace),
-    /// A job is done.
     Done(Done),
 }
 
@@ -172,7 +170,6 @@ impl Disk {
         let _ = self.batches.send(batch);
     }
 
-    /// Starts a job.
     pub(crate) fn begin(&self, job: Job) {
         let _ = self.jobs.send(job);
     }

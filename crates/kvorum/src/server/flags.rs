@@ -182,14 +182,12 @@ pub(crate) struct ServerArgs {
     pub(crate) tls: TlsArgs,
 }
 
-/// The values of `--metrics`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum MetricsLevel {
     Basic,
     Extensive,
 }
 
-/// The values of `--initial-cluster-state`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ClusterState {
     /// Forms a new cluster.
@@ -205,27 +203,20 @@ pub(crate) struct Settings {
     pub(crate) name: String,
     /// The name that clients see, if the data directory belongs to a member with another name.
     pub(crate) shown_name: String,
-    /// The data directory.
     pub(crate) data_dir: PathBuf,
-    /// URLs to listen on for clients.
     pub(crate) listen_client: Vec<ListenUrl>,
-    /// URLs to listen on for HTTP requests of clients.
     pub(crate) listen_http: Vec<ListenUrl>,
-    /// More URLs at which to serve /metrics.
     pub(crate) listen_metrics: Vec<ListenUrl>,
     /// The most concurrent calls on one connection.
     pub(crate) streams: u32,
     /// Whether to measure how long gRPC calls take.
     pub(crate) measures_calls: bool,
-    /// URLs at which clients reach this member.
     pub(crate) advertise_client: Vec<ListenUrl>,
-    /// URLs to listen on for peers.
     pub(crate) listen_peer: Vec<ListenUrl>,
     /// The peer URLs of all initial members, including this one. A member behind a relay has none.
     pub(crate) initial: PeerUrls,
     /// Why the flags cannot form or join a cluster. Ignored if the member is already in a cluster.
     first_start_error: Option<anyhow::Error>,
-    /// Relays to connect to.
     pub(crate) relays: Vec<ListenUrl>,
     /// How the member takes part in membership changes.
     pub(crate) changes: Changes,
@@ -236,9 +227,7 @@ pub(crate) struct Settings {
     pub(crate) cluster_key: Option<u128>,
     /// The intervals of heartbeats, elections and progress notifications.
     pub(crate) timing: Timing,
-    /// The cost of bcrypt for new passwords.
     pub(crate) bcrypt_cost: u32,
-    /// Seconds without use after which a token expires.
     pub(crate) auth_token_ttl: u32,
     /// The signer of auth tokens, with `--auth-token=jwt`.
     pub(crate) signed_tokens: Option<Arc<Jwt>>,
@@ -522,7 +511,6 @@ fn parse_relay(text: &str) -> Result<ListenUrl, String> {
     }
 }
 
-/// The contents of an invitation link.
 #[derive(Clone, Debug)]
 struct InvitationLink {
     hub: ListenUrl,

@@ -28,7 +28,6 @@ const WAL_DIR: &str = "member/wal";
 /// Key and value, as etcd stores them.
 type Row = Result<(api::Bytes, api::Bytes), backup::Invalid>;
 
-/// Reads etcd's database file.
 pub(super) fn read_database(path: &Path) -> Result<Import> {
     let context = || format!("cannot read {}", path.display());
     Import::open(fs::read(path).with_context(context)?.into()).with_context(context)

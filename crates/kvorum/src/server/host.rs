@@ -97,7 +97,6 @@ pub(crate) struct Peers {
     pub(crate) attends_relays: bool,
 }
 
-/// A link to the node's task.
 pub(crate) type NodeLink = Link<Event>;
 
 /// Resolves when the node's task has ended, gracefully or with an error.
@@ -162,7 +161,6 @@ impl NodeHandle {
         )
     }
 
-    /// Opens a new link to the node.
     pub(crate) async fn open(&self, kind: LinkKind) -> Result<NodeLink, Ended> {
         self.links.open(|link, queue| Event::Up { link, kind, queue }).await
     }
@@ -365,7 +363,7 @@ impl Host {
             }
             Event::Link(LinkEvent::Down { link }) => self.handle_link_down(link_id(link)),
             Event::Link(LinkEvent::Pong { link, round_trip }) => {
-                self.peers.record_round_trip(link_id(link), round_trip)
+                self.peers.record_round_trip(link_id(link), round_trip);
             }
             Event::Link(LinkEvent::Frame { link, bytes }) => {
                 self.peers.received(link_id(link), &bytes);

@@ -73,7 +73,6 @@ enum PrivateKey {
     Ed25519(Ed25519KeyPair),
 }
 
-/// The algorithm with which a method signs.
 #[derive(Clone, Copy)]
 enum SigningAlgorithm {
     Rsa(&'static dyn RsaEncoding),

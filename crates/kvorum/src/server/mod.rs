@@ -365,8 +365,5 @@ fn random_u128() -> Result<u128> {
 
 /// A random number from the operating system.
 fn random() -> Result<u64> {
-    let mut bytes = [0; 8];
-    getrandom::fill(&mut bytes)
-        .map_err(|error| anyhow!("the system gives no randomness: {error}"))?;
-    Ok(u64::from_le_bytes(bytes))
+    getrandom::u64().map_err(|error| anyhow!("the system gives no randomness: {error}"))
 }

@@ -18,7 +18,6 @@ use crate::services;
 /// The header in which etcd's answers name the cluster.
 const CLUSTER_ID: HeaderName = HeaderName::from_static("x-etcd-cluster-id");
 
-/// The routes `/version` and `/members`.
 pub(crate) fn router(task: TaskHandle) -> Router {
     let members = get(members).with_state(task);
     Router::new().route("/version", get(services::version)).route("/members", members)

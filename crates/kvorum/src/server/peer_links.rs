@@ -37,7 +37,6 @@ impl PeerLinks {
         self.links.remove(&link);
     }
 
-    /// Counts bytes that are sent.
     pub(super) fn sent(&self, link: LinkId, bytes: usize) {
         if let Some(Peer::Known(traffic)) = self.links.get(&link) {
             traffic.sent(bytes);
@@ -62,7 +61,6 @@ impl PeerLinks {
         }
     }
 
-    /// Records how long the answer to a ping took.
     pub(super) fn record_round_trip(&self, link: LinkId, round_trip: Duration) {
         if let Some(Peer::Known(traffic)) = self.links.get(&link) {
             traffic.record_round_trip(round_trip);

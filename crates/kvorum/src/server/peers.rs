@@ -58,7 +58,6 @@ const FALLBACK_DIAL_DELAY: Duration = Duration::from_secs(5);
 /// A link that lasted this long resets the backoff.
 const STABLE_LINK: Duration = Duration::from_secs(5);
 
-/// The state of the route for peers.
 #[derive(Clone)]
 struct PeerRoute {
     node: NodeHandle,
@@ -159,8 +158,7 @@ pub(crate) struct LocalMember {
     pub(crate) joins: bool,
 }
 
-/// Keeps links to the other members: at first to those in `initial`, and once the cluster has formed,
-/// to its current members.
+/// Keeps links to the `initial` peers, and once the cluster has formed, to its current members.
 pub(crate) async fn dial_members(
     me: LocalMember,
     initial: Peers,
@@ -240,7 +238,7 @@ pub(crate) async fn dial(
             }
         }
         for url in &urls {
-            let started = Instant::current();
+            let started = Instant::now();
             let ended = dial_once(&to, url, tls.as_deref(), &node, &mut stop).await;
             let was_connected = ended.is_ok();
             if let DialTarget::Peer { name, .. } = &to
@@ -258,7 +256,7 @@ pub(crate) async fn dial(
                 }
                 Ok(Ended::Refused(reason)) => warn_once(&mut last_warning, &to, url, reason),
                 Err(error) => {
-                    warn_once(&mut last_warning, &to, url, format!("cannot be reached: {error:#}"))
+                    warn_once(&mut last_warning, &to, url, format!("cannot be reached: {error:#}"));
                 }
             }
             if started.elapsed() >= STABLE_LINK {

@@ -97,11 +97,7 @@ impl TlsArgs {
     }
 
     /// TLS for the URLs of clients; `None` if there is no certificate.
-    pub(crate) fn for_clients(
-        &self,
-        data_dir: &Path,
-        urls: &[ListenUrl],
-    ) -> Result<Option<Arc<Tls>>> {
+    pub(crate) fn for_clients(&self, dir: &Path, urls: &[ListenUrl]) -> Result<Option<Arc<Tls>>> {
         let settings = Settings {
             authority: self.trusted_ca_file.clone(),
             requires_certificate: self.client_cert_auth,
@@ -110,20 +106,11 @@ impl TlsArgs {
             ..Settings::default()
         };
         let identity = pair("", &self.cert_file, &self.key_file)?;
-        self.build(
-            settings,
-            identity,
-            self.auto_tls.then(|| data_dir.join("fixtures/client")),
-            urls,
-        )
+        self.build(settings, identity, self.auto_tls.then(|| dir.join("fixtures/client")), urls)
     }
 
     /// TLS for the URLs of peers; `None` if there is no certificate.
-    pub(crate) fn for_peers(
-        &self,
-        data_dir: &Path,
-        urls: &[ListenUrl],
-    ) -> Result<Option<Arc<Tls>>> {
+    pub(crate) fn for_peers(&self, dir: &Path, urls: &[ListenUrl]) -> Result<Option<Arc<Tls>>> {
         let (names, hosts) = (&self.peer_cert_allowed_cn, &self.peer_cert_allowed_hostname);
         if !names.is_empty() && !hosts.is_empty() {
             bail!("--peer-cert-allowed-cn and --peer-cert-allowed-hostname are mutually exclusive");
@@ -142,12 +129,7 @@ impl TlsArgs {
             ..Settings::default()
         };
         let identity = pair("peer-", &self.peer_cert_file, &self.peer_key_file)?;
-        self.build(
-            settings,
-            identity,
-            self.peer_auto_tls.then(|| data_dir.join("fixtures/peer")),
-            urls,
-        )
+        self.build(settings, identity, self.peer_auto_tls.then(|| dir.join("fixtures/peer")), urls)
     }
 
     fn build(

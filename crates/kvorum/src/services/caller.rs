@@ -49,7 +49,6 @@ impl Services {
         self.caller_of(request.metadata(), request.extensions())
     }
 
-    /// The caller of a plain HTTP request.
     pub(super) fn http_caller(&self, headers: HeaderMap) -> Result<Caller> {
         self.caller_of(&MetadataMap::from_headers(headers), &Extensions::new())
     }

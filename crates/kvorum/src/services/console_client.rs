@@ -76,7 +76,6 @@ impl ConsoleClient {
         self.answer_all();
     }
 
-    /// Handles a request of a caller.
     pub(super) fn handle_request(&mut self, task_request: TaskRequest) {
         let now = self.now();
         match self.callers.handle_request(now, task_request) {
@@ -116,7 +115,6 @@ impl ConsoleClient {
         }
     }
 
-    /// Handles a frame of the relay.
     pub(super) fn handle_frame(&mut self, frame: &[u8]) {
         let (now, leaders) = (self.now(), &mut self.callers.leaders);
         match Frame::decode(frame) {

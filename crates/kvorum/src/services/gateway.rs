@@ -2,7 +2,7 @@
 //! therefore supports all of their methods.
 //!
 //! ```text
-//!  body, or messages ─► Values ─► JsonCodec ─► gRPC service ─► JsonCodec ─► lines ─► body, or messages
+//!  JSON chunks ─► Values ─► JsonCodec ─► gRPC service ─► JsonCodec ─► JSON lines
 //! ```
 
 use std::convert::Infallible;

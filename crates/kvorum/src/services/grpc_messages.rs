@@ -39,7 +39,6 @@ pub(super) fn translate_error(status: &Status) -> Option<Status> {
     })
 }
 
-/// The numbers in a message.
 fn numbers(text: &str) -> impl Iterator<Item = &str> {
     text.split(|letter: char| !letter.is_ascii_digit()).filter(|number| !number.is_empty())
 }

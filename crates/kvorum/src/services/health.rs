@@ -30,7 +30,6 @@ enum Check {
     NonLearner,
 }
 
-/// The routes of all health checks.
 pub(super) fn router(services: Services) -> Router {
     let (live, ready) = (&CHECKS[..1], &CHECKS[..]);
     Router::new()
@@ -41,7 +40,7 @@ pub(super) fn router(services: Services) -> Router {
         .route(
             "/livez/{check}",
             get(move |name, services, query, headers| {
-                probe_one(live, name, services, query, headers)
+                by_name(live, name, services, query, headers)
             }),
         )
         .route(
@@ -51,14 +50,14 @@ pub(super) fn router(services: Services) -> Router {
         .route(
             "/readyz/{check}",
             get(move |name, services, query, headers| {
-                probe_one(ready, name, services, query, headers)
+                by_name(ready, name, services, query, headers)
             }),
         )
         .with_state(services)
 }
 
 /// Answers a request for one check, by its name.
-async fn probe_one(
+async fn by_name(
     checks: &'static [Check],
     Path(name): Path<String>,
     services: State<Services>,
@@ -152,7 +151,6 @@ async fn health(
     }
 }
 
-/// `/version`.
 pub(crate) async fn version() -> HttpResponse {
     ([(CONTENT_TYPE, "application/json")], recipes::health::version()).into_response()
 }

@@ -43,7 +43,6 @@ impl Kv {
         request.uri().path().starts_with("/etcdserverpb.KV/") && !kind.starts_with(GRPC_WEB)
     }
 
-    /// Answers a request.
     pub(crate) fn answer(
         &self,
         mut request: http::Request<Incoming>,

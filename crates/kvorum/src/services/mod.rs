@@ -28,9 +28,9 @@ use api::limits::{NAME_CHARS, REQUEST_BYTES, REQUEST_OVERHEAD_BYTES};
 use api::session::{Credentials, Request, Response};
 use api::{Error, Message as _};
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Request as HttpRequest, State};
 use axum::middleware::{self, Next};
-use axum::response::IntoResponse as _;
+use axum::response::{IntoResponse as _, Response as HttpResponse};
 use etcdpb::etcdserverpb::auth_server::AuthServer;
 use etcdpb::etcdserverpb::cluster_server::ClusterServer;
 use etcdpb::etcdserverpb::lease_server::LeaseServer;
@@ -73,7 +73,7 @@ const TOKEN_KEYS: [&str; 2] = ["token", "authorization"];
 const LEADER_KEY: &str = "hasleader";
 const LEADER_REQUIRED: &str = "true";
 /// tonic's messages for unknown or unimplemented methods, which do not name the method.
-const GENERIC_UNIMPLEMENTED: [&str; 2] = ["", "Not yet implemented"];
+const NO_METHOD: [&str; 2] = ["", "Not yet implemented"];
 /// The most keys and bytes of a small answer, whose encoding does not delay other calls of the same
 /// connection.
 const SMALL_KEYS: usize = 100;
@@ -97,12 +97,7 @@ pub(crate) enum Backend {
     /// The members at the relay. The caller names their cluster.
     Relay(Consoles),
     /// The member of this process.
-    Node {
-        /// The member's cluster.
-        cluster: &'static str,
-        /// A handle to the member's task.
-        task: TaskHandle,
-    },
+    Node { cluster: &'static str, task: TaskHandle },
 }
 
 /// The implementation of all services.
@@ -119,26 +114,20 @@ pub(crate) struct Services {
 }
 
 /// Rejects all requests except gRPC calls, for use when HTTP has its own port.
-pub(crate) async fn grpc_only(
-    request: axum::extract::Request,
-    next: Next,
-) -> http::Response<axum::body::Body> {
+pub(crate) async fn grpc_only(request: HttpRequest, next: Next) -> HttpResponse {
     match is_grpc(&request) {
         true => next.run(request).await,
         false => (StatusCode::NOT_FOUND, "only gRPC is served here\n").into_response(),
     }
 }
 
-fn is_grpc(request: &axum::extract::Request) -> bool {
+fn is_grpc(request: &HttpRequest) -> bool {
     let kind = request.headers().get(CONTENT_TYPE);
     kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
 /// Answers gRPC calls that no service implements. Other requests are passed on.
-pub(crate) async fn unknown(
-    request: axum::extract::Request,
-    next: Next,
-) -> http::Response<axum::body::Body> {
+pub(crate) async fn unknown(request: HttpRequest, next: Next) -> HttpResponse {
     if is_grpc(&request) {
         let rpc = request.uri().path().trim_start_matches('/').to_owned();
         return unimplemented(&rpc).into_http();
@@ -147,10 +136,7 @@ pub(crate) async fn unknown(
 }
 
 /// Like [`unknown`], for a public hub, which serves no calls.
-pub(crate) async fn unsupported_by_hub(
-    request: axum::extract::Request,
-    next: Next,
-) -> http::Response<axum::body::Body> {
+pub(crate) async fn unsupported_by_hub(request: HttpRequest, next: Next) -> HttpResponse {
     const TEXT: &str = "kvorum: this hub is public, so it does not forward calls. Use a member: a \
                         page that runs one, or your own server (kvorum server --join LINK)";
     if is_grpc(&request) {
@@ -162,15 +148,11 @@ pub(crate) async fn unsupported_by_hub(
     next.run(request).await
 }
 
-/// The error for an unsupported call.
 fn unimplemented(rpc: &str) -> Status {
     Status::unimplemented(format!("{rpc} is not in this version of Kvorum"))
 }
 
-async fn normalize_call(
-    mut request: axum::extract::Request,
-    next: Next,
-) -> http::Response<axum::body::Body> {
+async fn normalize_call(mut request: HttpRequest, next: Next) -> HttpResponse {
     compression::mirror_compression(request.headers_mut());
     let path = request.uri().path_and_query().cloned();
     normalized(path.as_ref(), next.run(request).await)
@@ -179,9 +161,9 @@ async fn normalize_call(
 /// Measures a call of the JSON gateway like a gRPC call.
 async fn measure_call(
     State(metrics): State<Metrics>,
-    request: axum::extract::Request,
+    request: HttpRequest,
     next: Next,
-) -> http::Response<axum::body::Body> {
+) -> HttpResponse {
     let Some(measurement) = metrics.measure(&request) else { return next.run(request).await };
     let response = next.run(measurement.count_request(request)).await;
     measurement.record_response(response.map(tonic::body::Body::new)).map(axum::body::Body::new)
@@ -195,8 +177,7 @@ fn normalized<B: Default>(
 ) -> http::Response<B> {
     match Status::from_header_map(response.headers()) {
         Some(status)
-            if status.code() == Code::Unimplemented
-                && GENERIC_UNIMPLEMENTED.contains(&status.message()) =>
+            if status.code() == Code::Unimplemented && NO_METHOD.contains(&status.message()) =>
         {
             let path = path.map_or("", PathAndQuery::path);
             unimplemented(path.trim_start_matches('/')).into_http()

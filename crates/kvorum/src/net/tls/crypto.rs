@@ -10,7 +10,6 @@ use rustls::{SignatureScheme, SupportedCipherSuite, SupportedProtocolVersion};
 
 use super::ecdsa;
 
-/// The versions and cipher suites that are allowed.
 #[derive(Clone, Debug)]
 pub(crate) struct TlsPolicy {
     pub(super) provider: Arc<CryptoProvider>,
@@ -54,7 +53,6 @@ static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
     WebPkiSupportedAlgorithms { all: all.leak(), mapping: mapping.leak() }
 });
 
-/// Reads private keys.
 #[derive(Debug)]
 struct KeyLoader;
 
@@ -86,7 +84,7 @@ impl TlsPolicy {
         let rank = |version: &str| match version {
             "TLS1.2" => Ok(2),
             "TLS1.3" => Ok(3),
-            other => bail!("unexpected TLS version {other:?}; use TLS1.2 or TLS1.3"),
+            other => bail!("unexpected TLS version {other:?}; there are TLS1.2 and TLS1.3"),
         };
         let min = rank(if min.is_empty() { "TLS1.2" } else { min })?;
         let max = rank(if max.is_empty() { "TLS1.3" } else { max })?;

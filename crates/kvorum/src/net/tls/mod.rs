@@ -91,7 +91,6 @@ pub(crate) struct Settings {
     pub(crate) allowed_hosts: Vec<String>,
     /// Whether members sign their own certificates, so that certificates are not checked.
     pub(crate) self_signed: bool,
-    /// The versions and cipher suites that are allowed.
     pub(crate) policy: TlsPolicy,
 }
 
@@ -144,7 +143,6 @@ impl Tls {
         Ok((stream, name.filter(|_| self.settings.requires_certificate)))
     }
 
-    /// Starts TLS on a connection to this URL.
     pub(crate) async fn connect(
         &self,
         stream: impl Stream + 'static,

@@ -22,7 +22,6 @@ use super::*;
 const VERSIONS: [&str; 2] = ["TLS1.2", "TLS1.3"];
 const HOST: &str = "127.0.0.1";
 
-/// An authority that signs certificates.
 struct Authority {
     certificate: Vec<u8>,
     params: CertificateParams,
@@ -32,7 +31,7 @@ struct Authority {
 /// Changes the contents of a certificate.
 type Edit = fn(&mut CertificateParams);
 
-fn certificate_params(name: &str, edit: Edit) -> CertificateParams {
+fn new_params(name: &str, edit: Edit) -> CertificateParams {
     let mut params = CertificateParams::new([]).expect("no names");
     params.distinguished_name.push(DnType::CommonName, name);
     edit(&mut params);
@@ -43,7 +42,7 @@ fn authority(params: &mut CertificateParams) {
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
 }
 
-fn for_localhost(params: &mut CertificateParams) {
+fn loopback(params: &mut CertificateParams) {
     params.subject_alt_names = vec![rcgen::SanType::IpAddress([127, 0, 0, 1].into())];
 }
 
@@ -57,15 +56,14 @@ fn not_yet_valid(params: &mut CertificateParams) {
 
 impl Authority {
     fn new(name: &str) -> Self {
-        let (params, key) =
-            (certificate_params(name, authority), KeyPair::generate().expect("a key"));
+        let (params, key) = (new_params(name, authority), KeyPair::generate().expect("a key"));
         let certificate = params.self_signed(&key).expect("sign").der().to_vec();
         Self { certificate, params, key }
     }
 
     /// An intermediate authority, signed by this one.
     fn intermediate(&self, name: &str, edit: Edit) -> Self {
-        let (params, key) = (certificate_params(name, edit), KeyPair::generate().expect("a key"));
+        let (params, key) = (new_params(name, edit), KeyPair::generate().expect("a key"));
         let certificate = self.sign(&params, &key);
         Self { certificate, params, key }
     }
@@ -78,15 +76,13 @@ impl Authority {
     /// A certificate of version 3, and its key.
     fn version3(&self, name: &str, edit: Edit) -> (Vec<u8>, KeyPair) {
         let key = KeyPair::generate().expect("a key");
-        (self.sign(&certificate_params(name, edit), &key), key)
+        (self.sign(&new_params(name, edit), &key), key)
     }
 
     /// A certificate of version 1: it has neither the field for the version nor extensions.
     fn version1(&self, name: &str, edit: Edit) -> (Vec<u8>, KeyPair) {
         let (certificate, key) = self.version3(name, edit);
-        let [tbs, algorithm, _] = values(&certificate)[..] else {
-            panic!("a certificate has three parts")
-        };
+        let [tbs, algorithm, _] = values(&certificate)[..] else { panic!("not three parts") };
         let tbs = sequence(&values(tbs)[1..7]);
         let signature = self.key.sign(&tbs).expect("sign");
         (signed(&tbs, algorithm, &signature), key)
@@ -112,8 +108,7 @@ fn sequence(values: &[&[u8]]) -> Vec<u8> {
 
 fn tagged(tag: u8, values: &[&[u8]]) -> Vec<u8> {
     let value = values.concat();
-    let [high, low] =
-        u16::try_from(value.len()).expect("the length fits in two bytes").to_be_bytes();
+    let [high, low] = u16::try_from(value.len()).expect("a short value").to_be_bytes();
     let head = match (high, low) {
         (0, ..0x80) => vec![tag, low],
         (0, _) => vec![tag, 0x81, low],
@@ -173,17 +168,17 @@ async fn handshake(
     server: &Files,
     client: &Files,
     version: &str,
-    skip_verify: bool,
+    insecure: bool,
 ) -> Result<String> {
-    handshake_with(settings(server, version)?, client, skip_verify).await
+    handshake_with(settings(server, version)?, client, insecure).await
 }
 
 /// Connects a client to a server. Returns the client's name, or the error of one of them.
-async fn handshake_with(server: Settings, client: &Files, skip_verify: bool) -> Result<String> {
+async fn handshake_with(server: Settings, client: &Files, insecure: bool) -> Result<String> {
     let tls = Tls::new(server)?;
     let (certificate, key) = client.identity();
     let config =
-        api_client_config(Some(&client.path("ca.pem")), Some((&certificate, &key)), skip_verify)?;
+        api_client_config(Some(&client.path("ca.pem")), Some((&certificate, &key)), insecure)?;
     let listener = TcpListener::bind((HOST, 0)).await?;
     let stream = TcpStream::connect(listener.local_addr()?).await?;
     let (accepted, from) = listener.accept().await?;
@@ -202,14 +197,14 @@ async fn handshake_with(server: Settings, client: &Files, skip_verify: bool) -> 
 }
 
 /// Connects a client with these certificates to a server whose certificate `root` has signed.
-async fn connect_client(
+async fn connect_as(
     root: &Authority,
     presented: &[&[u8]],
     key: &KeyPair,
     version: &str,
 ) -> Result<String> {
     let trusted = chain(&[&root.certificate]);
-    let (cert, server_key) = root.version3("server", for_localhost);
+    let (cert, server_key) = root.version3("server", loopback);
     let server = Files::new(&chain(&[&cert]), &server_key.serialize_pem(), &trusted);
     let client = Files::new(&chain(presented), &key.serialize_pem(), &trusted);
     handshake(&server, &client, version, false).await
@@ -220,7 +215,7 @@ async fn client_certificates_need_no_extensions() {
     let root = Authority::new("root");
     for version in VERSIONS {
         for (cert, key) in [root.version1("ann", |_| ()), root.version3("ann", |_| ())] {
-            assert_eq!(connect_client(&root, &[&cert], &key, version).await.expect(version), "ann");
+            assert_eq!(connect_as(&root, &[&cert], &key, version).await.expect(version), "ann");
         }
     }
 }
@@ -232,7 +227,7 @@ async fn certificates_of_authorities_serve_both_ends() {
     let trusted = chain(&[&root.certificate]);
     let both = |params: &mut CertificateParams| {
         authority(params);
-        for_localhost(params);
+        loopback(params);
     };
     let (cert, key) = root.version3("server", both);
     let server = Files::new(&chain(&[&cert]), &key.serialize_pem(), &trusted);
@@ -258,11 +253,10 @@ async fn intermediate_certificates_may_be_in_any_order() {
     for (cert, key) in [b.version1("ann", |_| ()), b.version3("ann", |_| ())] {
         for intermediates in [[&a, &b], [&b, &a]] {
             let presented = [&*cert, &intermediates[0].certificate, &intermediates[1].certificate];
-            assert_eq!(connect_client(&root, &presented, &key, "").await.expect("a chain"), "ann");
+            assert_eq!(connect_as(&root, &presented, &key, "").await.expect("a chain"), "ann");
         }
-        let refused = connect_client(&root, &[&cert, &a.certificate], &key, "")
-            .await
-            .expect_err("an intermediate is missing");
+        let refused =
+            connect_as(&root, &[&cert, &a.certificate], &key, "").await.expect_err("b is missing");
         assert!(refused.to_string().contains("UnknownIssuer"), "{refused}");
     }
 }
@@ -337,8 +331,7 @@ async fn clients_that_etcd_refuses_are_refused() {
         {
             let intermediates = intermediates.iter().map(|authority| &*authority.certificate);
             let presented: Vec<&[u8]> = [&**cert].into_iter().chain(intermediates).collect();
-            let refused =
-                connect_client(&root, &presented, key, "").await.expect_err(case).to_string();
+            let refused = connect_as(&root, &presented, key, "").await.expect_err(case).to_string();
             assert!(refused.contains(expected), "{case}: {refused}");
         }
     }
@@ -347,12 +340,11 @@ async fn clients_that_etcd_refuses_are_refused() {
 #[tokio::test]
 async fn extensions_of_version_1_are_refused() {
     let root = Authority::new("root");
-    let (cert, key) = root.version3("ann", for_localhost);
-    let [tbs, algorithm, _] = values(&cert)[..] else { panic!("a certificate has three parts") };
+    let (cert, key) = root.version3("ann", loopback);
+    let [tbs, algorithm, _] = values(&cert)[..] else { panic!("not three parts") };
     let tbs = sequence(&values(tbs)[1..]);
     let cert = signed(&tbs, algorithm, &root.key.sign(&tbs).expect("sign"));
-    let refused =
-        connect_client(&root, &[&cert], &key, "").await.expect_err("version 1 has no extensions");
+    let refused = connect_as(&root, &[&cert], &key, "").await.expect_err("extensions");
     assert!(refused.to_string().contains("BadEncoding"), "{refused}");
 }
 
@@ -365,9 +357,7 @@ async fn a_servers_name_must_be_an_alternative_name() {
     for (cert, key) in [root.version1(HOST, |_| ()), root.version3(HOST, |_| ())] {
         let server = Files::new(&chain(&[&cert]), &key.serialize_pem(), &trusted);
         for version in VERSIONS {
-            let refused = handshake(&server, &client, version, false)
-                .await
-                .expect_err("a common name is not enough");
+            let refused = handshake(&server, &client, version, false).await.expect_err("no SAN");
             assert!(refused.to_string().contains("not valid for any names"), "{refused}");
             assert_eq!(handshake(&server, &client, version, true).await.expect(version), "ann");
         }
@@ -378,12 +368,12 @@ async fn a_servers_name_must_be_an_alternative_name() {
 async fn a_client_without_alternative_names_matches_no_host() {
     let root = Authority::new("root");
     let trusted = chain(&[&root.certificate]);
-    let (cert, key) = root.version3("server", for_localhost);
+    let (cert, key) = root.version3("server", loopback);
     let server = Files::new(&chain(&[&cert]), &key.serialize_pem(), &trusted);
     for (matches_host, (cert, key)) in [
-        (true, root.version3("ann", for_localhost)),
+        (true, root.version3("ann", loopback)),
         (false, root.version3(HOST, |_| ())),
-        (false, root.version1(HOST, for_localhost)),
+        (false, root.version1(HOST, loopback)),
     ] {
         let client = Files::new(&chain(&[&cert]), &key.serialize_pem(), &trusted);
         let allowed_hosts = vec!["b".into(), HOST.into()];
@@ -403,8 +393,7 @@ async fn a_client_without_alternative_names_matches_no_host() {
 /// A self-signed certificate for 127.0.0.1 with a key on P-521, and that key.
 fn on_p521(seed: u8) -> (Vec<u8>, p521::SecretKey) {
     let key = p521::SecretKey::from_slice(&[seed; 65]).expect("a key");
-    let template =
-        certificate_params("p521", for_localhost).self_signed(&KeyPair::generate().expect("a key"));
+    let template = new_params("p521", loopback).self_signed(&KeyPair::generate().expect("a key"));
     let template = template.expect("sign");
     let mut parts = values(values(template.der())[0]);
     let algorithm = sequence(&[alg_id::ECDSA_SHA512.as_ref()]);
@@ -426,9 +415,8 @@ async fn keys_on_p521_work_at_both_ends() {
     for version in VERSIONS {
         let result = handshake(&end(&cert), &end(&cert), version, false).await;
         assert_eq!(result.expect(version), "p521");
-        let refused = handshake(&end(&cert), &end(&other), version, false)
-            .await
-            .expect_err("an untrusted certificate");
+        let refused =
+            handshake(&end(&cert), &end(&other), version, false).await.expect_err("untrusted");
         assert!(refused.to_string().contains("BadSignature"), "{refused}");
     }
 }

@@ -59,8 +59,8 @@ impl Authorities {
     }
 }
 
-/// Implements the methods that the client and server verifier traits have in common. They check that
-/// the other end has the private key of its certificate.
+/// Implements the methods that both verifier traits have in common. They check that the other end has
+/// the private key of its certificate.
 macro_rules! handshake_signature_methods {
     () => {
         fn verify_tls12_signature(
@@ -95,7 +95,6 @@ macro_rules! handshake_signature_methods {
     };
 }
 
-/// Verifies the certificates of servers.
 #[derive(Debug)]
 pub(super) struct ServerVerifier {
     provider: Arc<CryptoProvider>,
@@ -121,7 +120,7 @@ impl ServerCertVerifier for ServerVerifier {
     ) -> Result<ServerCertVerified, Error> {
         if let Some(authorities) = &self.authorities {
             if let Some(v1) = Version1::read(certificate) {
-                return Err(v1.nameless(name));
+                return Err(v1.no_name_error(name));
             }
             let parsed = ParsedCertificate::try_from(certificate)?;
             if !authorities.contains(certificate, now)? {
@@ -143,7 +142,6 @@ impl ServerCertVerifier for ServerVerifier {
     handshake_signature_methods!();
 }
 
-/// Verifies the certificates of clients.
 #[derive(Debug)]
 pub(super) struct ClientVerifier {
     provider: Arc<CryptoProvider>,

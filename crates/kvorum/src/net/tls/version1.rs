@@ -43,7 +43,6 @@ impl<'a> Version1<'a> {
         (is_old && rest.is_empty()).then_some(Self { der, certificate })
     }
 
-    /// The public key in the certificate.
     pub(super) fn public_key(&self) -> SubjectPublicKeyInfoDer<'static> {
         self.certificate.public_key().raw.to_vec().into()
     }
@@ -144,7 +143,6 @@ struct Chain<'a> {
     now: UnixTime,
     algorithms: &'a Algorithms,
     purpose: Purpose,
-    /// The number of verified signatures.
     signatures: usize,
 }
 
@@ -295,7 +293,6 @@ fn verify(
     Err(error)
 }
 
-/// The content of a DER value.
 fn der_content(der: &[u8]) -> Result<&[u8], CertificateError> {
     let (_, any) = Any::from_der(der).map_err(|_| CertificateError::BadEncoding)?;
     Ok(any.data)

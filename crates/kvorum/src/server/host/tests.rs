@@ -21,7 +21,6 @@ use crate::server::disk::open_files;
 /// A time limit that no test reaches.
 const WAIT: Duration = Duration::from_secs(20);
 
-/// Which syncs in a directory hang.
 #[derive(Debug, Default)]
 struct HangState {
     /// Syncs hang for files whose names have this prefix.
