@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!  before the log          when a member applies an entry             reads
-//!  check::request ──────►  Store::{put, compact}, WriteTxn            RangeCursor, TxnReading
+//!  check::request ──────►  Store::{put, compact}, WriteTxn            RangeCursor, …
 //!                                        │
 //!                          Watchers::step(&store) ──► (session, WatchResponse) …
 //! ```

@@ -13,7 +13,7 @@
 //!  define NAME if … then … else …            for the operation "txn NAME"
 //!  grant ID SECONDS     revoke ID     leases        lists all leases with their keys
 //!  compact REV     hash [rev=N]     status     rows
-//!  freeze   arrive [SLICE]   purge [SLICE]   jobs on the base (`flush` flushes the frozen layer);
+//!  freeze   arrive [SLICE]   purge [SLICE]   jobs on the base (`arrive` flushes the frozen layer);
 //!                                           `compact` runs all of them, unless tagged [lazy]
 //!  fill PREFIX N                             puts N keys, each at a new revision
 //!  pace EVENTS ROWS                          limits the events per answer and rows per step
