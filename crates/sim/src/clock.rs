@@ -37,7 +37,7 @@ impl HostClock {
     }
 
     /// Moves the clock back, but not before its start.
-    pub(crate) fn rewind_clock(&mut self, now: u64, by: u64) {
+    pub(crate) fn rewind(&mut self, now: u64, by: u64) {
         *self = Self { real: now, local: self.local(now).saturating_sub(by), ..*self };
     }
 }
@@ -55,7 +55,7 @@ pub(crate) enum Event {
     /// A frame reaches a member over `conn`, or over the member's current connection if `None`.
     ToMember { machine: String, conn: Option<u64>, bytes: Vec<u8> },
     /// A member's host notices that the hub closed this connection.
-    LinkDown { machine: String, conn: u64, reconnect: bool },
+    LinkDown { machine: String, conn: u64, retry: bool },
     /// A member's host dials another machine.
     Dial { machine: String, to: String },
     /// A member's host has a direct link to another member.

@@ -107,6 +107,12 @@ pub struct Cluster {
     pub touched: BTreeSet<String>,
 }
 
+impl Default for Cluster {
+    fn default() -> Self {
+        Self::new(Settings::default())
+    }
+}
+
 impl Cluster {
     /// An empty cluster with a hub.
     #[must_use]
@@ -144,26 +150,17 @@ impl Cluster {
         self.agenda.now
     }
 
-    /// Adds a machine with an empty directory.
-    pub fn add(
-        &mut self,
-        machine: &str,
-        member: &str,
-        cluster: &str,
-        token: &str,
-        initial: &[String],
-    ) {
+    /// Adds a machine with an empty directory. `all` are the names of the initial members.
+    pub fn add(&mut self, machine: &str, member: &str, cluster: &str, token: &str, all: &[String]) {
         let disk = Disk::new(Image::new(), self.settings.has_lying_disks());
-        let new = Machine::new(member, cluster, token, initial, disk);
+        let new = Machine::new(member, cluster, token, all, disk);
         let cluster_key = self.settings.cluster_key;
         self.machines.insert(machine.into(), Machine { cluster_key, ..new });
     }
 
     /// Sets the cluster key with which the machine's node starts.
     pub fn set_key(&mut self, name: &str, key: Option<u128>) {
-        if let Some(machine) = self.machines.get_mut(name) {
-            machine.cluster_key = key;
-        }
+        self.with_machine(name, |machine| machine.cluster_key = key);
     }
 
     /// The names of all machines, sorted.
@@ -322,15 +319,11 @@ impl Cluster {
                 self.hub_input(relay::Input::Closed { conn });
             }
             Event::ToMember { machine, conn, bytes } => self.receive(&machine, conn, &bytes),
-            Event::LinkDown { machine, conn, reconnect } => {
-                self.link_down(&machine, conn, reconnect)
-            }
+            Event::LinkDown { machine, conn, retry } => self.link_down(&machine, conn, retry),
             Event::Dial { machine, to } => self.dial(&machine, &to),
             Event::WireUp { machine, wire } => self.wire_up(&machine, wire),
             Event::WireDown { machine, wire } => self.wire_down(&machine, wire),
-            Event::WireFrame { machine, wire, bytes } => {
-                self.receive_on_wire(&machine, wire, &bytes)
-            }
+            Event::WireFrame { machine, wire, bytes } => self.wire_frame(&machine, wire, &bytes),
             Event::ToConsole { console, bytes } => self.receive_at_console(&console, &bytes),
             Event::Synced { machine, process_id } => self.synced(&machine, process_id),
             Event::CheckFreeSpace { machine, process_id } => {

@@ -24,10 +24,10 @@ const REFUSED_REDIAL_MS: u64 = 1000;
 const WIRE_ID_OFFSET: u64 = 1 << 24;
 
 /// The wires by their ids, which are never reused. Both ends use the id as their link id.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Wires {
     ends: BTreeMap<u64, [End; 2]>,
-    last_id: u64,
+    created: u64,
 }
 
 /// One end of a wire: a process on a machine.
@@ -35,12 +35,6 @@ pub(crate) struct Wires {
 struct End {
     machine: String,
     process_id: u64,
-}
-
-impl Default for Wires {
-    fn default() -> Self {
-        Self { ends: BTreeMap::new(), last_id: WIRE_ID_OFFSET }
-    }
 }
 
 impl Wires {
@@ -98,8 +92,8 @@ impl Cluster {
         }
         // If a machine is down, it dials when it starts.
         let (Some(from), Some(to)) = (self.reachable(machine), self.reachable(to)) else { return };
-        self.wires.last_id += 1;
-        let wire = self.wires.last_id;
+        self.wires.created += 1;
+        let wire = WIRE_ID_OFFSET + self.wires.created;
         for end in [&from, &to] {
             let event = Event::WireUp { machine: end.machine.clone(), wire };
             self.agenda.after(self.settings.latency_ms, event);
@@ -142,7 +136,7 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn receive_on_wire(&mut self, machine: &str, wire: u64, bytes: &[u8]) {
+    pub(crate) fn wire_frame(&mut self, machine: &str, wire: u64, bytes: &[u8]) {
         if self.is_end(machine, wire) {
             self.trace.arrival(self.agenda.now, machine, bytes);
             self.input(machine, Input::Frame { link: wire as u32, bytes });

@@ -49,7 +49,11 @@ impl HostFault {
             message
             && create.start_revision > 1
         {
-            create.start_revision += self.shift();
+            create.start_revision += match self {
+                Self::WatchLate => 1,
+                Self::WatchEarly => -1,
+                _ => 0,
+            };
         }
     }
 
@@ -59,14 +63,6 @@ impl HostFault {
             Self::VoteForgotten => testing::forget_vote(log),
             Self::EntryForgotten => testing::forget_last_entry(log, base),
             _ => {}
-        }
-    }
-
-    fn shift(self) -> i64 {
-        match self {
-            Self::WatchLate => 1,
-            Self::WatchEarly => -1,
-            _ => 0,
         }
     }
 }

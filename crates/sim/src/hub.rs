@@ -28,6 +28,7 @@ pub(crate) enum End {
 }
 
 /// A hub's process and its disk.
+#[derive(Default)]
 pub(crate) struct Hub {
     /// The relay; `None` while the process does not run.
     pub(crate) relay: Option<Relay>,
@@ -45,14 +46,7 @@ pub(crate) struct Hub {
 
 impl Hub {
     pub(crate) fn new() -> Self {
-        let mut hub = Self {
-            relay: None,
-            bindings: BTreeMap::new(),
-            ends: BTreeMap::new(),
-            pieces: BTreeMap::new(),
-            last_conn: 0,
-            strangers: 0,
-        };
+        let mut hub = Self::default();
         hub.start();
         hub
     }
@@ -101,7 +95,7 @@ impl Cluster {
         self.hub.pieces.clear();
         for (conn, end) in std::mem::take(&mut self.hub.ends) {
             if let End::Member(machine) = end {
-                let event = Event::LinkDown { machine, conn, reconnect: true };
+                let event = Event::LinkDown { machine, conn, retry: true };
                 self.agenda.after(self.settings.latency_ms, event);
             }
         }
@@ -161,9 +155,8 @@ impl Cluster {
     /// Disconnects a console.
     pub fn drop_console(&mut self, name: &str) {
         self.hub.pieces.retain(|(console, _), _| console != name);
-        let end_to_drop = End::Console(name.into());
-        let conns =
-            self.hub.ends.iter().filter(|(_, end)| **end == end_to_drop).map(|(conn, _)| *conn);
+        let console = End::Console(name.into());
+        let conns = self.hub.ends.iter().filter(|(_, end)| **end == console).map(|(conn, _)| *conn);
         for conn in conns.collect::<Vec<_>>() {
             self.agenda.after(self.settings.latency_ms, Event::Closed { conn });
         }
@@ -197,14 +190,14 @@ impl Cluster {
         self.input(name, Input::LinkUp { link: conn as u32, kind: LinkKind::Relay });
     }
 
-    pub(crate) fn link_down(&mut self, name: &str, conn: u64, reconnect: bool) {
+    pub(crate) fn link_down(&mut self, name: &str, conn: u64, retry: bool) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         let Some(running) = machine.running.as_mut().filter(|r| r.conn == Some(conn)) else {
             return;
         };
         running.conn = None;
         let process_id = running.process_id;
-        if reconnect {
+        if retry {
             self.agenda.after(RECONNECT_MS, Event::Connect { machine: name.into(), process_id });
         }
         self.input(name, Input::LinkDown { link: conn as u32 });
@@ -232,9 +225,9 @@ impl Cluster {
             relay::Output::Close { conn, code, .. } => {
                 if let Some(End::Member(machine)) = self.hub.ends.remove(&conn) {
                     use CloseCode as C;
-                    let reconnect =
+                    let retry =
                         !matches!(code, C::Foreign | C::NameTaken | C::Rebound | C::Replaced);
-                    let event = Event::LinkDown { machine, conn, reconnect };
+                    let event = Event::LinkDown { machine, conn, retry };
                     self.agenda.after(self.settings.latency_ms, event);
                 }
             }

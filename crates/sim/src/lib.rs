@@ -32,4 +32,3 @@ mod users;
 pub mod vopr;
 
 pub use cluster::{Cluster, Links, Settings};
-pub use machine::Started;

@@ -11,9 +11,6 @@ use crate::direct::Wires;
 use crate::disk::{Disk, DiskDirectory, Image};
 use crate::durable::Durable;
 
-/// The result of starting a node.
-pub type Started = Result<(), String>;
-
 /// The interval at which a full or stuck disk is retried, in milliseconds.
 const FULL_DISK_RETRY_MS: u64 = 50;
 
@@ -64,7 +61,7 @@ pub(crate) struct Running {
     pub(crate) journal: Journal<DiskDirectory>,
     pub(crate) store_worker: StoreWorker<DiskDirectory>,
     /// Whether an [`Event::CheckFreeSpace`] is scheduled.
-    pub(crate) space_check_pending: bool,
+    pub(crate) rechecks_space: bool,
     /// The id of the connection to the hub, which is also the node's link id.
     pub(crate) conn: Option<u64>,
 }
@@ -110,8 +107,15 @@ impl Machine {
 }
 
 impl Cluster {
+    /// Calls `f` with a machine, if there is one with this name.
+    pub(crate) fn with_machine(&mut self, name: &str, f: impl FnOnce(&mut Machine)) {
+        if let Some(machine) = self.machines.get_mut(name) {
+            f(machine);
+        }
+    }
+
     /// Starts a node on the machine's directory.
-    pub fn start(&mut self, name: &str) -> Started {
+    pub fn start(&mut self, name: &str) -> Result<(), String> {
         let incarnation = self.random.next_u64();
         let incarnation = (u128::from(incarnation) << 64) | u128::from(self.random.next_u64());
         let (nonce, log_id) = (self.random.next_u64(), self.random.next_u64());
@@ -156,7 +160,7 @@ impl Cluster {
             node,
             journal,
             store_worker,
-            space_check_pending: false,
+            rechecks_space: false,
             conn: None,
         });
         self.agenda.after(0, Event::Connect { machine: name.into(), process_id });
@@ -183,9 +187,7 @@ impl Cluster {
 
     /// Sets the member's options for membership changes, from its next start on.
     pub fn set_changes(&mut self, name: &str, changes: Changes) {
-        if let Some(machine) = self.machines.get_mut(name) {
-            machine.changes = changes;
-        }
+        self.with_machine(name, |machine| machine.changes = changes);
     }
 
     /// Empties the directory of a machine that does not run.
@@ -215,9 +217,7 @@ impl Cluster {
 
     /// Installs a build with this feature level, which is used from the next start on.
     pub fn set_level(&mut self, name: &str, level: u32) {
-        if let Some(machine) = self.machines.get_mut(name) {
-            machine.level = level;
-        }
+        self.with_machine(name, |machine| machine.level = level);
     }
 
     /// Blocks or unblocks the syncs of a machine's disk. When unblocked, a waiting sync completes
@@ -233,51 +233,37 @@ impl Cluster {
 
     /// Sets the milliseconds that the disk of a machine takes to sync.
     pub fn slow_disk(&mut self, name: &str, sync_ms: Option<u64>) {
-        if let Some(machine) = self.machines.get_mut(name) {
-            machine.sync_ms = sync_ms;
-        }
+        self.with_machine(name, |machine| machine.sync_ms = sync_ms);
     }
 
     /// Makes one of the next calls to the disk of a machine fail.
     pub fn fail_disk(&mut self, name: &str, after: u64, fault: Fault) {
-        if let Some(machine) = self.machines.get(name) {
-            machine.disk.fail(after, fault);
-        }
+        self.with_machine(name, |machine| machine.disk.fail(after, fault));
     }
 
     /// Limits the free space on the disk of a machine.
     pub fn fill_disk(&mut self, name: &str, free_space: u64) {
-        if let Some(machine) = self.machines.get(name) {
-            machine.disk.fill(free_space);
-        }
+        self.with_machine(name, |machine| machine.disk.fill(free_space));
     }
 
     /// Sets the milliseconds that a step of a job takes on a machine.
     pub fn slow_jobs(&mut self, name: &str, step_ms: u64) {
-        if let Some(machine) = self.machines.get_mut(name) {
-            machine.step_ms = step_ms;
-        }
+        self.with_machine(name, |machine| machine.step_ms = step_ms);
     }
 
     /// Sets the minimum interval between two ticks of a machine's node.
     pub fn slow_turns(&mut self, name: &str, turn_ms: u64) {
-        if let Some(machine) = self.machines.get_mut(name) {
-            machine.turn_ms = turn_ms;
-        }
+        self.with_machine(name, |machine| machine.turn_ms = turn_ms);
     }
 
     /// Removes the faults of a machine's disk.
     pub fn clear_disk_faults(&mut self, name: &str) {
-        if let Some(machine) = self.machines.get(name) {
-            machine.disk.clear_faults();
-        }
+        self.with_machine(name, |machine| machine.disk.clear_faults());
     }
 
     /// Flips one bit of a file in the directory of a machine.
     pub fn flip_bit(&mut self, name: &str, file: &str, at: u64, bit: u8) {
-        if let Some(machine) = self.machines.get(name) {
-            machine.disk.flip_bit(file, at, bit);
-        }
+        self.with_machine(name, |machine| machine.disk.flip_bit(file, at, bit));
     }
 
     /// The oldest file of the log on a machine, and the number of its bytes that are in use.
@@ -289,26 +275,19 @@ impl Cluster {
     /// Sets the speed of a machine's clock, in thousandths of virtual time.
     pub fn set_clock_rate(&mut self, name: &str, rate: u64) {
         let now = self.agenda.now;
-        if let Some(machine) = self.machines.get_mut(name) {
-            machine.clock.set(now, 0, rate);
-        }
+        self.with_machine(name, |machine| machine.clock.set(now, 0, rate));
     }
 
     /// Moves the clock of a machine forwards.
     pub fn advance_clock(&mut self, name: &str, by_ms: u64) {
         let now = self.agenda.now;
-        if let Some(machine) = self.machines.get_mut(name) {
-            let rate = machine.clock.rate;
-            machine.clock.set(now, by_ms, rate);
-        }
+        self.with_machine(name, |machine| machine.clock.set(now, by_ms, machine.clock.rate));
     }
 
     /// Moves the clock of a machine back. The host's timer still fires, so the node gets a tick.
     pub fn rewind_clock(&mut self, name: &str, by_ms: u64) {
         let now = self.agenda.now;
-        if let Some(machine) = self.machines.get_mut(name) {
-            machine.clock.rewind_clock(now, by_ms);
-        }
+        self.with_machine(name, |machine| machine.clock.rewind(now, by_ms));
         self.input(name, Input::Tick);
     }
 
@@ -320,9 +299,7 @@ impl Cluster {
 
     /// Freezes a machine until [`Self::thaw`]: it processes no events while time passes.
     pub fn freeze(&mut self, name: &str) {
-        if let Some(machine) = self.machines.get_mut(name) {
-            machine.frozen = true;
-        }
+        self.with_machine(name, |machine| machine.frozen = true);
     }
 
     /// Resumes a frozen machine, which now processes its deferred events.
@@ -351,7 +328,7 @@ impl Cluster {
         }
         let Some(running) = machine.process(process_id) else { return };
         let Ok(number) = running.journal.sync() else { return self.disk_failed(name) };
-        if running.journal.waits() && !std::mem::replace(&mut running.space_check_pending, true) {
+        if running.journal.waits() && !std::mem::replace(&mut running.rechecks_space, true) {
             self.agenda.after(
                 FULL_DISK_RETRY_MS,
                 Event::CheckFreeSpace { machine: name.into(), process_id },
@@ -367,7 +344,7 @@ impl Cluster {
     pub(crate) fn check_free_space(&mut self, name: &str, process_id: u64) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         if let Some(running) = machine.process(process_id) {
-            running.space_check_pending = false;
+            running.rechecks_space = false;
             self.synced(name, process_id);
         }
     }

@@ -208,7 +208,7 @@ fn parse_txn(args: &mut ArgumentConsumer<'_>) -> Result<TxnRequest> {
     let mut part = "";
     for argument in args.by_ref() {
         let Argument::Positional(word) = argument else {
-            return Err("missing quotes in txn".into());
+            return Err("unquoted txn argument".into());
         };
         match (part, word.as_str()) {
             (_, "if" | "then" | "else") => part = word,

@@ -168,6 +168,7 @@ const TIMEOUT_MS: u64 = 10_000;
 const NAME: &str = "default";
 const TOKEN: &str = "token";
 
+#[derive(Default)]
 struct Runner {
     cluster: Cluster,
     saved: BTreeMap<String, Image>,
@@ -181,22 +182,6 @@ struct Runner {
     tokens: BTreeMap<String, String>,
     /// The key of the last invitation that a client has received.
     invitation: Option<u128>,
-}
-
-impl Default for Runner {
-    fn default() -> Self {
-        let cluster = Cluster::new(Settings::default());
-        let (logins, tokens) = (BTreeMap::new(), BTreeMap::new());
-        Self {
-            cluster,
-            saved: BTreeMap::new(),
-            last_request_id: 0,
-            pending: 0,
-            logins,
-            tokens,
-            invitation: None,
-        }
-    }
 }
 
 impl goldenscript::Runner for Runner {
@@ -251,9 +236,7 @@ impl Runner {
             // Simulates a relay that tampers with a frame.
             "alter" => {
                 let (from, to) = ends(&mut args)?;
-                let until = self.cluster.now() + TIMEOUT_MS;
-                let mut bytes =
-                    self.cluster.intercept(&from, &to, until).ok_or("no frame was sent")?;
+                let mut bytes = self.next_frame(&from, &to)?;
                 let last = bytes.len() - 1;
                 bytes[last] ^= 1;
                 self.cluster.deliver(&to, bytes);
@@ -265,8 +248,7 @@ impl Runner {
             "stray" => {
                 let at = args.take_key("at").ok_or("missing at=")?.to_string();
                 let (from, to) = ends(&mut args)?;
-                let until = self.cluster.now() + TIMEOUT_MS;
-                let bytes = self.cluster.intercept(&from, &to, until).ok_or("no frame was sent")?;
+                let bytes = self.next_frame(&from, &to)?;
                 self.cluster.deliver(&at, bytes);
             }
             "kill-hub" => self.cluster.kill_hub(),
@@ -286,6 +268,12 @@ impl Runner {
         }
         args.reject_next()?;
         Ok(String::new())
+    }
+
+    /// Takes the next frame between two members off the network.
+    fn next_frame(&mut self, from: &str, to: &str) -> Result<Vec<u8>> {
+        let until = self.cluster.now() + TIMEOUT_MS;
+        Ok(self.cluster.intercept(from, to, until).ok_or("no frame was sent")?)
     }
 
     /// Runs a command whose first argument is a machine or a client.

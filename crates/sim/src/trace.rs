@@ -72,6 +72,7 @@ impl Kind {
 }
 
 /// The trace of a cluster.
+#[derive(Default)]
 pub struct Trace {
     shown: BTreeSet<Kind>,
     lines: Vec<String>,
@@ -95,28 +96,11 @@ pub struct Trace {
     digest: Digest,
 }
 
-impl Default for Trace {
-    fn default() -> Self {
-        Self {
-            shown: BTreeSet::from([Kind::Reply, Kind::Role]),
-            lines: Vec::new(),
-            names: BTreeMap::new(),
-            roles: BTreeMap::new(),
-            steps: (0, 0),
-            jobs: BTreeMap::new(),
-            finishing_generation: None,
-            filling_snapshot: None,
-            cipher: None,
-            frames: 0,
-            digest: Digest::default(),
-        }
-    }
-}
-
 impl Trace {
     /// The trace of a cluster, with its `key` if it is private.
     pub(crate) fn of(key: Option<u128>) -> Self {
-        Self { cipher: key.map(Cipher::new), ..Self::default() }
+        let shown = BTreeSet::from([Kind::Reply, Kind::Role]);
+        Self { shown, cipher: key.map(Cipher::new), ..Self::default() }
     }
 
     /// Decrypts a frame between members of a private cluster.
@@ -154,10 +138,7 @@ impl Trace {
     /// Counts a step. Panics if there are more than `max` at one time.
     pub(crate) fn step(&mut self, now: u64, max: u64) {
         self.steps = if self.steps.0 == now { (now, self.steps.1 + 1) } else { (now, 1) };
-        assert!(
-            self.steps.1 < max,
-            "time is stuck at {now}: a node requests ticks in an endless loop"
-        );
+        assert!(self.steps.1 < max, "time is stuck at {now}: a node ticks in an endless loop");
     }
 
     /// Records an output of a node.

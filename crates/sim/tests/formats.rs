@@ -270,16 +270,12 @@ fn piece() -> Vec<u8> {
     }
 }
 
-/// Compares samples with the golden file `name`. The first `prefix_len` bytes of each sample are
+/// Compares samples with the golden file `name`. The first `skip` bytes of each sample are
 /// not protobuf.
-fn check<N: Display>(
-    name: &str,
-    samples: impl IntoIterator<Item = (N, Vec<u8>)>,
-    prefix_len: usize,
-) {
+fn check<N: Display>(name: &str, samples: impl IntoIterator<Item = (N, Vec<u8>)>, skip: usize) {
     let mut text = String::new();
     for (name, bytes) in samples {
-        let (prefix, message) = bytes.split_at(prefix_len);
+        let (prefix, message) = bytes.split_at(skip);
         let message = fields(message).unwrap_or_else(|| hex(message));
         let prefix = if prefix.is_empty() { String::new() } else { hex(prefix) + " " };
         text += &format!("{name}: {prefix}{message}\n");
@@ -297,24 +293,22 @@ fn fields(mut bytes: &[u8]) -> Option<String> {
     let mut shown = Vec::new();
     while !bytes.is_empty() {
         let key = varint(&mut bytes)?;
-        let (number, value) = (
-            key >> 3,
-            match key & 7 {
-                0 => varint(&mut bytes)?.to_string(),
-                1 => {
-                    let (value, rest) = bytes.split_first_chunk()?;
-                    bytes = rest;
-                    format!("{:#x}", u64::from_le_bytes(*value))
-                }
-                2 => {
-                    let length = usize::try_from(varint(&mut bytes)?).ok()?;
-                    let (value, rest) = bytes.split_at_checked(length)?;
-                    bytes = rest;
-                    show(value)
-                }
-                _ => return None,
-            },
-        );
+        let number = key >> 3;
+        let value = match key & 7 {
+            0 => varint(&mut bytes)?.to_string(),
+            1 => {
+                let (value, rest) = bytes.split_first_chunk()?;
+                bytes = rest;
+                format!("{:#x}", u64::from_le_bytes(*value))
+            }
+            2 => {
+                let length = usize::try_from(varint(&mut bytes)?).ok()?;
+                let (value, rest) = bytes.split_at_checked(length)?;
+                bytes = rest;
+                show(value)
+            }
+            _ => return None,
+        };
         if number == 0 {
             return None;
         }

@@ -33,11 +33,9 @@ impl Hashes {
         let Some(hash) = state.node.store_hash(revision) else { return Ok(()) };
         let (machine, compact_rev, hash) = (state.machine, hash.compact_revision, hash.hash);
         let known = self.known.entry((revision, compact_rev));
-        let (known, first_machine) = known.or_insert_with(|| (hash, machine.into()));
+        let (known, other) = known.or_insert_with(|| (hash, machine.into()));
         ensure(*known == hash, "equal_hash_at_equal_revision", || {
-            format!(
-                "revision {revision}: {machine} has {hash:08x}, {first_machine} had {known:08x}"
-            )
+            format!("revision {revision}: {machine} has {hash:08x}, {other} had {known:08x}")
         })
     }
 }

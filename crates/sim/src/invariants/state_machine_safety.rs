@@ -44,9 +44,7 @@ impl Commits {
             if index <= truth.last() {
                 let known = truth.at(index).map(|entry| entry.chain);
                 ensure(chain == known, NAME, || {
-                    format!(
-                        "{machine} commits an entry {index} that differs from the committed one"
-                    )
+                    format!("{machine} commits a conflicting entry at index {index}")
                 })?;
             } else {
                 commit(state, index, chain, truth, history)?;

@@ -47,7 +47,7 @@ const NAME: &str = "strict_serializability";
 
 /// The kinds of requests that this property distinguishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum RequestKind {
+enum Kind {
     Write,
     Read,
     Serializable,
@@ -60,7 +60,7 @@ enum RequestKind {
 struct Invocation {
     client: String,
     request: Request,
-    kind: RequestKind,
+    kind: Kind,
     floor: i64,
     /// The compact revision when the request began.
     compacted: i64,
@@ -93,8 +93,8 @@ impl History {
     /// Records that a client sends a request. Returns the request's id.
     pub fn ask(&mut self, client: &str, request: Request, truth: &CommittedLog) -> u64 {
         self.last_id += 1;
-        let (kind, floor) = (kind(&request), truth.model().revision());
-        if kind == RequestKind::Write {
+        let (kind, floor) = (kind_of(&request), truth.model().revision());
+        if kind == Kind::Write {
             self.writes.insert(request.encode_to_vec(), floor);
         }
         let compacted = truth.model().store.compacted;
@@ -117,7 +117,7 @@ impl History {
 
     /// Records the end of a client's session: its open requests get no answer.
     pub fn lost(&mut self, client: &str) {
-        self.pending.retain(|_, invocation| invocation.client != client);
+        self.pending.retain(|_, call| call.client != client);
     }
 
     /// Checks an entry that is committed for the first time. A client must have sent its request,
@@ -137,9 +137,7 @@ impl History {
         let (before, after) = entry.revisions;
         ensure(floor.is_some(), NAME, || format!("no client sent entry {index}: {request:?}"))?;
         ensure(floor.is_none_or(|floor| before >= *floor), NAME, || {
-            format!(
-                "entry {index} creates revision {after}, below its floor {floor:?}: {request:?}"
-            )
+            format!("entry {index} (revision {after}) is below its floor {floor:?}: {request:?}")
         })
     }
 
@@ -151,7 +149,7 @@ impl History {
         result: Result<Response, Error>,
         truth: &CommittedLog,
     ) -> Check {
-        let Some(invocation) = self.pending.remove(&id) else {
+        let Some(call) = self.pending.remove(&id) else {
             let text = format!("{client} got an unexpected answer to request #{id}: {result:?}");
             return Err(super::Violation { property: NAME, text });
         };
@@ -160,30 +158,28 @@ impl History {
             Err(error) => {
                 self.failed += 1;
                 self.last_error = Some((id, error.clone()));
-                if invocation.kind == RequestKind::Write {
-                    return self.check_failed_write(&invocation, error, truth);
+                if call.kind == Kind::Write {
+                    return self.check_failed_write(&call, error, truth);
                 }
-                return check_failed_read(&invocation, &error, truth);
+                return check_failed_read(&call, &error, truth);
             }
         };
         self.answered += 1;
-        match invocation.kind {
-            RequestKind::Write => check_write(client, &invocation, &response, truth),
-            RequestKind::Read | RequestKind::Serializable => {
-                check_read(client, &invocation, response, truth)
-            }
-            RequestKind::Other => Ok(()),
+        match call.kind {
+            Kind::Write => check_write(client, &call, &response, truth),
+            Kind::Read | Kind::Serializable => check_read(client, &call, response, truth),
+            Kind::Other => Ok(()),
         }
     }
 
     /// Checks a failed write. If the error is definite, the write must never take effect.
     fn check_failed_write(
         &mut self,
-        invocation: &Invocation,
+        call: &Invocation,
         error: Error,
         truth: &CommittedLog,
     ) -> Check {
-        let Invocation { client, request, .. } = invocation;
+        let Invocation { client, request, .. } = call;
         if !is_unique(request) || !is_definite(&error) {
             return Ok(());
         }
@@ -212,11 +208,11 @@ fn is_definite(error: &Error) -> bool {
 
 fn check_write(
     client: &str,
-    invocation: &Invocation,
+    call: &Invocation,
     response: &Response,
     truth: &CommittedLog,
 ) -> Check {
-    let request = &invocation.request;
+    let request = &call.request;
     if let Request::Compact(compact) = request {
         let compacted = truth.model().store.compacted;
         return ensure(compact.revision <= compacted, NAME, || {
@@ -235,22 +231,16 @@ fn check_write(
     })
 }
 
-fn check_read(
-    client: &str,
-    invocation: &Invocation,
-    response: Response,
-    truth: &CommittedLog,
-) -> Check {
-    let (request, floor) = (&invocation.request, invocation.floor);
+fn check_read(client: &str, call: &Invocation, response: Response, truth: &CommittedLog) -> Check {
+    let (request, floor) = (&call.request, call.floor);
     let revision = response.header().revision;
-    ensure(invocation.kind == RequestKind::Serializable || revision >= floor, NAME, || {
+    ensure(call.kind == Kind::Serializable || revision >= floor, NAME, || {
         format!("{client} read revision {revision} although {floor} was already committed")
     })?;
     if let Request::Range(range) = request {
-        let is_compacted = invocation.kind == RequestKind::Read
-            && (1..invocation.compacted).contains(&range.revision);
+        let is_compacted = call.kind == Kind::Read && (1..call.compacted).contains(&range.revision);
         ensure(!is_compacted, NAME, || {
-            let compacted = invocation.compacted;
+            let compacted = call.compacted;
             format!("{client} read revision {} when {compacted} was compacted", range.revision)
         })?;
     }
@@ -264,40 +254,34 @@ fn check_read(
 }
 
 /// Checks the error of a read: `FutureRev` and `Compacted` must be true of the requested revision.
-fn check_failed_read(invocation: &Invocation, error: &Error, truth: &CommittedLog) -> Check {
-    let Request::Range(range) = &invocation.request else { return Ok(()) };
+fn check_failed_read(call: &Invocation, error: &Error, truth: &CommittedLog) -> Check {
+    let Request::Range(range) = &call.request else { return Ok(()) };
     let revision = range.revision;
-    let early = *error == Error::FutureRev
-        && invocation.kind == RequestKind::Read
-        && revision <= invocation.floor;
+    let early = *error == Error::FutureRev && call.kind == Kind::Read && revision <= call.floor;
     let late = *error == Error::Compacted && revision >= truth.model().store.compacted;
     ensure(!early && !late, NAME, || {
-        let (client, floor) = (&invocation.client, invocation.floor);
+        let (client, floor) = (&call.client, call.floor);
         format!("{client} cannot read revision {revision} (newest: {floor}): {error}")
     })
 }
 
-fn kind(request: &Request) -> RequestKind {
+fn kind_of(request: &Request) -> Kind {
     use api::kv::RequestOp;
     match request {
-        Request::Range(range) if range.serializable => RequestKind::Serializable,
+        Request::Range(range) if range.serializable => Kind::Serializable,
         Request::Txn(txn) => {
             let mut ops = txn.success.iter().chain(&txn.failure);
-            if ops.any(|op| !matches!(op, RequestOp::Range(_))) {
-                RequestKind::Write
-            } else {
-                RequestKind::Read
-            }
+            if ops.any(|op| !matches!(op, RequestOp::Range(_))) { Kind::Write } else { Kind::Read }
         }
         Request::Put(_)
         | Request::DeleteRange(_)
         | Request::Compact(_)
         | Request::Alarm(_)
         | Request::LeaseGrant(_)
-        | Request::LeaseRevoke(_) => RequestKind::Write,
+        | Request::LeaseRevoke(_) => Kind::Write,
         Request::LeaseKeepAlive(_) | Request::MemberAdd(_) | Request::MemberRemove(_) => {
-            RequestKind::Other
+            Kind::Other
         }
-        _ => RequestKind::Read,
+        _ => Kind::Read,
     }
 }

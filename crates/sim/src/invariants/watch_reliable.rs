@@ -79,7 +79,7 @@ impl Watches {
             return ensure(false, NAME, || format!("{client} has no watch {id}: {response:?}"));
         };
         if response.canceled {
-            return self.check_cancel(client, response, truth);
+            return self.canceled(client, response, truth);
         }
         if response.created {
             watch.next = watch.next.or(Some(response.header.revision + 1));
@@ -110,12 +110,7 @@ impl Watches {
 
     /// Checks a cancellation by the member, which is allowed only if the watch's next revision is
     /// compacted. The watch is then resumed at the compact revision.
-    fn check_cancel(
-        &mut self,
-        client: &str,
-        response: &WatchResponse,
-        truth: &CommittedLog,
-    ) -> Check {
+    fn canceled(&mut self, client: &str, response: &WatchResponse, truth: &CommittedLog) -> Check {
         let (id, at) = (response.watch_id, response.compact_revision);
         let Some(watch) = self.watches.remove(&(client.to_string(), id)) else { return Ok(()) };
         let compacted = at > 0 && at <= truth.model().store.compacted;

@@ -5,7 +5,7 @@ use api::frame::{Frame, Route};
 use goldenscript::ArgumentConsumer;
 use node::testing::Forged;
 
-use super::{Result, Runner, TIMEOUT_MS, ends, list, number};
+use super::{Result, Runner, ends, list, number};
 use crate::cluster::Cluster;
 
 impl Runner {
@@ -16,13 +16,12 @@ impl Runner {
             cluster.trace.id_of(name).ok_or_else(|| format!("no id of {name} is known"))
         };
         let term = self.cluster.report(&to).map_or(0, |report| report.term);
-        let id_arg = |key: &str, args: &mut ArgumentConsumer<'_>, default_name: &str| match args
-            .take_key(key)
-        {
-            Some("stranger") => Ok(4242),
-            Some(name) => id(&self.cluster, name),
-            None => id(&self.cluster, default_name),
-        };
+        let id_arg =
+            |key: &str, args: &mut ArgumentConsumer<'_>, fallback: &str| match args.take_key(key) {
+                Some("stranger") => Ok(4242),
+                Some(name) => id(&self.cluster, name),
+                None => id(&self.cluster, fallback),
+            };
         let mut forged = Forged {
             kind: args.take_key("kind").ok_or("missing kind=")?.to_string(),
             from: id_arg("named_from", args, &from)?,
@@ -53,8 +52,7 @@ impl Runner {
         body: &[u8],
         counter: Option<u64>,
     ) -> Result<()> {
-        let until = self.cluster.now() + TIMEOUT_MS;
-        let bytes = self.cluster.intercept(from, to, until).ok_or("no frame was sent")?;
+        let bytes = self.next_frame(from, to)?;
         match Frame::decode(&bytes) {
             Ok(
                 Frame::Peer { route: mut route @ Route::Members { .. }, .. }

@@ -69,10 +69,7 @@ impl Runner {
                         self.tokens.extend(user.map(|user| (user, login.token.clone())));
                     }
                     Response::MemberAdd(add) => {
-                        let key = add
-                            .invitation
-                            .as_ref()
-                            .and_then(|invitation| invitation.key.first_chunk());
+                        let key = add.invitation.as_ref().and_then(|new| new.key.first_chunk());
                         self.invitation = key.copied().map(u128::from_be_bytes).or(self.invitation);
                     }
                     _ => {}

@@ -101,14 +101,14 @@ impl Simulation {
                 self.network_action(action, &machine);
             }
             Action::SlowAppends | Action::Throttle | Action::Unthrottle => {
-                self.slow_link_action(action, &machine)
+                self.slow_link_action(action, &machine);
             }
             Action::Unlink | Action::Link | Action::FillLink | Action::EmptyLink => {
                 self.link_action(action, &machine);
             }
             Action::KillHub | Action::StartHub => self.hub_action(action),
             Action::Freeze | Action::Thaw | Action::ClockRate | Action::Jump => {
-                self.time_action(action, &machine)
+                self.time_action(action, &machine);
             }
             Action::SlowDisk
             | Action::HoldSyncs
@@ -151,24 +151,17 @@ impl Simulation {
     }
 
     fn choose_action(&mut self) -> Action {
-        let fault_mask = self.plan.fault_mask;
-        let needs_true_clocks = self.plan.leases;
         let is_enabled = |bit: usize, action: Action, is_fault: bool| {
-            let is_excluded =
-                needs_true_clocks && matches!(action, Action::ClockRate | Action::Jump);
-            !is_fault || (fault_mask >> bit & 1 == 1 && !is_excluded)
+            // Clock faults could make a lease expire early.
+            let excluded = self.plan.leases && matches!(action, Action::ClockRate | Action::Jump);
+            !is_fault || (self.plan.fault_mask >> bit & 1 == 1 && !excluded)
         };
-        let actions = || {
-            let actions = ACTIONS.iter().enumerate();
-            actions
-                .filter(move |(bit, (action, _, is_fault))| is_enabled(*bit, *action, *is_fault))
-                .map(|(_, action)| action)
-        };
-        let sum = actions().map(|(_, weight, _)| weight).sum();
-        let mut draw = self.random.between(0, sum);
-        for (action, weight, _) in actions() {
-            if draw < *weight {
-                return *action;
+        let enabled = (0..).zip(ACTIONS).filter(|(bit, row)| is_enabled(*bit, row.0, row.2));
+        let enabled: Vec<_> = enabled.map(|(_, &(action, weight, _))| (action, weight)).collect();
+        let mut draw = self.random.between(0, enabled.iter().map(|(_, weight)| weight).sum());
+        for (action, weight) in enabled {
+            if draw < weight {
+                return action;
             }
             draw -= weight;
         }

@@ -60,13 +60,8 @@ pub(super) struct Leases {
 impl Leases {
     pub(super) fn new(seed: u64) -> Self {
         let random = Random::new(seed ^ 0x1ea5e);
-        Self {
-            random,
-            by_id: BTreeMap::new(),
-            pending: BTreeMap::new(),
-            holder: None,
-            checked_index: 0,
-        }
+        let (by_id, pending) = (BTreeMap::new(), BTreeMap::new());
+        Self { random, by_id, pending, holder: None, checked_index: 0 }
     }
 
     /// Whether the next request is about a lease.

@@ -354,9 +354,8 @@ impl Simulation {
         let until = started + ms;
         while !done(&self.cluster) {
             if !self.cluster.step(until) {
-                return Err(Failure::Liveness(format!(
-                    "no {condition} within {ms} ms after {started}"
-                )));
+                let text = format!("no {condition} within {ms} ms after {started}");
+                return Err(Failure::Liveness(text));
             }
             self.check_step()?;
         }

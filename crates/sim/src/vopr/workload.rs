@@ -72,7 +72,7 @@ impl Simulation {
     }
 
     fn delete_range(&mut self, id: u64) -> DeleteRangeRequest {
-        let (from, to) = (self.random.between(0, self.plan.keys), self.last_key());
+        let (from, to) = (self.random.between(0, self.plan.keys), self.plan.keys - 1);
         let last = if self.random.in_1000(700) { from } else { to.max(from) };
         // The range ends between its last key and the next one. No other range has the same end.
         let range_end = format!("k{last}\0#{id}").into();
@@ -211,10 +211,6 @@ impl Simulation {
 
     fn key(&mut self) -> Bytes {
         format!("k{}", self.random.between(0, self.plan.keys)).into()
-    }
-
-    fn last_key(&self) -> u64 {
-        self.plan.keys - 1
     }
 }
 

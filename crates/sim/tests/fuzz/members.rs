@@ -131,10 +131,7 @@ impl NodeState {
         assert!(new.applied >= old.applied && new.revision >= old.revision, "{old:?}, {new:?}");
         for (index, entry) in &before.committed {
             let current = self.entries.get(index);
-            assert!(
-                current.is_none_or(|current| current == entry),
-                "committed entry {index} changed"
-            );
+            assert!(current.is_none_or(|e| e == entry), "committed entry {index} changed");
         }
     }
 }
