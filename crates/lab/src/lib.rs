@@ -23,4 +23,4 @@ mod world;
 pub use lab::{Lab, MAX_DURATION_MS};
 pub use page::start;
 pub use recording::{Detail, Entry, Event, Kind, MemberSample, View};
-pub use script::{Action, Input, LinkCondition, MemberNumber, Operation, Rule, Script};
+pub use script::{Action, Input, LinkCondition, MemberId, Operation, Rule, Script};

@@ -31,7 +31,7 @@ const WORD_MAX: usize = 64;
 pub(crate) const TITLE_CHARS: usize = 80;
 
 /// The number of a member, which is also its name.
-pub type MemberNumber = u8;
+pub type MemberId = u8;
 
 /// The input of a simulation, which determines everything that happens.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub struct Script {
     /// The seed of all random numbers.
     pub seed: u64,
     /// The number of members: 1, 3 or 5.
-    pub members: MemberNumber,
+    pub members: MemberId,
     /// The actions on the cluster, by time.
     pub inputs: Vec<Input>,
     /// The moment to show.
@@ -61,25 +61,25 @@ pub struct Input {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
     /// The power of these members fails. Their disks keep synced data.
-    Crash(Vec<MemberNumber>),
+    Crash(Vec<MemberId>),
     /// These members start from their disks.
-    Start(Vec<MemberNumber>),
+    Start(Vec<MemberId>),
     /// The member is suspended while time passes.
-    Freeze(MemberNumber),
+    Freeze(MemberId),
     /// The member continues.
-    Thaw(MemberNumber),
+    Thaw(MemberId),
     /// Changes the link between two members, in both directions.
-    Link(MemberNumber, MemberNumber, LinkCondition),
+    Link(MemberId, MemberId, LinkCondition),
     /// These members can reach each other, but no others.
-    Part(Vec<MemberNumber>),
+    Part(Vec<MemberId>),
     /// All links work again.
     Heal,
     /// The clock of a member runs at this percentage of the others' speed.
-    Clock(MemberNumber, u64),
+    Clock(MemberId, u64),
     /// The disk of a member takes this many milliseconds to sync.
-    Disk(MemberNumber, u64),
+    Disk(MemberId, u64),
     /// A client sends a request to a member.
-    Request(MemberNumber, Operation),
+    Request(MemberId, Operation),
     /// From now on hosts break this rule; `None` restores all rules.
     Break(Option<Rule>),
 }
@@ -199,12 +199,10 @@ impl Script {
 
     fn check(&self, action: &Action) -> Result<()> {
         let numbers = match action {
-            Action::Freeze(m) | Action::Thaw(m) | Action::Clock(m, _) | Action::Disk(m, _) => {
-                vec![*m]
-            }
-            Action::Request(m, _) => vec![*m],
+            Action::Freeze(m) | Action::Thaw(m) => vec![*m],
+            Action::Clock(m, _) | Action::Disk(m, _) | Action::Request(m, _) => vec![*m],
             Action::Link(a, b, _) if a == b => {
-                return Err("A link needs two different members.".into());
+                return Err("A link needs two members.".into());
             }
             Action::Link(a, b, _) => vec![*a, *b],
             Action::Crash(all) | Action::Start(all) | Action::Part(all) => all.clone(),
@@ -318,7 +316,7 @@ impl fmt::Display for Action {
     }
 }
 
-fn write_all(f: &mut fmt::Formatter<'_>, verb: &str, members: &[MemberNumber]) -> fmt::Result {
+fn write_all(f: &mut fmt::Formatter<'_>, verb: &str, members: &[MemberId]) -> fmt::Result {
     f.write_str(verb)?;
     members.iter().try_for_each(|member| write!(f, "+{member}"))
 }
@@ -332,7 +330,7 @@ fn number<T: std::str::FromStr>(word: Option<&str>, expected: &str) -> Result<T>
     word.parse().map_err(|_| format!("“{word}” is not {expected}."))
 }
 
-fn members(word: Option<&str>) -> Result<MemberNumber> {
+fn members(word: Option<&str>) -> Result<MemberId> {
     match number(word, "a number of members")? {
         count @ (1 | 3 | 5) => Ok(count),
         count => Err(format!("A cluster here has 1, 3 or 5 members, not {count}.")),
@@ -340,12 +338,12 @@ fn members(word: Option<&str>) -> Result<MemberNumber> {
 }
 
 /// Parses the numbers of one or more members.
-fn members_in<'a>(words: &mut impl Iterator<Item = &'a str>) -> Result<Vec<MemberNumber>> {
+fn members_in<'a>(words: &mut impl Iterator<Item = &'a str>) -> Result<Vec<MemberId>> {
     let first = member(words.next())?;
     std::iter::once(Ok(first)).chain(words.map(|word| member(Some(word)))).collect()
 }
 
-fn member(word: Option<&str>) -> Result<MemberNumber> {
+fn member(word: Option<&str>) -> Result<MemberId> {
     number(word, "a member’s number")
 }
 
@@ -441,7 +439,7 @@ mod tests {
             ("10 melt 1", "melt"),
             ("crash 1", "not a time"),
             ("10 put 1 a", "put 1 a=1"),
-            ("10 cut 1 1", "two different"),
+            ("10 cut 1 1", "two members"),
             ("10 freeze 1 2", "too many"),
             ("10 get 1", "key is missing"),
             ("10 break all", "no rule"),

@@ -4,7 +4,7 @@ use api::Error;
 use api::session::Response;
 use kvorum_web::rules::scene::Log;
 
-use crate::script::{Action, LinkCondition, MemberNumber, Operation, Rule};
+use crate::script::{Action, LinkCondition, MemberId, Operation, Rule};
 
 /// Describes an action of the user. `logs` are the logs of the affected members.
 pub(crate) fn act(action: &Action, logs: &[&Log]) -> String {
@@ -26,7 +26,7 @@ pub(crate) fn act(action: &Action, logs: &[&Log]) -> String {
     }
 }
 
-fn crash(numbers: &[MemberNumber], logs: &[&Log]) -> String {
+fn crash(numbers: &[MemberId], logs: &[&Log]) -> String {
     let (subject, disks) =
         (members(numbers), if numbers.len() == 1 { "its disk" } else { "their disks" });
     let lost: u64 = logs.iter().map(|log| log.last - log.synced).sum();
@@ -38,7 +38,7 @@ fn crash(numbers: &[MemberNumber], logs: &[&Log]) -> String {
     format!("The power of {subject} fails. {lost}")
 }
 
-fn start(numbers: &[MemberNumber], logs: &[&Log]) -> String {
+fn start(numbers: &[MemberId], logs: &[&Log]) -> String {
     let last: Vec<String> = logs.iter().map(|log| log.last.to_string()).collect();
     match (numbers, last.as_slice()) {
         ([m], [last]) => format!("Member {m} starts with the {last} entries on its disk."),
@@ -50,7 +50,7 @@ fn start(numbers: &[MemberNumber], logs: &[&Log]) -> String {
     }
 }
 
-fn request(member: MemberNumber, operation: &Operation) -> String {
+fn request(member: MemberId, operation: &Operation) -> String {
     match operation {
         Operation::Put(key, value) => {
             format!("A client asks member {member} to put {key} = {value}.")
@@ -86,7 +86,7 @@ pub(crate) fn answer(member: &str, result: &Result<Response, Error>) -> String {
     format!("Member {member} answers: {answer}.")
 }
 
-fn link(a: MemberNumber, b: MemberNumber, condition: LinkCondition) -> String {
+fn link(a: MemberId, b: MemberId, condition: LinkCondition) -> String {
     match condition {
         LinkCondition::Good => format!("The link between {a} and {b} works again."),
         LinkCondition::Slow => format!("The link between {a} and {b} becomes slow."),
@@ -114,7 +114,7 @@ fn broken_rule(rule: Option<Rule>) -> &'static str {
 }
 
 /// Describes that an entry is committed. `holders` are the members that have it on disk.
-pub(crate) fn committed(index: u64, holders: &[MemberNumber], count: usize) -> String {
+pub(crate) fn committed(index: u64, holders: &[MemberId], count: usize) -> String {
     if holders.len() > count / 2 {
         let verb = if holders.len() == 1 { "has it on its disk" } else { "have it on their disks" };
         return format!(
@@ -138,19 +138,17 @@ pub(crate) fn broken(property: &str, details: &str) -> String {
         "state_machine_safety" => "A committed entry never changes, on any member",
         "revisions_only_grow" => "A store never goes back to an older revision",
         "equal_hash_at_equal_revision" => "At the same revision all stores are equal",
-        "strict_serializability" => {
-            "Every answer reflects all writes that completed before its request"
-        }
+        "strict_serializability" => "Every answer reflects all earlier writes",
         _ => "A member with an intact disk keeps serving",
     };
     format!("**A promise is broken.** {promise}: but {details}.")
 }
 
-pub(crate) fn members(numbers: &[MemberNumber]) -> String {
+pub(crate) fn members(numbers: &[MemberId]) -> String {
     match numbers {
         [one] => format!("member {one}"),
         [first @ .., last] => {
-            let first: Vec<String> = first.iter().map(MemberNumber::to_string).collect();
+            let first: Vec<String> = first.iter().map(MemberId::to_string).collect();
             format!("members {} and {last}", first.join(", "))
         }
         [] => "nobody".into(),

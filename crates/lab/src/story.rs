@@ -12,7 +12,7 @@ use kvorum_web::rules::scene::{ProcessState, Role};
 use node::testing::RaftMessage;
 
 use crate::recording::{Event, Kind, MemberSample, Recording};
-use crate::script::{Action, MemberNumber, Operation};
+use crate::script::{Action, MemberId, Operation};
 use crate::sentences;
 
 /// The subject of an event, by which later events find it.
@@ -60,7 +60,7 @@ impl Story {
 
     /// Records an action of the user.
     pub(crate) fn act(&mut self, at: u64, action: &Action) {
-        let affected: &[MemberNumber] = match action {
+        let affected: &[MemberId] = match action {
             Action::Crash(all) | Action::Start(all) => all,
             _ => &[],
         };
@@ -72,13 +72,7 @@ impl Story {
     }
 
     /// Records that a client sends request `id` to a member.
-    pub(crate) fn request(
-        &mut self,
-        at: u64,
-        member: MemberNumber,
-        operation: &Operation,
-        id: u64,
-    ) {
+    pub(crate) fn request(&mut self, at: u64, member: MemberId, operation: &Operation, id: u64) {
         let text = sentences::act(&Action::Request(member, operation.clone()), &[]);
         let event = self.push(at, Kind::Client, None, text);
         let (counter, write_text) = match operation {
@@ -92,7 +86,7 @@ impl Story {
     }
 
     /// Records that a request was sent to a member that is down.
-    pub(crate) fn unreachable(&mut self, at: u64, member: MemberNumber, id: u64) {
+    pub(crate) fn unreachable(&mut self, at: u64, member: MemberId, id: u64) {
         let request = self.pending.remove(&id).map(|(event, _)| event);
         self.push(at, Kind::Client, request, format!("Nobody answers: member {member} is down."));
     }
@@ -275,7 +269,7 @@ impl Story {
                 continue;
             }
             let holders = (1..).zip(durable).filter(|(_, last)| **last >= entry.index);
-            let holders: Vec<MemberNumber> = holders.map(|(member, _)| member).collect();
+            let holders: Vec<MemberId> = holders.map(|(member, _)| member).collect();
             let text = sentences::committed(entry.index, &holders, durable.len());
             let cause = self.last(&Subject::Written(entry.index, entry.term));
             let event = self.push(at, Kind::Log, cause, text);

@@ -17,7 +17,7 @@ use sim::{Cluster, Links, Settings};
 use storage::Crash;
 
 use crate::recording::{Detail, Entry, Flight, MemberSample};
-use crate::script::{Action, LinkCondition, MemberNumber, Operation, Rule, Script};
+use crate::script::{Action, LinkCondition, MemberId, Operation, Rule, Script};
 use crate::sentences::without_suffix;
 use crate::story::Story;
 
@@ -41,7 +41,7 @@ pub(crate) struct World {
     cluster: Cluster,
     names: Vec<String>,
     /// The condition of each link that has a fault.
-    link_faults: BTreeMap<(MemberNumber, MemberNumber), LinkCondition>,
+    link_faults: BTreeMap<(MemberId, MemberId), LinkCondition>,
     /// The speed of each changed clock, in percent.
     clocks: BTreeMap<String, u64>,
     invariants: Invariants,
@@ -129,7 +129,7 @@ impl World {
                 self.apply_link_faults();
             }
             Action::Part(side) => {
-                let count = self.names.len() as MemberNumber;
+                let count = self.names.len() as MemberId;
                 let pairs = (1..=count).flat_map(|a| (a + 1..=count).map(move |b| (a, b)));
                 for pair in pairs {
                     let apart = side.contains(&pair.0) != side.contains(&pair.1);
@@ -173,25 +173,17 @@ impl World {
         self.link_faults.retain(|_, condition| *condition != LinkCondition::Good);
         self.cluster.net.clear();
         for ((a, b), condition) in &self.link_faults {
+            let fault = match condition {
+                LinkCondition::Cut => FrameFault::Drop,
+                LinkCondition::Lossy => FrameFault::Lose(LOSS_PER_1000),
+                LinkCondition::Slow | LinkCondition::Good => FrameFault::Delay(SLOW_LINK_DELAY_MS),
+            };
             for (from, to) in [(a, b), (b, a)] {
-                let filter = Filter {
-                    from: Some(from.to_string()),
-                    to: Some(to.to_string()),
-                    kinds: Vec::new(),
-                };
-                self.cluster.net.rule(
-                    filter,
-                    match condition {
-                        LinkCondition::Cut => FrameFault::Drop,
-                        LinkCondition::Lossy => FrameFault::Lose(LOSS_PER_1000),
-                        LinkCondition::Slow | LinkCondition::Good => {
-                            FrameFault::Delay(SLOW_LINK_DELAY_MS)
-                        }
-                    },
-                );
+                let (from, to) = (Some(from.to_string()), Some(to.to_string()));
+                self.cluster.net.rule(Filter { from, to, kinds: Vec::new() }, fault);
             }
         }
-        let fault = |((a, b), condition): (&(MemberNumber, MemberNumber), &LinkCondition)| {
+        let fault = |((a, b), condition): (&(MemberId, MemberId), &LinkCondition)| {
             let kind = match condition {
                 LinkCondition::Good => return None,
                 LinkCondition::Slow => FaultKind::Slow,
@@ -206,7 +198,7 @@ impl World {
 
     /// Sends a request of a client. Each write is unique, so that its log entry can be found: the
     /// value, or the end of the range, has a hidden suffix with the request id.
-    fn send_request(&mut self, member: MemberNumber, operation: &Operation) {
+    fn send_request(&mut self, member: MemberId, operation: &Operation) {
         let (name, id) = (&member.to_string(), self.history.next());
         let request = match operation {
             Operation::Put(key, value) => Request::Put(PutRequest {
@@ -225,7 +217,7 @@ impl World {
                 ..RangeRequest::default()
             }),
         };
-        self.history.request(name, request.clone(), &self.invariants.truth);
+        self.history.ask(name, request.clone(), &self.invariants.truth);
         self.story.request(self.cluster.now(), member, operation, id);
         if !self.cluster.send_message(name, &ClientMessage::Request(Call::new(id, request))) {
             self.story.unreachable(self.cluster.now(), member, id);

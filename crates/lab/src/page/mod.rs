@@ -114,11 +114,7 @@ fn InvalidScript(error: String) -> impl IntoView {
 
 /// The values that the conditions of lessons read, as of the moment that is shown.
 fn facts(player: Player) -> Signal<Facts> {
-    // A memo, because the time changes sixty times a second, and this count only with an event.
-    let event_count = Memo::new(move |_| {
-        let at = player.at.get();
-        player.events.with(|events| events.partition_point(|event| event.at as f64 <= at))
-    });
+    let event_count = player.event_count();
     let counted = Memo::new(move |_| {
         let mut counts = BTreeMap::from(COUNTERS.map(|name| (name, 0)));
         player.events.with(|events| {
@@ -162,28 +158,19 @@ fn Workspace(lessons: Lessons) -> impl IntoView {
 
 /// Removes the focus from a button after a click, so that the space key plays and pauses again.
 fn blur_button(event: MouseEvent) {
-    let focused =
-        document().active_element().and_then(|focused| focused.dyn_into::<HtmlElement>().ok());
+    let focused = document().active_element().and_then(|e| e.dyn_into::<HtmlElement>().ok());
+    let button = focused.filter(|element| element.matches("button").unwrap_or(false));
     // A click by keyboard has `detail() == 0`.
-    if let Some(focused) =
-        focused.filter(|focused| event.detail() > 0 && focused.matches("button").unwrap_or(false))
-    {
-        let _ = focused.blur();
+    if let Some(button) = button.filter(|_| event.detail() > 0) {
+        let _ = button.blur();
     }
 }
 
 fn handle_key(player: Player, event: &KeyboardEvent) {
-    let target_element = event.target().and_then(|target| target.dyn_into::<Element>().ok());
-    let target_is = |selector: &str| {
-        target_element
-            .as_ref()
-            .is_some_and(|target_element| target_element.matches(selector).unwrap_or(false))
-    };
-    if event.ctrl_key()
-        || event.meta_key()
-        || event.alt_key()
-        || target_is("input, select, textarea")
-    {
+    let target = event.target().and_then(|target| target.dyn_into::<Element>().ok());
+    let target_is = |css: &str| target.as_ref().is_some_and(|t| t.matches(css).unwrap_or(false));
+    let has_modifier = event.ctrl_key() || event.meta_key() || event.alt_key();
+    if has_modifier || target_is("input, select, textarea") {
         return;
     }
     match event.key().as_str() {

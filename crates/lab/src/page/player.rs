@@ -116,7 +116,7 @@ impl Player {
 
     /// Plays or pauses the simulation.
     pub(super) fn toggle(self) {
-        self.playing.update(|plays| *plays = !*plays);
+        self.playing.update(|playing| *playing = !*playing);
         self.request_frame();
     }
 
@@ -164,6 +164,15 @@ impl Player {
         // Browsers refuse this after about a hundred calls in quick succession.
         let _ = history.replace_state_with_url(&JsValue::NULL, "", Some(&address));
         Some(address)
+    }
+
+    /// The number of events up to the moment that is shown. It is a memo, because the moment
+    /// changes sixty times a second.
+    pub(super) fn event_count(self) -> Memo<usize> {
+        Memo::new(move |_| {
+            let at = self.at.get();
+            self.events.with(|events| events.partition_point(|event| event.at as f64 <= at))
+        })
     }
 
     /// The title for links.

@@ -15,11 +15,7 @@ const MAX_SHOWN: usize = 60;
 pub(super) fn Story() -> impl IntoView {
     let player = player();
     let opened = RwSignal::new(None::<usize>);
-    // A memo, because the time changes sixty times a second, and this count only with an event.
-    let count = Memo::new(move |_| {
-        let at = player.at.get();
-        player.events.with(|events| events.partition_point(|event| event.at as f64 <= at))
-    });
+    let count = player.event_count();
     let shown = move || {
         let last = count.get();
         player.events.with(|events| {
