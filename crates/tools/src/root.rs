@@ -27,10 +27,6 @@ pub(crate) fn relative(path: &Path) -> String {
 
 /// Cargo's target directory, which also contains the site, tools, stamps and logs.
 pub(crate) fn target() -> PathBuf {
-    std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| path("target"), |dir| dir_from(dir.into()))
-}
-
-/// Cargo resolves a relative directory from its working directory, which is the repository.
-fn dir_from(target: PathBuf) -> PathBuf {
-    if target.is_absolute() { target } else { path("").join(target) }
+    // Cargo resolves a relative path from its working directory, which is the repository.
+    dir().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }

@@ -22,10 +22,7 @@ pub(crate) struct Entry<'a> {
 pub(crate) fn tar<'a>(files: impl IntoIterator<Item = Entry<'a>>) -> Result<Vec<u8>> {
     let mut archive = tar::Builder::new(Vec::new());
     for Entry { path, bytes, is_program } in files {
-        let mut header = tar::Header::new_gnu();
-        header.set_size(bytes.len() as u64);
-        header.set_mode(if is_program { 0o755 } else { 0o644 });
-        archive.append_data(&mut header, path, bytes)?;
+        archive.append_data(&mut file_header(bytes, is_program), path, bytes)?;
     }
     Ok(archive.into_inner()?)
 }
@@ -45,12 +42,16 @@ pub(crate) fn tar_with_dirs(files: &[Entry<'_>]) -> Result<Vec<u8>> {
                 archive.append_data(&mut header, format!("./{}/", dir.display()), &[][..])?;
             }
         }
-        let mut header = tar::Header::new_gnu();
-        header.set_size(bytes.len() as u64);
-        header.set_mode(if *is_program { 0o755 } else { 0o644 });
-        archive.append_data(&mut header, format!("./{path}"), *bytes)?;
+        archive.append_data(&mut file_header(bytes, *is_program), format!("./{path}"), *bytes)?;
     }
     Ok(archive.into_inner()?)
+}
+
+fn file_header(bytes: &[u8], is_program: bool) -> tar::Header {
+    let mut header = tar::Header::new_gnu();
+    header.set_size(bytes.len() as u64);
+    header.set_mode(if is_program { 0o755 } else { 0o644 });
+    header
 }
 
 /// Compresses bytes with gzip.

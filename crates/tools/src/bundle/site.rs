@@ -225,10 +225,6 @@ fn packed(bytes: Vec<u8>, params: &BrotliEncoderParams) -> Result<File> {
     Ok(File { bytes, packed: smaller.then_some(packed) })
 }
 
-fn unpacked(files: Files) -> BTreeMap<String, File> {
-    files.into_iter().map(|(name, bytes)| (name, File { bytes, packed: None })).collect()
-}
-
 /// Replaces the whole site atomically, so that a hub serves either the old or the new one.
 fn write(files: &BTreeMap<String, File>, dir: &Path) -> Result<()> {
     let (next, last) = (dir.with_extension("next"), dir.with_extension("last"));
@@ -258,7 +254,8 @@ fn read(dir: &Path) -> Result<BTreeMap<String, File>> {
     collect(dir, "", &mut files)?;
     let (packed, plain): (Files, Files) =
         files.into_iter().partition(|(name, _)| name.ends_with(BROTLI_SUFFIX));
-    let mut files = unpacked(plain);
+    let plain = plain.into_iter().map(|(name, bytes)| (name, File { bytes, packed: None }));
+    let mut files: BTreeMap<_, _> = plain.collect();
     for (name, bytes) in packed {
         let file = name.strip_suffix(BROTLI_SUFFIX).and_then(|plain| files.get_mut(plain));
         file.with_context(|| format!("{name} has no uncompressed file"))?.packed = Some(bytes);

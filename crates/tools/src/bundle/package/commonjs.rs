@@ -3,12 +3,9 @@
 //! Only the forms of imports and exports that the package uses are supported, each at the beginning
 //! of a line. All other forms are errors.
 
-use std::collections::BTreeMap;
-
 use anyhow::{Context, Result, bail};
 
-/// Files by their paths in the package.
-type Files = BTreeMap<String, Vec<u8>>;
+use crate::bundle::site::Files;
 
 /// The expression for the URL of a script, which modules get from `import.meta`.
 const URL: &str = "require('node:url').pathToFileURL(__filename).href";
