@@ -59,7 +59,7 @@ impl Authorities {
     }
 }
 
-/// Implements the methods that both verifier traits have in common. They check that the other end has
+/// Implements the methods that both verifier traits share. They check that the other end has
 /// the private key of its certificate.
 macro_rules! handshake_signature_methods {
     () => {
