@@ -105,7 +105,7 @@ fn list() {
     for step in STEPS {
         println!("{:12} {}", step.name, step.about);
     }
-    for long in long::LONGS {
+    for long in long::LONG_TESTS {
         println!("{:12} {} (--long)", long.name, long.about);
     }
 }

@@ -19,7 +19,7 @@ pub(crate) enum Need {
     Chromium,
     /// Firefox.
     Firefox,
-    /// WebKitGTK, its driver, and a screen for it.
+    /// WebKitGTK, its driver, and a virtual display.
     WebKit,
     /// Node.js and the npm packages.
     Node,
@@ -31,7 +31,7 @@ pub(crate) enum Need {
     Package,
     /// The project of worker/cloudflare, and workerd.
     Edge,
-    /// A server that speaks S3.
+    /// An S3 server.
     Bucket,
     /// The runner of wasm tests in a browser.
     WasmRunner,
@@ -52,18 +52,22 @@ pub(crate) struct Step {
 /// The requirements of tests in a browser.
 pub(crate) const IN_BROWSERS: &[Need] = &[Need::Chromium, Need::Node, Need::Etcd, Need::Site];
 
+/// The files in `tests/browser` that each test run also runs in Firefox.
+const MAIN_BROWSER_TESTS: &[&str] =
+    &["first_steps", "main_job", "three_tabs", "closed_tab", "terminal", "offline"];
+
 /// All steps, the fastest first.
 pub(crate) const STEPS: &[Step] = &[
     Step { name: "native", about: "every crate's own tests", needs: &[Need::Etcd], run: native },
     Step {
         name: "etcd-suite",
-        about: "some of etcd's own tests, with Kvorum in etcd's place",
+        about: "some of etcd's own tests, with Kvorum instead of etcd",
         needs: &[Need::Etcd],
         run: etcd_suite::short,
     },
     Step {
         name: "robustness",
-        about: "what clients see while members are killed and cut off, by etcd's own check",
+        about: "etcd's robustness tests, with members that are killed and partitioned",
         needs: &[Need::Etcd],
         run: robustness::short,
     },
@@ -89,37 +93,43 @@ pub(crate) const STEPS: &[Step] = &[
         name: "node",
         about: "clusters in Node and Deno, on real files, driven by the real etcdctl",
         needs: &[Need::Node, Need::Etcd, Need::Site],
-        run: |prepared| scenes("node", prepared),
+        run: |prepared| step_tests("node", false, prepared),
     },
     Step {
         name: "package",
         about: "the npm package, installed from its tarball in an empty directory",
         needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Package, Need::Bucket],
-        run: |prepared| scenes("package", prepared),
+        run: |prepared| step_tests("package", false, prepared),
     },
     Step {
         name: "mixed",
         about: "members of every kind in one cluster",
         needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Edge],
-        run: |prepared| scenes("mixed", prepared),
+        run: |prepared| step_tests("mixed", false, prepared),
     },
     Step {
         name: "edge",
         about: "clusters of Durable Objects under workerd",
         needs: &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Edge, Need::Bucket],
-        run: |prepared| scenes("edge", prepared),
+        run: |prepared| step_tests("edge", false, prepared),
+    },
+    Step {
+        name: "webkit",
+        about: "a visitor's first steps, in WebKit",
+        needs: &[Need::WebKit, Need::Node, Need::Etcd, Need::Site],
+        run: |prepared| step_tests("webkit", false, prepared),
     },
     Step {
         name: "firefox",
-        about: "what people do first, in Firefox",
+        about: "the main browser tests, in Firefox",
         needs: &[Need::Firefox, Need::Node, Need::Etcd, Need::Site],
-        run: |prepared| scenes("firefox", prepared),
+        run: |prepared| step_tests("firefox", false, prepared),
     },
     Step {
         name: "browser",
         about: "clusters in tabs, driven by Playwright and the real etcdctl",
         needs: IN_BROWSERS,
-        run: |prepared| scenes("browser", prepared),
+        run: |prepared| step_tests("browser", false, prepared),
     },
 ];
 
@@ -137,7 +147,7 @@ fn check(check: impl FnOnce() -> Result<()>) -> (Counts, Result<()>) {
 
 fn native(prepared: &Prepared) -> (Counts, Result<()>) {
     let mut cargo = run::cargo();
-    // Ignored tests need what this step has prepared, so they run here. With the same features as
+    // The ignored tests need etcd, which this step provides. With the same features as
     // in `cargo xtask`, nothing is compiled again.
     cargo.args(["test", "--workspace", "--features", "tools/wasm-tests", "--no-fail-fast"]);
     cargo.args(["--", "--include-ignored"]);
@@ -155,13 +165,28 @@ fn wasm(prepared: &Prepared) -> (Counts, Result<()>) {
     logged("wasm", tools::give(&mut cargo, &prepared.env), Counts::of_cargo)
 }
 
-/// Runs the tests in `tests/NAME`.
-fn scenes(name: &str, prepared: &Prepared) -> (Counts, Result<()>) {
-    let files = match test_files(&root::path(&format!("tests/{name}"))) {
+/// Runs the JavaScript tests of a step, which are in `tests/NAME`. If `long` is set, those that take
+/// minutes run too.
+pub(super) fn step_tests(name: &str, long: bool, prepared: &Prepared) -> (Counts, Result<()>) {
+    let files = match step_files(name, long) {
         Ok(files) => files,
         Err(error) => return (Counts::default(), Err(error)),
     };
-    logged(name, &mut node_tests(prepared, &files), Counts::of_node)
+    let mut node = node_tests(prepared, &files);
+    node.env("KVORUM_BROWSER", name).env("KVORUM_LONG", if long { "1" } else { "0" });
+    logged(&if long { format!("long-{name}") } else { name.into() }, &mut node, Counts::of_node)
+}
+
+/// The test files of a step. Firefox also runs files of `tests/browser`.
+fn step_files(name: &str, long: bool) -> Result<Vec<PathBuf>> {
+    let mut files = test_files(&root::path(&format!("tests/{name}")))?;
+    if name == "firefox" && long {
+        files.extend(test_files(&root::path("tests/browser"))?);
+    } else if name == "firefox" {
+        let path = |name| root::path(&format!("tests/browser/{name}.test.mjs"));
+        files.extend(MAIN_BROWSER_TESTS.iter().map(path));
+    }
+    Ok(files)
 }
 
 /// A command that runs Node's test runner on these files.
@@ -206,20 +231,20 @@ pub(crate) fn logged<C>(
     for test in failed(&log) {
         run::step("Failed", test.name);
     }
-    for what in named(&log, "SKIPPED: ") {
-        run::step("Skipped", what);
+    for text in after_marker(&log, "SKIPPED: ") {
+        run::step("Skipped", text);
     }
-    for what in named(&log, "AGAIN: ") {
-        run::step("Again", what);
+    for text in after_marker(&log, "AGAIN: ") {
+        run::step("Again", text);
     }
     let result = result
-        .map_err(|error| anyhow!("{error:#}\n{}\n  (all of it: {})", quote(&log), path.display()));
+        .map_err(|error| anyhow!("{error:#}\n{}\n  (full log: {})", quote(&log), path.display()));
     (counts, result)
 }
 
-/// The texts after `word` in the output of tests, such as the reasons for skipped tests.
-fn named<'a>(log: &'a str, word: &str) -> impl Iterator<Item = &'a str> {
-    log.lines().filter_map(move |line| line.split_once(word)).map(|(_, what)| what)
+/// The texts after `marker` in the output of tests, such as the reasons for skipped tests.
+fn after_marker<'a>(log: &'a str, marker: &str) -> impl Iterator<Item = &'a str> {
+    log.lines().filter_map(move |line| line.split_once(marker)).map(|(_, text)| text)
 }
 
 fn run_into(command: &mut Command, log: &Path) -> Result<()> {
@@ -230,7 +255,7 @@ fn run_into(command: &mut Command, log: &Path) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Counts, STEPS, logged, named, test_files};
+    use super::{Counts, STEPS, after_marker, logged, test_files};
     use crate::run;
 
     #[test]
@@ -251,9 +276,12 @@ mod tests {
     }
 
     #[test]
-    fn skipped_tests_are_named() {
-        let log = "test a ... SKIPPED: no room here\nok\n# SKIPPED: no strace here\n";
-        assert_eq!(named(log, "SKIPPED: ").collect::<Vec<_>>(), ["no room here", "no strace here"]);
+    fn skipped_tests_are_after_marker() {
+        let log = "test a ... SKIPPED: no disk space\nok\n# SKIPPED: no strace\n";
+        assert_eq!(
+            after_marker(log, "SKIPPED: ").collect::<Vec<_>>(),
+            ["no disk space", "no strace"]
+        );
     }
 
     #[test]

@@ -1,0 +1,269 @@
+//! The list of long tests.
+
+use crate::test::steps::{IN_BROWSERS, Need, STEPS};
+
+/// A test that only `cargo xtask test --long` runs.
+pub(crate) struct LongTest {
+    /// The test's name, for `--long`.
+    pub(crate) name: &'static str,
+    /// A description of the test.
+    pub(crate) about: &'static str,
+    /// The unit of the count.
+    pub(super) unit: &'static str,
+    /// The directories and files that the test covers. A change of them invalidates all earlier
+    /// runs.
+    pub(super) covers: &'static [&'static str],
+    /// The work of a round, which takes a few minutes.
+    pub(super) round: RoundKind,
+}
+
+impl LongTest {
+    /// Whether a second round would only repeat the first.
+    pub(super) fn has_one_round(&self) -> bool {
+        use RoundKind::{EtcdSuite, Kubernetes, Mutants, NextBuild, Step};
+        matches!(self.round, EtcdSuite | Kubernetes | Mutants | NextBuild | Step(_))
+    }
+
+    /// The programs that the test requires.
+    pub(super) fn needs(&self) -> &'static [Need] {
+        match self.round {
+            RoundKind::InBrowsers { .. } | RoundKind::Kubernetes => IN_BROWSERS,
+            RoundKind::Step(name) => {
+                STEPS.iter().find(|step| step.name == name).map_or(&[], |step| step.needs)
+            }
+            RoundKind::EtcdSuite | RoundKind::Robustness => &[Need::Etcd],
+            _ => &[],
+        }
+    }
+}
+
+/// The kinds of rounds.
+pub(super) enum RoundKind {
+    /// Property tests with new random cases.
+    Proptest {
+        /// The package of the tests.
+        package: &'static str,
+        /// The integration test that contains the tests.
+        tests: &'static str,
+        /// Parts of the names of the tests, if the integration test has others as well.
+        names: &'static [&'static str],
+        /// The number of cases of each test.
+        cases: u64,
+    },
+    /// A test that reads a number of rounds and a seed from environment variables.
+    Seeded {
+        /// The package of the test.
+        package: &'static str,
+        /// The integration test that contains the test.
+        tests: &'static str,
+        /// A part of the name of the test.
+        name: &'static str,
+        /// The number of rounds in one run of the test.
+        rounds: u64,
+    },
+    /// A target of the fuzzer, for this many seconds. The fuzzer saves inputs with new outcomes.
+    Fuzz(u64),
+    /// This number of runs of the simulator, each with the next seed.
+    Vopr(u64),
+    /// All mutants: deliberate bugs that the simulator must detect. There is only one round.
+    Mutants,
+    /// A cluster in which some members run a simulated future version. There is only one round.
+    NextBuild,
+    /// etcd's own tests. There is only one round.
+    EtcdSuite,
+    /// New histories of etcd's robustness tests.
+    Robustness,
+    /// The Kubernetes API server and the tests of its storage. There is only one round.
+    Kubernetes,
+    /// Rounds of a test that reads their number from `KVORUM_ROUNDS`.
+    InBrowsers { test: &'static str, rounds: u64 },
+    /// All tests in the step of this name, including those that take minutes. There is only one
+    /// round.
+    Step(&'static str),
+}
+
+/// All long tests.
+pub(crate) const LONG_TESTS: &[LongTest] = &[
+    LongTest {
+        name: "mvcc-model",
+        about: "random histories of the store against its model",
+        unit: "cases",
+        covers: &["crates/api", "crates/mvcc"],
+        round: RoundKind::Proptest { package: "mvcc", tests: "model", names: &[], cases: 20_000 },
+    },
+    LongTest {
+        name: "wal-crash",
+        about: "random crashes of the log: synced batches survive, torn ones are dropped",
+        unit: "cases",
+        covers: &["crates/wal", "crates/storage"],
+        round: RoundKind::Proptest {
+            package: "storage",
+            tests: "crash",
+            names: &["a_crash", "a_failing_disk", "a_lying_disk"],
+            cases: 20_000,
+        },
+    },
+    LongTest {
+        name: "vopr",
+        about: "runs of whole clusters in the simulator, each from its seed",
+        unit: "runs",
+        covers: SIMULATED,
+        round: RoundKind::Vopr(1000),
+    },
+    LongTest {
+        name: "mutants",
+        about: "deliberate bugs in members, which the simulator must detect",
+        unit: "broken builds",
+        covers: SIMULATED,
+        round: RoundKind::Mutants,
+    },
+    LongTest {
+        name: "next-build",
+        about: "members of this version and of a simulated future one in one cluster",
+        unit: "tests",
+        covers: &["crates", "tests/next-build"],
+        round: RoundKind::NextBuild,
+    },
+    LongTest {
+        name: "native-kill",
+        about: "members killed under load on disks that lose what was not synced",
+        unit: "rounds",
+        covers: &[
+            "crates/api",
+            "crates/kvorum",
+            "crates/mvcc",
+            "crates/node",
+            "crates/storage",
+            "crates/wal",
+        ],
+        round: RoundKind::Seeded {
+            package: "kvorum",
+            tests: "kill",
+            name: "killed_at_random",
+            rounds: 50,
+        },
+    },
+    LongTest {
+        name: "browser",
+        about: "all browser tests: frozen and hidden tabs, the largest answers, all lessons",
+        unit: "tests",
+        covers: &["crates", "tests/browser", "web", "worker"],
+        round: RoundKind::Step("browser"),
+    },
+    LongTest {
+        name: "firefox",
+        about: "all browser tests in Firefox",
+        unit: "tests",
+        covers: &["crates", "tests/browser", "tests/firefox", "web", "worker"],
+        round: RoundKind::Step("firefox"),
+    },
+    LongTest {
+        name: "package",
+        about: "the npm package in Jest, Next.js, esbuild, older versions of Vite, each Node",
+        unit: "tests",
+        covers: &["crates/api", "crates/mvcc", "crates/node", "tests/package", "worker"],
+        round: RoundKind::Step("package"),
+    },
+    LongTest {
+        name: "browser-kill",
+        about: "browsers that are killed under load: no acknowledged put is lost",
+        unit: "rounds",
+        covers: BROWSER_MEMBER,
+        round: RoundKind::InBrowsers { test: "tests/browser/killed.test.mjs", rounds: 10 },
+    },
+    LongTest {
+        name: "etcd-suite",
+        about: "etcd's own end-to-end tests, with Kvorum in etcd's place",
+        unit: "tests",
+        covers: &["crates", "tests/etcd-suite"],
+        round: RoundKind::EtcdSuite,
+    },
+    LongTest {
+        name: "robustness",
+        about: "etcd's robustness tests, with every kind of failure",
+        unit: "histories",
+        covers: &["crates", "tests/robustness"],
+        round: RoundKind::Robustness,
+    },
+    LongTest {
+        name: "kubernetes",
+        about: "the real Kubernetes API server and the tests of its storage, on Kvorum",
+        unit: "tests",
+        covers: &["crates", "tests/kubernetes", "web", "worker"],
+        round: RoundKind::Kubernetes,
+    },
+    fuzz("fuzz-frame", "fuzzing: frames of peers and clients, and their contents", FRAMES),
+    fuzz("fuzz-command", "fuzzing: the commands in log entries", COMMANDS),
+    fuzz("fuzz-snapshot", "fuzzing: pieces of snapshots and their summaries", SNAPSHOTS),
+    fuzz("fuzz-wal", "fuzzing: damaged log files", LOGS),
+    fuzz("fuzz-node_follower", "fuzzing: a follower that receives invalid messages", MEMBERS),
+    fuzz("fuzz-node_candidate", "fuzzing: a candidate that receives invalid messages", MEMBERS),
+    fuzz("fuzz-node_leader", "fuzzing: a leader that receives invalid messages", MEMBERS),
+    fuzz("fuzz-node_learner", "fuzzing: a learner that receives invalid messages", MEMBERS),
+];
+
+/// A fuzz target. Its name is `fuzz-` and the name of its test function.
+const fn fuzz(
+    name: &'static str,
+    about: &'static str,
+    covers: &'static [&'static str],
+) -> LongTest {
+    LongTest { name, about, unit: "inputs", covers, round: RoundKind::Fuzz(60) }
+}
+
+// The sources that each fuzz target covers, including the target itself.
+const FRAMES: &[&str] = &["crates/api", "crates/sim/tests/fuzz"];
+const COMMANDS: &[&str] = &[
+    "crates/api",
+    "crates/node/src/command.rs",
+    "crates/node/src/testing.rs",
+    "crates/sim/tests/fuzz",
+];
+const SNAPSHOTS: &[&str] =
+    &["crates/api", "crates/mvcc", "crates/storage", "crates/sim/tests/fuzz"];
+const LOGS: &[&str] = &[
+    "crates/api",
+    "crates/storage/src/directory.rs",
+    "crates/storage/src/file.rs",
+    "crates/storage/src/log.rs",
+    "crates/storage/src/memory.rs",
+    "crates/wal",
+    "crates/sim/tests/fuzz",
+];
+const MEMBERS: &[&str] = &[
+    "crates/api",
+    "crates/mvcc",
+    "crates/node",
+    "crates/storage",
+    "crates/wal",
+    "crates/sim/tests/fuzz",
+];
+
+/// The sources of a member in a tab.
+const BROWSER_MEMBER: &[&str] =
+    &["crates/api", "crates/mvcc", "crates/node", "crates/storage", "crates/wal", "worker"];
+
+/// The sources of the simulator, and of all crates that run in it.
+const SIMULATED: &[&str] = &[
+    "crates/api",
+    "crates/mvcc",
+    "crates/node",
+    "crates/relay",
+    "crates/sim",
+    "crates/storage",
+    "crates/wal",
+];
+
+#[cfg(test)]
+mod tests {
+    use super::{LONG_TESTS, RoundKind};
+
+    #[test]
+    fn every_fuzz_target_has_a_test() {
+        let tests = include_str!("../../../../sim/tests/fuzz/main.rs");
+        for long in LONG_TESTS.iter().filter(|long| matches!(long.round, RoundKind::Fuzz(_))) {
+            let name = long.name.trim_start_matches("fuzz-");
+            assert!(tests.contains(&format!("fn {name}()")), "{name}");
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Reads and writes `tests/long-runs.tsv`, which has the results of long tests.
+//!
+//! The column `code` is a hash of the committed files that a test covers. The counts of lines with
+//! the same `code` are added up. If one of these files changes, the next run replaces the old lines
+//! of that test.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result, bail};
+
+/// The first line of the file, which names the columns.
+const HEADER: &str = "name\tcommit\tcode\tcount\tunit\tseconds\tresult";
+
+/// The result of one run: a line of the file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Row {
+    pub(super) name: String,
+    pub(super) commit: String,
+    pub(super) code: String,
+    pub(super) count: u64,
+    pub(super) unit: String,
+    pub(super) seconds: u64,
+    pub(super) result: String,
+}
+
+impl Row {
+    /// Whether `old` is a result of the same test for other code.
+    pub(super) fn replaces(&self, old: &Self) -> bool {
+        self.name == old.name && self.code != old.code
+    }
+}
+
+/// The count and the seconds of all successful runs for this code.
+pub(super) fn sum(rows: &[Row], name: &str, code: &str) -> (u64, u64) {
+    rows.iter()
+        .filter(|row| row.name == name && row.code == code && row.result.starts_with("passed"))
+        .fold((0, 0), |(count, seconds), row| (count + row.count, seconds + row.seconds))
+}
+
+pub(super) fn read(file: &Path) -> Result<Vec<Row>> {
+    if !file.exists() {
+        return Ok(Vec::new());
+    }
+    let text = fs::read_to_string(file)?;
+    let rows = text.lines().skip(1).filter(|line| !line.is_empty());
+    rows.map(|line| parse(line).with_context(|| format!("tests/long-runs.tsv: {line}"))).collect()
+}
+
+fn parse(line: &str) -> Result<Row> {
+    let fields: Vec<&str> = line.split('\t').collect();
+    let [name, commit, code, count, unit, seconds, result] = fields[..] else {
+        bail!("a line has seven fields");
+    };
+    Ok(Row {
+        name: name.into(),
+        commit: commit.into(),
+        code: code.into(),
+        count: count.parse()?,
+        unit: unit.into(),
+        seconds: seconds.parse()?,
+        result: result.into(),
+    })
+}
+
+/// Replaces the file atomically, so that an interruption leaves the old one.
+pub(super) fn write<'a>(file: &Path, rows: impl Iterator<Item = &'a Row>) -> Result<()> {
+    let mut text = format!("{HEADER}\n");
+    for row in rows {
+        let Row { name, commit, code, count, unit, seconds, result } = row;
+        text += &format!("{name}\t{commit}\t{code}\t{count}\t{unit}\t{seconds}\t{result}\n");
+    }
+    let temporary = file.with_extension("tsv.new");
+    fs::write(&temporary, text).with_context(|| format!("cannot write {}", temporary.display()))?;
+    fs::rename(&temporary, file).with_context(|| format!("cannot write {}", file.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Row, parse, read, sum, write};
+
+    fn row(code: &str, count: u64, result: &str) -> Row {
+        parse(&format!("mvcc-model\tc0ffee\t{code}\t{count}\tcases\t60\t{result}")).unwrap()
+    }
+
+    #[test]
+    fn only_results_of_the_same_code_are_added_up() {
+        let rows = [
+            row("old", 7, "passed"),
+            row("new", 1, "passed"),
+            row("new", 2, "passed"),
+            row("new", 4, "failed"),
+        ];
+        assert_eq!(sum(&rows, "mvcc-model", "new"), (3, 120));
+        assert_eq!(sum(&rows, "wal-crash", "new"), (0, 0));
+        assert!(rows[1].replaces(&rows[0]) && !rows[1].replaces(&rows[3]));
+    }
+
+    #[test]
+    fn the_results_file_keeps_every_row() {
+        let dir = crate::root::target().join("self-test");
+        std::fs::create_dir_all(&dir).unwrap();
+        let file = dir.join("long-runs.tsv");
+        let rows = vec![row("a", 1, "passed"), row("b", 2, "failed")];
+        write(&file, rows.iter()).unwrap();
+        assert_eq!(read(&file).unwrap(), rows);
+        assert!(parse("too\tfew").is_err());
+    }
+}
