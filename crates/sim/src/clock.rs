@@ -63,7 +63,7 @@ pub(crate) enum Event {
     /// A member's host notices that the other end has closed a direct link.
     WireDown { machine: String, wire: u64 },
     /// A frame reaches a member over a direct link.
-    ByWire { machine: String, wire: u64, bytes: Vec<u8> },
+    WireFrame { machine: String, wire: u64, bytes: Vec<u8> },
     /// A frame reaches a console.
     ToConsole { console: String, bytes: Vec<u8> },
     /// The disk has synced all earlier writes.
