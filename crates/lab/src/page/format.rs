@@ -20,7 +20,7 @@ pub(super) const RULES: [(&str, &str); 5] = [
 
 /// The indexes of the events that led to an event, the direct cause first.
 pub(super) fn causes(events: &[Event], effect: usize) -> Vec<usize> {
-    let before = |at: &usize| events.get(*at).and_then(|event| event.because);
+    let before = |at: &usize| events.get(*at).and_then(|event| event.cause);
     // Causes are older than their effects, so this always ends.
     std::iter::successors(before(&effect).filter(|cause| *cause < effect), |at| {
         before(at).filter(|cause| cause < at)
