@@ -24,6 +24,7 @@ const MAX_BACKOFF_TICKS: u32 = 10;
 /// How long a member may take to archive its last changes at shutdown.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(2);
 /// Errors are reported only after this many failures in a row: a new leader may need to catch up.
+const FAILURE_THRESHOLD: u32 = 3;
 
 /// A handle to the task.
 pub(crate) struct Archiving {
