@@ -37,9 +37,8 @@ pub fn expired_objects(catalog: &Catalog, keep: &Retention, now_ms: u64) -> Vec<
         catalog.states[..base].iter().filter(|(_, marker)| !is_kept(marker.time_ms)).collect();
     let first = catalog.states[base].0;
     // A state without an end marker may still be in progress, unless it is older than `first`.
-    let kept: BTreeSet<_> =
-        catalog.states.iter().filter(|state| !deleted.contains(state)).collect();
-    let kept: BTreeSet<_> = kept.into_iter().map(|(state, _)| *state).collect();
+    let kept = catalog.states.iter().filter(|state| !deleted.contains(state));
+    let kept: BTreeSet<_> = kept.map(|(state, _)| *state).collect();
     let pieces = catalog.pieces.iter().filter(|(state, _)| *state < first && !kept.contains(state));
     let needed = catalog.changes_after(first.revision).len();
     let changes = &catalog.changes[..catalog.changes.len() - needed];

@@ -69,10 +69,7 @@ impl Import {
 
     /// All rows, in the order of their revisions.
     pub fn rows(&self) -> impl Iterator<Item = Result<HistoryRow>> {
-        self.bucket(KEY.as_bytes()).map(|item| match item? {
-            Item::Pair(key, value) => Ok(HistoryRow { key, value }),
-            Item::Bucket(..) => Err(Invalid::Foreign),
-        })
+        self.key_values(KEY).map(|pair| pair.map(|(key, value)| HistoryRow { key, value }))
     }
 
     /// All users and roles.
@@ -103,11 +100,8 @@ impl Import {
     /// # Errors
     /// Fails if a page is damaged.
     pub fn alarms(&self) -> Result<Vec<AlarmMember>> {
-        let alarms = self.bucket(ALARM.as_bytes()).map(|item| match item? {
-            Item::Pair(key, _) => AlarmMember::decode(key).map_err(|_| Invalid::Foreign),
-            Item::Bucket(..) => Err(Invalid::Foreign),
-        });
-        alarms.collect()
+        let alarm = |(key, _): (Bytes, Bytes)| AlarmMember::decode(key).or(Err(Invalid::Foreign));
+        self.key_values(ALARM).map(|pair| alarm(pair?)).collect()
     }
 
     /// The members of the cluster that the backup was taken from: their ids in hex, and each member
@@ -116,20 +110,20 @@ impl Import {
     /// # Errors
     /// Fails if a page is damaged.
     pub fn members(&self) -> Result<Vec<(Bytes, Bytes)>> {
-        let members = self.bucket(MEMBERS.as_bytes()).map(|item| match item? {
-            Item::Pair(id, member) => Ok((id, member)),
-            Item::Bucket(..) => Err(Invalid::Foreign),
-        });
-        members.collect()
+        self.key_values(MEMBERS).collect()
     }
 
-    /// The values of a bucket.
+    /// Decodes the values of a bucket.
     fn messages<M: Message + Default>(&self, bucket: &str) -> Result<Vec<M>> {
-        let messages = self.bucket(bucket.as_bytes()).map(|item| match item? {
-            Item::Pair(_, value) => M::decode(value).map_err(|_| Invalid::Foreign),
+        self.key_values(bucket).map(|pair| M::decode(pair?.1).or(Err(Invalid::Foreign))).collect()
+    }
+
+    /// The keys and values of a bucket. A nested bucket is an error: etcd has none.
+    fn key_values(&self, bucket: &str) -> impl Iterator<Item = Result<(Bytes, Bytes)>> + use<> {
+        self.bucket(bucket.as_bytes()).map(|item| match item? {
+            Item::Pair(key, value) => Ok((key, value)),
             Item::Bucket(..) => Err(Invalid::Foreign),
-        });
-        messages.collect()
+        })
     }
 
     /// Whether a member has served clients from this database. A freshly restored database has only

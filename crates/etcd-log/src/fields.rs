@@ -2,7 +2,6 @@
 
 use api::Bytes;
 
-/// The value of a field.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Value {
     Number(u64),
@@ -33,7 +32,6 @@ impl Fields {
         Some(Self(fields))
     }
 
-    /// All fields, in order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &(u64, Value)> {
         self.0.iter()
     }

@@ -112,7 +112,7 @@ fn summary(bytes: &[u8]) -> Result<Option<Summary>, FileError> {
     }
     let damaged =
         |error: String| FileError::other(format!("the store's summary is damaged: {error}"));
-    let old = old::Summary::read(bytes).map_err(damaged)?;
+    let old: old::Summary = old::read(bytes).map_err(damaged)?;
     let next = old.next.map(|(main, sub)| Revision { main: main.cast_signed(), sub });
     let (applied, alarms) = old::applied_state(&old.note).map_err(damaged)?;
     Ok(Some(Summary {

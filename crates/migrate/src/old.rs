@@ -61,12 +61,6 @@ pub(crate) struct Summary {
     pub(crate) note: Bytes,
 }
 
-impl Summary {
-    pub(crate) fn read(bytes: &[u8]) -> Result<Self, String> {
-        read(bytes)
-    }
-}
-
 /// Decodes [`Summary::note`]: the index and term of the last applied entry, and the alarms.
 pub(crate) fn applied_state(bytes: &[u8]) -> Result<((u64, u64), Vec<AlarmMember>), String> {
     let (applied, alarms): (_, Vec<(u64, u32)>) = read(bytes)?;
@@ -145,7 +139,7 @@ impl OldLog {
 }
 
 /// Decodes a value. Remaining bytes are an error.
-fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
+pub(crate) fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     match postcard::take_from_bytes(bytes) {
         Ok((value, [])) => Ok(value),
         Ok((_, rest)) => Err(format!("{} trailing bytes", rest.len())),

@@ -16,7 +16,7 @@ use api::kv::{
 };
 use api::lease::{LeaseGrantRequest, LeaseGrantResponse};
 use api::watch::{EventType, WatchCreateRequest};
-use api::{Bytes, Result};
+use api::{Bytes, Result, prefix_end};
 
 use crate::{Events as _, Member, call_typed, mismatch, to_service_error, unknown};
 
@@ -134,7 +134,7 @@ impl<'a, M: Member> Queue<'a, M> {
     pub(crate) fn events(&self, revision: i64) -> M::Events {
         self.member.watch(WatchCreateRequest {
             key: self.prefix.clone(),
-            range_end: self.end(),
+            range_end: prefix_end(&self.prefix),
             start_revision: revision + 1,
             ..WatchCreateRequest::default()
         })
@@ -144,21 +144,12 @@ impl<'a, M: Member> Queue<'a, M> {
     fn first_by_creation(&self, order: SortOrder) -> RangeRequest {
         RangeRequest {
             key: self.prefix.clone(),
-            range_end: self.end(),
+            range_end: prefix_end(&self.prefix),
             limit: 1,
             sort_order: order.into(),
             sort_target: SortTarget::Create.into(),
             ..RangeRequest::default()
         }
-    }
-
-    /// The end of the range of all keys.
-    fn end(&self) -> Bytes {
-        let mut end = self.prefix.to_vec();
-        // The last byte is a slash.
-        end.pop();
-        end.push(b'/' + 1);
-        end.into()
     }
 }
 

@@ -79,7 +79,6 @@ impl FileState {
         self.reserved.store(bytes, Ordering::Relaxed);
     }
 
-    /// The last error of the file, if there was one.
     pub(crate) fn error(&self) -> Option<FileError> {
         self.error.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

@@ -142,6 +142,16 @@ impl<D: Directory> FaultyDirectory<D> {
     pub fn inner(&self) -> &D {
         &self.directory
     }
+
+    /// Fails on a full disk, unless the file exists already.
+    fn check_space_for(&self, name: &str) -> Result<(), FileError> {
+        let state = self.disk.state();
+        let is_full = state.faults.capacity.is_some_and(|capacity| state.used() >= capacity);
+        match is_full && !self.directory.names()?.iter().any(|known| known == name) {
+            true => Err(full()),
+            false => Ok(()),
+        }
+    }
 }
 
 impl<D: Directory> Directory for FaultyDirectory<D> {
@@ -162,18 +172,6 @@ impl<D: Directory> Directory for FaultyDirectory<D> {
     fn remove(&self, name: &str) -> Result<(), FileError> {
         self.disk.state().lengths.remove(name);
         self.directory.remove(name)
-    }
-}
-
-impl<D: Directory> FaultyDirectory<D> {
-    /// Fails on a full disk, unless the file exists already.
-    fn check_space_for(&self, name: &str) -> Result<(), FileError> {
-        let state = self.disk.state();
-        let is_full = state.faults.capacity.is_some_and(|capacity| state.used() >= capacity);
-        match is_full && !self.directory.names()?.iter().any(|known| known == name) {
-            true => Err(full()),
-            false => Ok(()),
-        }
     }
 }
 

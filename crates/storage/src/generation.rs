@@ -62,7 +62,7 @@ impl Generation {
         Ok(generation)
     }
 
-    /// Determines the size of the reserve in the file.
+    /// Reads the size of the file's reserve.
     fn find_reserve(&self) -> Result<(), redb::Error> {
         match self.database.begin_read()?.open_table(RESERVE) {
             Ok(table) => {
@@ -77,7 +77,6 @@ impl Generation {
         Ok(())
     }
 
-    /// The number of commits since the last durable one.
     pub(crate) fn non_durable_commits(&self) -> usize {
         self.non_durable_commits.load(Ordering::Relaxed)
     }
@@ -87,7 +86,6 @@ impl Generation {
         self.file_state.length()
     }
 
-    /// Whether the file holds a reserve.
     pub(crate) fn has_reserve(&self) -> bool {
         self.file_state.reserved() > 0
     }
@@ -241,7 +239,6 @@ impl Change {
         })
     }
 
-    /// The number of rows and versions that were inserted or removed so far.
     pub(crate) fn changes(&self) -> usize {
         self.changes
     }
@@ -323,7 +320,6 @@ pub(crate) struct ChangeWriter<'a> {
     attached: Table<'a, Key, &'static [u8]>,
 }
 
-/// Converts an error of redb to `Damage`.
 fn to_damage(error: impl fmt::Display) -> Damage {
     damaged(&error.to_string())
 }

@@ -120,7 +120,6 @@ struct Disk {
     bytes: Vec<u8>,
     /// The changes since the last sync, oldest first.
     changes: Vec<Change>,
-    /// The number of syncs so far.
     syncs: u64,
 }
 

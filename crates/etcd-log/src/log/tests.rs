@@ -207,17 +207,13 @@ fn entries_without_effect_have_no_command() {
     let wrapped = message(&[(2, &v2.as_slice())]);
     let later = message(&[(1, &9), (77, &b"".as_slice())]);
     let mut file = Writer::begin();
-    for (index, data) in [&[][..], &version, &v2, &wrapped, &later].into_iter().enumerate() {
-        file.entry((index as u64 + 1, 1), data);
-    }
-    let log = read(&[&file]).expect("read the log");
-    assert_eq!(log.behind(0), Err(Invalid::Unknown(5)));
-    file = Writer::begin();
     for (index, data) in [&[][..], &version, &v2, &wrapped].into_iter().enumerate() {
         file.entry((index as u64 + 1, 1), data);
     }
     let entries = read(&[&file]).expect("read the log").behind(0).expect("decode the entries");
     assert!(entries.iter().all(|entry| entry.change == Change::Nothing), "{entries:?}");
+    file.entry((5, 1), &later);
+    assert_eq!(read(&[&file]).expect("read the log").behind(0), Err(Invalid::Unknown(5)));
 }
 
 #[test]
