@@ -104,8 +104,7 @@ pub(crate) fn guest(name: &str, join: &str) -> Server {
 /// Starts a single member and waits until it serves.
 pub(crate) async fn start_one() -> Server {
     let mut server = members(&["default"]).remove(0);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     server
 }
 
@@ -234,6 +233,12 @@ impl Server {
             .spawn()
             .expect("spawn the process");
         self.child = Some(child);
+    }
+
+    /// Starts the member, and waits until it is [`ready`](Self::ready).
+    pub(crate) async fn start_and_wait(&mut self) {
+        self.start();
+        self.ready().await;
     }
 
     fn program(&self) -> Command {

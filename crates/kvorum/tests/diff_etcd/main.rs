@@ -96,8 +96,7 @@ impl Pair {
         let etcd = Etcd::start_in(dir(), &tool("ETCD", "etcd"), &tool("ETCDCTL", "etcdctl"));
         let dir = dir();
         let mut server = members(&["default"]).remove(0).at(dir.path().join("data"));
-        server.start();
-        server.ready().await;
+        server.start_and_wait().await;
         let (real, ours) = (Side::new(&etcd.address), Side::new(&server.address()));
         Self { etcd: real, kvorum: ours, base: 1, processes: (etcd, server, dir) }
     }

@@ -66,8 +66,7 @@ async fn wait_until_archived(servers: &[&Server]) {
 /// Starts a new server on this data directory.
 async fn started_from(data: &Path) -> Server {
     let mut server = server::members(&["default"]).remove(0).at(data.into());
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     server
 }
 
@@ -76,8 +75,7 @@ async fn the_state_before_a_deletion_is_restored_from_a_bucket() {
     let bucket = Bucket::start(server::free_port());
     let url = "s3://bucket/some/where";
     let mut first = bucket.archive(server::members(&["default"]).remove(0), url);
-    first.start();
-    first.ready().await;
+    first.start_and_wait().await;
     for i in 0..20 {
         ctl(&first, &["put", &format!("k{i}"), "before"]);
     }
@@ -186,8 +184,7 @@ async fn a_member_that_stops_archives_its_last_changes() {
     let url = dir.path().join("archive").display().to_string();
     let flags = ["--archive", &url, "--archive-interval", "1h"];
     let mut server = server::members(&["default"]).remove(0).with(&flags);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     let started = Instant::now();
     while !server.printed().contains("the archive has a full state") {
         assert!(started.elapsed() < WAIT, "{}", server.printed());
@@ -204,16 +201,14 @@ async fn a_member_that_stops_archives_its_last_changes() {
     // A cluster that restarts from data older than its archive must report that.
     let backup = dir.path().join("older");
     server::copy_dir(&server.data(), &backup);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     for _ in 0..3 {
         ctl(&server, &["put", "k", "lost"]);
     }
     server.terminate();
     let mut older = server.twin().at(backup).with(&flags);
     drop(server);
-    older.start();
-    older.ready().await;
+    older.start_and_wait().await;
     for _ in 0..9 {
         ctl(&older, &["put", "k", "other"]);
     }
@@ -229,8 +224,7 @@ async fn compacted_history_stays_until_it_is_archived() {
     let mut bucket = Bucket::start(server::free_port());
     let url = "s3://bucket/x";
     let mut server = bucket.archive(server::members(&["default"]).remove(0), url);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     ctl(&server, &["put", "k", "1"]);
     wait_until_archived(&[&server]).await;
     bucket.stop().await;
@@ -272,8 +266,7 @@ async fn an_empty_member_restores_the_archive_only_with_the_flag() {
     let (url, key) = (path("archive"), path("key"));
     let flags = ["--archive", &url, "--archive-interval", "200ms", "--archive-key-file", &key];
     let mut server = server::members(&["default"]).remove(0).with(&flags);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     ctl(&server, &["put", "k", "a secret value"]);
     wait_until_archived(&[&server]).await;
     server.kill();
@@ -283,8 +276,7 @@ async fn an_empty_member_restores_the_archive_only_with_the_flag() {
     let (status, printed) = server.ends();
     assert!(!status.success() && printed.contains("--archive-restore"), "{printed}");
     let mut server = server.with(&["--archive-restore"]);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     assert_eq!(ctl(&server, &["get", "k"]), "k\na secret value\n");
     // The restored cluster has a new id, and continues the same archive.
     ctl(&server, &["put", "k", "b"]);
@@ -310,8 +302,7 @@ async fn a_compaction_frees_space_while_changes_are_archived() {
     let flags =
         ["--archive", dir.path().to_str().expect("a UTF-8 path"), "--archive-interval", "200ms"];
     let mut server = server::members(&["default"]).remove(0).with(&flags);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     let large = "x".repeat(1_000_000);
     for value in [&*large, "small"] {
         server.kv().put(server::put("k", value)).await.expect("put");

@@ -107,8 +107,7 @@ async fn a_backup_moves_from_etcd_to_servers_and_back() {
 
     // After its first start, a restored directory continues with its own data.
     servers[0].kill();
-    servers[0].start();
-    servers[0].ready().await;
+    servers[0].start_and_wait().await;
     let started = Instant::now();
     for follower in [&servers[0], &servers[2]] {
         while state(&etcdctl, &follower.address()) != state(&etcdctl, &servers[1].address()) {
@@ -214,8 +213,7 @@ async fn backups_of_machines_with_larger_pages_are_read() {
             fs::create_dir_all(data.join("member/snap")).expect("create a directory");
             fs::copy(path("16384"), data.join("member/snap/db")).expect("copy the file");
         }
-        second.start();
-        second.ready().await;
+        second.start_and_wait().await;
         let large = ctl(&second, &["get", "large", "--print-value-only"]);
         assert_eq!(large.trim_end().len(), 100_000);
     }
@@ -260,8 +258,7 @@ async fn a_backup_has_no_key_that_was_deleted_before_it() {
     );
     assert_eq!(printed.code, Some(0), "{printed:?}");
     let mut restored = server::members(&["default"]).remove(0).at(data);
-    restored.start();
-    restored.ready().await;
+    restored.start_and_wait().await;
     let all = pb::RangeRequest { range_end: "b".into(), ..server::get("a") };
     let remaining = restored.kv().range(all).await.expect("range").into_inner();
     assert_eq!(remaining.count, 0, "{:?}", remaining.kvs);

@@ -73,8 +73,7 @@ async fn directories_of_all_versions_are_served() {
         let mut server = members(&["default"]).remove(0);
         fs::create_dir(server.data()).expect("create a directory");
         tar(&["-xzf"], &archive, &server.data(), &[]);
-        server.start();
-        server.ready().await;
+        server.start_and_wait().await;
         check_answers(&server, &answers_path(&archive)).await;
         // The server also accepts writes.
         let member = &post(&server, "/v3/maintenance/status", "{}").await["header"]["member_id"];
@@ -117,8 +116,7 @@ async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
     post(&servers[0], "/v3/kv/put", &json!({ "key": key }).to_string()).await;
     assert!(servers[0].terminate().success());
     // The directory is now in the current format.
-    servers[0].start();
-    servers[0].ready().await;
+    servers[0].start_and_wait().await;
     let read = post(&servers[0], "/v3/kv/range", &json!({ "key": key }).to_string()).await;
     assert_eq!(read["count"], "1");
 }
@@ -127,8 +125,7 @@ async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
 async fn save_fixture(name: &str) {
     // All but the last ten entries are flushed to the store.
     let mut server = members(&["default"]).remove(0).with(&["--snapshot-count", "10"]);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     fill(&server).await;
     let mut answers = String::new();
     for (path, body) in REQUESTS {

@@ -72,8 +72,7 @@ async fn disarm_until_writable(server: &Server) {
 async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     let Some(mount) = Mount::or_skip(256) else { return };
     let mut server = mount.place_data_of(members(&["default"]).remove(0));
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     server.kv().put(put("first", "1")).await.expect("put");
     let (acknowledged, error) = put_until_refused(&server, "k", 100_000).await;
     assert!(acknowledged > 100, "only {acknowledged}: {error}");
@@ -90,8 +89,7 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
 
     // Starting needs some disk space, too, and must still succeed.
     server.kill();
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     assert_eq!(count(&server, "k", "l").await, acknowledged as i64);
     let error = server.kv().put(put("more", "1")).await.expect_err("the alarm is still raised");
     assert_eq!(error.message(), NO_SPACE);
@@ -113,8 +111,7 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
         }
     }
     server.kill();
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     assert_eq!((count(&server, "k", "l").await, count(&server, "w", "x").await), (0, 100));
     assert_eq!(count(&server, "first", "").await, 1);
 }
@@ -208,8 +205,7 @@ async fn fill_one_disk(bytes: usize) {
 async fn a_read_only_directory_is_reported() {
     let Some(mount) = Mount::or_skip(16) else { return };
     let mut server = mount.place_data_of(members(&["default"]).remove(0));
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     server.kv().put(put("a", "1")).await.expect("put");
     server.kill();
     mount.set_read_only(true);
@@ -222,8 +218,7 @@ async fn a_read_only_directory_is_reported() {
         assert!(printed.contains(message), "{message:?} is not in {printed}");
     }
     mount.set_read_only(false);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     let read = server.kv().range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, "1");
 }
@@ -243,8 +238,7 @@ fn assert_start_fails(server: &mut Server, file: &Path) -> String {
 /// Restores the file of a refused member, which must then have all keys.
 async fn repair_and_check(server: &mut Server, file: &Path, good: &[u8], keys: &[String]) {
     fs::write(file, good).expect("write the file");
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     assert_has_keys(server, keys).await;
 }
 
@@ -310,8 +304,7 @@ async fn an_incomplete_end_of_the_log_is_reported_and_cut() {
     let last = fs::read(&log).expect("read the file").iter().rposition(|byte| *byte != 0);
     let file = fs::File::options().write(true).open(&log).expect("open");
     file.write_all_at(&[7; 100], last.expect("the log is not empty") as u64 + 4096).expect("write");
-    servers[0].start();
-    servers[0].ready().await;
+    servers[0].start_and_wait().await;
     let printed = servers[0].printed();
     assert!(printed.contains("the end of the log was not complete: cut "), "{printed}");
     assert_has_keys(&servers[0], &keys).await;
@@ -331,8 +324,7 @@ async fn one_copy_of_the_stores_header_is_enough() {
     for offset in [100, 8192 + 100] {
         fs::write(&store, &good).expect("write the file");
         flip_bit(&store, offset);
-        servers[2].start();
-        servers[2].ready().await;
+        servers[2].start_and_wait().await;
         assert_has_keys(&servers[2], &keys).await;
         servers[2].kill();
     }

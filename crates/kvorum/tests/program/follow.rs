@@ -13,8 +13,7 @@ use crate::from_etcd::{run_by_etcd, run_line};
 
 async fn etcd() -> Server {
     let mut etcd = run_by_etcd(server::members(&["default"]).remove(0));
-    etcd.start();
-    etcd.ready().await;
+    etcd.start_and_wait().await;
     etcd
 }
 
@@ -64,8 +63,7 @@ async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
     at_etcd(&format!("put leased x --lease={lease}"));
 
     let mut ours = replica(&etcd, &[]);
-    ours.start();
-    ours.ready().await;
+    ours.start_and_wait().await;
     wait_until_loaded(&ours).await;
     wait_until_equal(&etcdctl, &etcd, &ours).await;
 
@@ -89,8 +87,7 @@ async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
     }
     let last = etcd.kv().put(put("e", "1")).await.expect("put").into_inner().header.revision;
     at_etcd(&format!("compact {}", last - 1));
-    ours.start();
-    ours.ready().await;
+    ours.start_and_wait().await;
     wait_until_loaded(&ours).await;
     wait_until_equal(&etcdctl, &etcd, &ours).await;
     assert_eq!((value(&ours, "a").await, value(&ours, "d").await), (String::new(), "2".into()));
@@ -134,8 +131,7 @@ async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
 
     // A leftover `--follow` does no harm once etcd is gone.
     ours.kill();
-    ours.start();
-    ours.ready().await;
+    ours.start_and_wait().await;
     assert_eq!(value(&ours, "moved").await, "yes");
     ours.kv().put(put("moved", "again")).await.expect("put");
 }
@@ -202,15 +198,13 @@ async fn a_replica_refuses_another_history() {
         first.kv().put(put("a", &n.to_string())).await.expect("put");
     }
     let mut ours = replica(&first, &[]);
-    ours.start();
-    ours.ready().await;
+    ours.start_and_wait().await;
     wait_until_loaded(&ours).await;
     ours.kill();
     // Replace etcd with an empty cluster that has the same id and address.
     first.kill();
     let mut second = first.in_an_empty_directory();
-    second.start();
-    second.ready().await;
+    second.start_and_wait().await;
     second.kv().put(put("a", "x")).await.expect("put");
     ours.start();
     let (status, printed) = ours.ends();
@@ -225,8 +219,7 @@ async fn a_replica_may_follow_only_some_keys() {
         run_line(&etcdctl, &etcd.address(), line);
     }
     let mut ours = replica(&etcd, &["--follow-prefix", "a/"]);
-    ours.start();
-    ours.ready().await;
+    ours.start_and_wait().await;
     wait_until_loaded(&ours).await;
     let at_replica = |line: &str| run_line(&etcdctl, &ours.address(), line);
     let at_etcd = |line: &str| run_line(&etcdctl, &etcd.address(), line);

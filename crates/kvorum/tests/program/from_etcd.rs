@@ -90,8 +90,7 @@ async fn continues_after(stop_etcd: fn(Etcd) -> tempfile::TempDir) {
     let before = checksums(&dir.path().join("data/member"));
 
     let mut ours = server().at(dir.path().join("data"));
-    ours.start();
-    ours.ready().await;
+    ours.start_and_wait().await;
     assert!(ours.printed().contains("Do not start etcd here again"), "{}", ours.printed());
     let theirs = Etcd::start_in(copied, &etcd, &etcdctl);
     let restored = dump(&etcdctl, &ours.address());
@@ -101,8 +100,7 @@ async fn continues_after(stop_etcd: fn(Etcd) -> tempfile::TempDir) {
     // From now on, the server uses its own files.
     run_line(&etcdctl, &ours.address(), "put new x");
     ours.kill();
-    ours.start();
-    ours.ready().await;
+    ours.start_and_wait().await;
     assert!(run_line(&etcdctl, &ours.address(), "get new").contains('x'));
     assert_eq!(checksums(&dir.path().join("data/member")), before, "etcd's files are as they were");
 }

@@ -430,8 +430,7 @@ async fn a_hub_has_the_gateway_and_refuses_other_sites() {
 async fn an_origin_listed_in_cors_is_allowed() {
     let server = server::members(&["default"]).remove(0);
     let mut server = server.with(&["--cors", "http://my.page,http://your.page"]);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     for method in ["OPTIONS", "POST"] {
         let head = format!("{method} /v3/kv/put HTTP/1.1\r\nOrigin: http://my.page");
         let mut answer = request(&server.address(), &head, r#"{"key":"Zm9v"}"#).await;
@@ -501,8 +500,7 @@ async fn browsers_get_the_same_headers_as_from_etcd() {
     let server = server::members(&["default"]).remove(0);
     // This is etcd's default.
     let mut server = server.with(&["--cors", "*"]);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     let mut differences = Vec::new();
     for head in [
         "OPTIONS /v3/kv/put HTTP/1.1\r\nOrigin: http://my.page",

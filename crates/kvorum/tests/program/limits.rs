@@ -67,8 +67,7 @@ async fn a_value_of_ten_megabytes_works_everywhere() {
     for n in 0..10 {
         kv.put(put(&format!("k{n}"), &value)).await.expect("two are a majority");
     }
-    servers[lagging].start();
-    servers[lagging].ready().await;
+    servers[lagging].start_and_wait().await;
     let mut reader = servers[lagging].kv().max_decoding_message_size(usize::MAX);
     let read = reader.range(get("k9")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value.len(), value.len());
@@ -77,8 +76,7 @@ async fn a_value_of_ten_megabytes_works_everywhere() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_has_as_many_operations_as_the_flag_allows() {
     let mut server = members(&["a"]).remove(0).with(&["--max-txn-ops=500"]);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     let txn = |count: usize| {
         let puts = (0..count).map(|n| pb::RequestOp::Put(put(&n.to_string(), "x")));
         pb::TxnRequest { success: puts.collect(), ..<_>::default() }
@@ -105,8 +103,7 @@ async fn a_learner_serves_the_same_requests_as_in_etcd() {
         ..<_>::default()
     };
     ClusterClient::new(first.channel()).member_add(add).await.expect("add the member");
-    learner.start();
-    learner.ready().await;
+    learner.start_and_wait().await;
 
     let serializable = pb::RangeRequest { serializable: true, ..get("a") };
     let started = Instant::now();
@@ -182,8 +179,7 @@ async fn a_stopping_server_finishes_its_puts() {
             let (succeeded, failed) = caller.await.expect("no panic");
             assert!(succeeded > 0 && failed.is_none(), "{role}: {succeeded} puts, then {failed:?}");
         }
-        servers[index].start();
-        servers[index].ready().await;
+        servers[index].start_and_wait().await;
     }
 }
 

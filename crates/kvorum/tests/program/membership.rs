@@ -93,8 +93,7 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
 
     let mut third = joiner("c", &[&first, &second]);
     add_when_healthy(&second, &third).await;
-    third.start();
-    third.ready().await;
+    third.start_and_wait().await;
     assert_same_hash(&[&third, &first, &second]).await;
     let members = list(&third).await;
     assert_eq!(members.len(), 3);
@@ -104,8 +103,7 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
     load.wait_for_puts(100).await;
     second.kill();
     load.wait_for_puts(100).await;
-    second.start();
-    second.ready().await;
+    second.start_and_wait().await;
 
     remove(&first, id).await.expect("remove the member");
     let (status, printed) = second.ends();
@@ -142,8 +140,7 @@ async fn a_surviving_member_forms_a_new_cluster() {
         panic!("three servers")
     };
     let mut survivor = survivor.with(&["--force-new-cluster"]);
-    survivor.start();
-    survivor.ready().await;
+    survivor.start_and_wait().await;
     let read = survivor.kv().range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, "1");
     let started = Instant::now();
@@ -215,8 +212,7 @@ async fn a_member_restarts_with_another_name_and_address() {
     servers[0].kv().put(put("a", "1")).await.expect("put");
     assert!(servers[1].terminate().success());
     let mut moved = members(&["other"]).remove(0).in_directory(&servers[1]);
-    moved.start();
-    moved.ready().await;
+    moved.start_and_wait().await;
     let read = moved.kv().range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, b"1"[..]);
     // The member counts for the majority.

@@ -158,8 +158,7 @@ async fn a_server_disables_members_in_its_page() {
     let flag = site.path().display().to_string();
     let mut server =
         crate::common::server::members(&["default"]).remove(0).with(&["--site", &flag]);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     let answer = server.get("/build.json").await;
     let (_, body) = answer.split_once("\r\n\r\n").expect("a body");
     let file: serde_json::Value = serde_json::from_str(body).expect("JSON");

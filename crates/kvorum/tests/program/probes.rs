@@ -82,8 +82,7 @@ fn names(page: &str) -> Vec<&str> {
 }
 
 async fn ready(mut server: Server) -> Server {
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     server
 }
 

@@ -22,8 +22,7 @@ async fn acknowledged_writes_of_one_member_survive_a_kill() {
     }
     let id = kv.range(get("k0")).await.expect("range").into_inner().header;
     server.kill();
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     let mut kv = server.kv();
     for n in 0..20 {
         let read = kv.range(get(&format!("k{n}"))).await.expect("range").into_inner();
@@ -143,8 +142,7 @@ async fn check_copy_is_refused(original: usize) {
     servers[original].kill();
     let mut twin = servers[original].twin();
     copy_dir(&servers[original].data(), &twin.data());
-    servers[original].start();
-    servers[original].ready().await;
+    servers[original].start_and_wait().await;
     assert_refused_by_peers(&mut twin, STALE_DIRECTORY).await;
     // The original is not affected. While it is down, the copy still does not count as the member.
     servers[original].kv().put(put("a", "2")).await.expect("put");
@@ -162,8 +160,7 @@ async fn a_rolled_back_directory_is_refused() {
     let older = tempfile::tempdir().expect("create a temp dir");
     servers[2].kill();
     copy_dir(&servers[2].data(), older.path());
-    servers[2].start();
-    servers[2].ready().await;
+    servers[2].start_and_wait().await;
     servers[2].kv().put(put("a", "1")).await.expect("put");
     servers[2].kill();
 
@@ -177,8 +174,7 @@ async fn a_rolled_back_directory_is_refused() {
     servers[2].kill();
     fs::remove_dir_all(servers[2].data()).expect("remove the directory");
     fs::rename(&newer, servers[2].data()).expect("rename");
-    servers[2].start();
-    servers[2].ready().await;
+    servers[2].start_and_wait().await;
     let read = servers[2].kv().range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, "1");
 }
@@ -295,8 +291,7 @@ async fn a_directory_of_another_member_is_refused() {
     assert!(printed.contains("not a Kvorum log"), "{printed}");
 
     fs::write(&path, &good).expect("write the file");
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     let read = server.kv().range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, "1");
 }
@@ -329,8 +324,7 @@ async fn a_log_that_cannot_be_written_stops_the_member() {
     let mut server = members(&["default"]).remove(0);
     // The file size limit allows the log's initial preallocation, but not twice as much.
     server.file_blocks = Some(12_000);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     let mut kv = server.kv();
     let value = "x".repeat(100_000);
     let mut acknowledged = 0;
@@ -346,8 +340,7 @@ async fn a_log_that_cannot_be_written_stops_the_member() {
     );
 
     server.file_blocks = None;
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     let mut kv = server.kv();
     let request = pb::RangeRequest { range_end: "l".into(), count_only: true, ..get("k") };
     let count = kv.range(request).await.expect("range").into_inner().count;

@@ -167,8 +167,7 @@ async fn servers_can_generate_their_certificates() {
     assert_eq!(ctl(&servers[0], &generated, "cert.pem", "", &["put", "a", "1"]).out, "OK\n");
     servers[0].terminate();
     let before = fs::read(generated.join("cert.pem")).expect("read the file");
-    servers[0].start();
-    servers[0].ready().await;
+    servers[0].start_and_wait().await;
     assert_eq!(
         fs::read(generated.join("cert.pem")).expect("read the file"),
         before,

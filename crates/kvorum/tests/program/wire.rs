@@ -48,8 +48,7 @@ async fn a_server_accepts_any_host_name_but_no_other_site() {
 async fn the_whitelist_restricts_host_names() {
     let mut server =
         members(&["default"]).remove(0).with(&["--host-whitelist=a.example,localhost"]);
-    server.start();
-    server.ready().await;
+    server.start_and_wait().await;
     for (host, expected) in [("a.example:80", "200"), ("localhost", "200"), ("b.example", "421")] {
         let head = format!("GET /version HTTP/1.1\r\nHost: {host}");
         assert_eq!(status(&server, &head).await, expected, "{host}");
