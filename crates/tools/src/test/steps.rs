@@ -165,7 +165,7 @@ fn wasm(prepared: &Prepared) -> (Counts, Result<()>) {
     logged("wasm", tools::give(&mut cargo, &prepared.env), Counts::of_cargo)
 }
 
-/// Runs the JavaScript tests of a step, which are in `tests/NAME`. If `long` is set, those that take
+/// Runs the JavaScript tests of a step, which are in `tests/NAME`. With `long`, those that take
 /// minutes run too.
 pub(super) fn step_tests(name: &str, long: bool, prepared: &Prepared) -> (Counts, Result<()>) {
     let files = match step_files(name, long) {
