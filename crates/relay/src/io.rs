@@ -82,9 +82,9 @@ pub enum Input {
     },
     /// Disconnect unresponsive members. The host passes this periodically, at an interval long
     /// enough for a member to answer its peers. A member that was sent a frame before the previous
-    /// `Look`, and has sent none since, is frozen or asleep although its connection is open. The
+    /// check, and has sent none since, is frozen or asleep although its connection is open. The
     /// relay returns a [`Close`](Output::Close) for it.
-    Look,
+    CheckLiveness,
     /// The [`SaveBinding`](Output::SaveBinding) of this name is durable.
     Saved {
         /// The cluster's name.

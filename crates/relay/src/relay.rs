@@ -65,7 +65,7 @@ impl Relay {
             Input::Slow { conn } => self.close_slow(conn),
             Input::Full { conn } => self.set_full(conn, true),
             Input::Writable { conn } => self.set_full(conn, false),
-            Input::Look => self.check_liveness(),
+            Input::CheckLiveness => self.check_liveness(),
             Input::Saved { name } => self.saved(&name, Ok(())),
             Input::NotSaved { name, reason } => self.saved(&name, Err(reason)),
         }

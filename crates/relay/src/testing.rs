@@ -157,7 +157,7 @@ impl goldenscript::Runner for Runner {
             Command::Full { conn } => self.relay.handle(Input::Full { conn: *conn }),
             Command::Room { conn } => self.relay.handle(Input::Writable { conn: *conn }),
             Command::Look => {
-                self.relay.handle(Input::Look);
+                self.relay.handle(Input::CheckLiveness);
             }
             Command::Bytes { conn, hex } => self.bytes(*conn, hex_bytes(hex)?),
             Command::Large { conn, extra } => {

@@ -239,7 +239,7 @@ impl RelayTask {
             let event = tokio::select! {
                 event = events.recv() => event,
                 _ = check.tick() => {
-                    self.handle(Input::Look);
+                    self.handle(Input::CheckLiveness);
                     continue;
                 }
             };
