@@ -31,7 +31,7 @@ pub struct Client {
     /// The time before which no new session is opened.
     backoff_until: Option<u64>,
     /// The reason why no member is reachable; `None` if none is known.
-    trouble: Option<Error>,
+    last_error: Option<Error>,
     calls: Calls,
     watches: Watches,
     streams: Streams,
@@ -63,7 +63,7 @@ impl Client {
             session: None,
             losses: 0,
             backoff_until: None,
-            trouble: Some(Error::Unavailable("not connected yet".into())),
+            last_error: Some(Error::Unavailable("not connected yet".into())),
             calls: Calls::default(),
             watches: Watches::default(),
             streams: Streams::default(),
@@ -217,8 +217,8 @@ impl Client {
 
     /// The current connection error: the link is down, or no member is reachable over it.
     #[must_use]
-    pub fn trouble(&self) -> Option<&Error> {
-        self.trouble.as_ref()
+    pub fn last_error(&self) -> Option<&Error> {
+        self.last_error.as_ref()
     }
 
     fn link_up(&mut self, now: u64) {
@@ -226,7 +226,7 @@ impl Client {
             self.link_down(now, "the connection was replaced by a new one");
         }
         self.up = true;
-        self.trouble = None;
+        self.last_error = None;
     }
 
     fn link_down(&mut self, now: u64, reason: &str) {
@@ -236,7 +236,7 @@ impl Client {
         self.losses = 0;
         self.backoff_until = None;
         let error = Error::Unavailable(reason.to_owned());
-        self.trouble = Some(error.clone());
+        self.last_error = Some(error.clone());
         // Messages for the old link must not be sent on the next one.
         self.out.retain(|out| !matches!(out, Output::Send { .. }));
         for stream in self.streams.end_all() {
@@ -305,7 +305,7 @@ impl Client {
         if let Some(session) = self.session.as_mut().filter(|session| !session.alive) {
             session.alive = true;
             self.losses = 0;
-            self.trouble = None;
+            self.last_error = None;
             self.calls.connected();
         }
     }
@@ -341,7 +341,7 @@ impl Client {
         // Another member may be available, so retry at once after a session that worked, and after
         // the first failed attempt.
         let retry_now = self.losses <= 1;
-        self.trouble = Some(error.clone());
+        self.last_error = Some(error.clone());
         self.watches.session_lost();
         // A write that was sent in the session may have happened, whatever the reason for the loss.
         // So its error needs the code `Unavailable`, because etcd's other errors mean that nothing
@@ -357,7 +357,7 @@ impl Client {
     }
 
     fn expire(&mut self, now: u64) {
-        for (call, error) in self.calls.expire(now, self.trouble.as_ref()) {
+        for (call, error) in self.calls.expire(now, self.last_error.as_ref()) {
             self.fail(call, error);
         }
     }
@@ -417,7 +417,7 @@ impl Client {
 
     /// The error for a call or stream that cannot be sent now.
     fn connection_error(&self) -> Error {
-        self.trouble.clone().unwrap_or_else(|| Error::Unavailable("not connected".into()))
+        self.last_error.clone().unwrap_or_else(|| Error::Unavailable("not connected".into()))
     }
 }
 

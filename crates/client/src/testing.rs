@@ -160,7 +160,7 @@ impl goldenscript::Runner for Runner {
                 self.client.send_on(StreamId(*stream), WatchRequest::Create(create).into());
             }
             Command::Close { stream } => self.client.close(StreamId(*stream)),
-            Command::Trouble => match self.client.trouble() {
+            Command::Trouble => match self.client.last_error() {
                 Some(error) => writeln!(text, "{error}")?,
                 None => writeln!(text, "none")?,
             },

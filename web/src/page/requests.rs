@@ -255,7 +255,7 @@ impl Page {
         while let Some(output) = self.requests.try_update_value(|r| r.client.poll()).flatten() {
             self.handle_output(output);
         }
-        let is_reachable = self.requests.with_value(|r| r.client.trouble().is_none());
+        let is_reachable = self.requests.with_value(|r| r.client.last_error().is_none());
         if self.is_reachable.get_untracked() != is_reachable {
             self.is_reachable.set(is_reachable);
         }
