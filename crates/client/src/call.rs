@@ -57,7 +57,7 @@ impl Calls {
         is_read: bool,
         timeouts: Timeouts,
     ) {
-        let deadline = now.saturating_add(timeouts.within);
+        let deadline = now.saturating_add(timeouts.total);
         let bytes = body.len();
         let connect_timeout = timeouts.wait;
         let call = Call { body, bytes, is_read, deadline, connect_timeout, connect_deadline: None };

@@ -20,7 +20,7 @@ pub struct StreamId(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
     /// The timeout of the whole call.
-    pub within: u64,
+    pub total: u64,
     /// The timeout for connecting to a member, if none is connected; 0 fails at once.
     pub wait: u64,
 }

@@ -16,7 +16,7 @@ use crate::rules::scope::Scope;
 use crate::rules::text;
 
 /// The server may have to load the whole archive before it answers.
-const ARCHIVE_TIMEOUTS: Timeouts = Timeouts { within: 10 * 60 * 1000, ..TIMEOUTS };
+const ARCHIVE_TIMEOUTS: Timeouts = Timeouts { total: 10 * 60 * 1000, ..TIMEOUTS };
 /// The most leases whose TTL is read. The TTL is only displayed: a branch's leases never expire.
 const TTL_READS_MAX: usize = 100;
 /// The TTL of the other leases, and of those that have expired since the copied revision.

@@ -28,7 +28,7 @@ use crate::rules::source::Source;
 
 /// The total timeout is a little longer than etcd's own, so that the member's error arrives first.
 /// The wait for a reachable member is as long as the restart of a member takes.
-pub(crate) const TIMEOUTS: Timeouts = Timeouts { within: 10_000, wait: 1500 };
+pub(crate) const TIMEOUTS: Timeouts = Timeouts { total: 10_000, wait: 1500 };
 
 /// The result of a request.
 pub(crate) struct Answer {

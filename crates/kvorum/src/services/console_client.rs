@@ -17,10 +17,10 @@ use crate::net::task::TaskRequest;
 
 /// The timeout of a call. A live member answers within etcd's 7 s, if only with an error, so this
 /// covers a member that does not answer at all. Without any member, a call fails at once.
-const CALL_TIMEOUT: Timeouts = Timeouts { within: 8_000, wait: 0 };
+const CALL_TIMEOUT: Timeouts = Timeouts { total: 8_000, wait: 0 };
 /// For calls whose duration depends on the size of the store. They last until the caller cancels
 /// them or the member disconnects.
-const NO_TIMEOUT: Timeouts = Timeouts { within: u64::MAX, wait: 0 };
+const NO_TIMEOUT: Timeouts = Timeouts { total: u64::MAX, wait: 0 };
 
 /// The client of a console, and its callers.
 pub(super) struct ConsoleClient {
