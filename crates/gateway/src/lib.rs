@@ -35,7 +35,7 @@ pub fn problem(code: i32, message: &str) -> String {
 
 /// An error as a line in the answer of a streaming call.
 #[must_use]
-pub fn problem_of_stream(code: i32, message: &str) -> String {
+pub fn stream_error_json(code: i32, message: &str) -> String {
     format!("{{\"error\":{}}}\n", problem(code, message))
 }
 

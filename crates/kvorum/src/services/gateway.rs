@@ -18,7 +18,7 @@ use axum::routing::any;
 use bytes::{Buf, BufMut, Bytes};
 use futures_util::stream::{iter, once, unfold};
 use futures_util::{SinkExt, Stream, StreamExt};
-use gateway::{Call, Values, http_status, problem, problem_of_stream};
+use gateway::{Call, Values, http_status, problem, stream_error_json};
 use http::header::{AUTHORIZATION, CONTENT_TYPE, SEC_WEBSOCKET_PROTOCOL, UPGRADE};
 use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
@@ -102,7 +102,7 @@ impl Refusal {
     fn json(&self) -> String {
         let (code, text) = (self.status.code() as i32, self.status.message());
         match self.in_stream {
-            true => problem_of_stream(code, text),
+            true => stream_error_json(code, text),
             false => problem(code, text),
         }
     }
