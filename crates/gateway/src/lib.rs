@@ -26,7 +26,7 @@ pub use write::text;
 
 /// The JSON of an error, from its gRPC code and its message.
 #[must_use]
-pub fn problem(code: i32, message: &str) -> String {
+pub fn error_json(code: i32, message: &str) -> String {
     let mut out = format!("{{\"code\":{code},\"message\":");
     text(message, &mut out);
     out.push('}');
@@ -36,7 +36,7 @@ pub fn problem(code: i32, message: &str) -> String {
 /// An error as a line in the answer of a streaming call.
 #[must_use]
 pub fn stream_error_json(code: i32, message: &str) -> String {
-    format!("{{\"error\":{}}}\n", problem(code, message))
+    format!("{{\"error\":{}}}\n", error_json(code, message))
 }
 
 /// The HTTP status for a gRPC code.

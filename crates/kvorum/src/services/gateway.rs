@@ -18,7 +18,7 @@ use axum::routing::any;
 use bytes::{Buf, BufMut, Bytes};
 use futures_util::stream::{iter, once, unfold};
 use futures_util::{SinkExt, Stream, StreamExt};
-use gateway::{Call, Values, http_status, problem, stream_error_json};
+use gateway::{Call, Values, error_json, http_status, stream_error_json};
 use http::header::{AUTHORIZATION, CONTENT_TYPE, SEC_WEBSOCKET_PROTOCOL, UPGRADE};
 use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
@@ -103,7 +103,7 @@ impl Refusal {
         let (code, text) = (self.status.code() as i32, self.status.message());
         match self.in_stream {
             true => stream_error_json(code, text),
-            false => problem(code, text),
+            false => error_json(code, text),
         }
     }
 }
