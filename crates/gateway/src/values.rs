@@ -22,7 +22,7 @@ impl Values {
 
     /// The next complete value. Input without an opening bracket is returned line by line, so that
     /// the parser can reject it.
-    pub fn next_whole(&mut self) -> Option<Vec<u8>> {
+    pub fn next_value(&mut self) -> Option<Vec<u8>> {
         while let Some(&byte) = self.bytes.get(self.scanned) {
             self.scanned += 1;
             let is_escaped = std::mem::take(&mut self.is_escaped);

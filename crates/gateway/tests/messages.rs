@@ -50,7 +50,7 @@ fn values_are_split_at_any_chunk_size() {
         let (mut values, mut found) = (gateway::Values::default(), Vec::new());
         for piece in text.as_bytes().chunks(size) {
             values.add(piece);
-            while let Some(value) = values.next_whole() {
+            while let Some(value) = values.next_value() {
                 found.push(String::from_utf8(value).expect("valid UTF-8"));
             }
         }

@@ -120,7 +120,7 @@ impl Gateway {
         let (mut chunks, mut values) = (answer.into_body().into_data_stream(), Values::default());
         while let Some(chunk) = chunks.next().await {
             values.add(&chunk.map_err(|error| Status::unavailable(error.to_string()))?);
-            while let Some(value) = values.next_whole() {
+            while let Some(value) = values.next_value() {
                 if answer_sender.send(Ok(decode_line::<M>(call, &value)?)).await.is_err() {
                     return Ok(());
                 }

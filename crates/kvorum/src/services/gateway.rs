@@ -189,7 +189,7 @@ fn requests(
     let requests = unfold(state, async |state| {
         let (mut chunks, mut values) = state?;
         loop {
-            if let Some(value) = values.next_whole() {
+            if let Some(value) = values.next_value() {
                 return Some((Ok(value), Some((chunks, values))));
             }
             if values.is_too_large() {
