@@ -22,13 +22,13 @@ mod write;
 pub use read::Invalid;
 pub use table::{Call, Message, call, calls};
 pub use values::{VALUE_BYTES, Values};
-pub use write::text;
+pub use write::write_string;
 
 /// The JSON of an error, from its gRPC code and its message.
 #[must_use]
 pub fn error_json(code: i32, message: &str) -> String {
     let mut out = format!("{{\"code\":{code},\"message\":");
-    text(message, &mut out);
+    write_string(message, &mut out);
     out.push('}');
     out
 }

@@ -79,7 +79,7 @@ impl<'a> Value<'a> {
     fn write(self, field: &Field, out: &mut String) -> Option<()> {
         match (field.kind, self) {
             (Kind::Message(message), Self::Bytes(bytes)) => message.write(bytes, out)?,
-            (Kind::String, Self::Bytes(bytes)) => text(str::from_utf8(bytes).ok()?, out),
+            (Kind::String, Self::Bytes(bytes)) => write_string(str::from_utf8(bytes).ok()?, out),
             (Kind::Bytes, Self::Bytes(bytes)) => {
                 out.push('"');
                 STANDARD.encode_string(bytes, out);
@@ -117,7 +117,7 @@ impl<'a> Value<'a> {
 }
 
 /// Writes a JSON string, escaped as Go does.
-pub fn text(value: &str, out: &mut String) {
+pub fn write_string(value: &str, out: &mut String) {
     out.push('"');
     for c in value.chars() {
         match c {
