@@ -89,7 +89,7 @@ impl Json for bool {
 impl Json for str {
     fn write(&self, _: bool, out: &mut String) {
         let mut text = String::new();
-        gateway::text(self, &mut text);
+        gateway::write_string(self, &mut text);
         for c in text.chars() {
             match c {
                 // Go escapes these characters, so that JSON is safe to embed in HTML.
