@@ -14,7 +14,7 @@ pub struct Call {
     /// The response type.
     pub response: &'static Message,
     /// Whether the client sends a stream of requests.
-    pub takes_many: bool,
+    pub is_client_streaming: bool,
     /// Whether the server sends a stream of responses.
     pub is_server_streaming: bool,
 }

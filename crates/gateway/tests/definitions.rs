@@ -145,7 +145,7 @@ impl Table {
             writeln!(
                 text,
                 "    Call {{ path: {path:?}, method: {:?}, request: &{}, response: &{}, \
-                 takes_many: {}, is_server_streaming: {} }},",
+                 is_client_streaming: {}, is_server_streaming: {} }},",
                 format!("/{name}"),
                 constant(method.input().full_name()),
                 constant(method.output().full_name()),

@@ -94,7 +94,7 @@ impl Calls {
             DEFRAG_BUCKETS,
         );
         let gateway_methods = gateway::calls().map(|call| {
-            let kind = match (call.takes_many, call.is_server_streaming) {
+            let kind = match (call.is_client_streaming, call.is_server_streaming) {
                 (true, _) => BIDI_STREAM,
                 (false, true) => SERVER_STREAM,
                 (false, false) => UNARY,

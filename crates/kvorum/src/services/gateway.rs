@@ -202,7 +202,7 @@ fn requests(
             }
         }
     });
-    if call.takes_many {
+    if call.is_client_streaming {
         return requests.left_stream();
     }
     // A missing request counts as an empty message.
