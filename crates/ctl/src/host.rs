@@ -107,7 +107,7 @@ pub struct Target {
     /// The files with the client's certificate and its key, in PEM.
     pub certificate: Option<(String, String)>,
     /// Whether to skip the verification of the members' certificates.
-    pub takes_any: bool,
+    pub skip_verify: bool,
 }
 
 /// A connection to the members of a cluster.

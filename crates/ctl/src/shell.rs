@@ -157,7 +157,7 @@ fn target(input: &Input) -> Result<Target, Failure> {
         tls: has_tls_files || !input.is_on("insecure-transport"),
         authority,
         certificate,
-        takes_any: input.is_on("insecure-skip-tls-verify"),
+        skip_verify: input.is_on("insecure-skip-tls-verify"),
     })
 }
 

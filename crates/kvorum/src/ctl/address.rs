@@ -43,7 +43,7 @@ impl Address {
                 let config = tls::api_client_config(
                     target.authority.as_deref().map(Path::new),
                     identity.map(|(certificate, key)| (Path::new(certificate), Path::new(key))),
-                    target.takes_any,
+                    target.skip_verify,
                 );
                 Some((name, Arc::new(config.map_err(|error| format!("{error:#}"))?)))
             }

@@ -96,7 +96,7 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
         );
     }
     let members = Members::at(Target {
-        takes_any: args.insecure_skip_tls_verify,
+        skip_verify: args.insecure_skip_tls_verify,
         ..target(args.endpoints, args.cacert.as_ref(), args.cert.as_ref().zip(args.key.as_ref()))
     });
     let members = members.map_err(|why| anyhow!("--endpoints: {why}"))?;

@@ -63,7 +63,7 @@ impl ConnectionArgs {
         let target = Target {
             authority: self.cacert.clone(),
             certificate: self.cert.clone().zip(self.key.clone()),
-            takes_any: self.insecure_skip_tls_verify,
+            skip_verify: self.insecure_skip_tls_verify,
             tls: self.cacert.is_some() || self.cert.is_some() || self.insecure_skip_tls_verify,
             ..Target::default()
         };
