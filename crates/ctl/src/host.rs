@@ -47,7 +47,7 @@ pub trait Host {
     fn line(&self) -> impl Future<Output = Vec<u8>>;
 
     /// The rest of standard input.
-    fn rest(&self) -> impl Future<Output = Vec<u8>>;
+    fn remaining_input(&self) -> impl Future<Output = Vec<u8>>;
 
     /// Asks for a password without showing the input.
     fn password(&self, prompt: &str) -> impl Future<Output = Result<String, String>>;

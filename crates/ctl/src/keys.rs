@@ -82,7 +82,7 @@ async fn streamed<H: Host>(
 
 pub(crate) async fn put<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let needs_value = shell.input.args.len() == 1 && !shell.input.is_on("ignore-value");
-    let value = if needs_value { shell.host.rest().await } else { Vec::new() };
+    let value = if needs_value { shell.host.remaining_input().await } else { Vec::new() };
     let request = put_request(&shell.input, value.into())?;
     let client = shell.connect().await?;
     let answer = client.call::<methods::Put>(request).await?;

@@ -105,7 +105,7 @@ impl Host for Terminal {
         line.map(|line| line + "\n").unwrap_or_default().into_bytes()
     }
 
-    async fn rest(&self) -> Vec<u8> {
+    async fn remaining_input(&self) -> Vec<u8> {
         let mut all = Vec::new();
         loop {
             match self.line().await {

@@ -62,7 +62,7 @@ impl Host for Terminal {
         read(|line| std::io::stdin().lock().read_until(b'\n', line)).await
     }
 
-    async fn rest(&self) -> Vec<u8> {
+    async fn remaining_input(&self) -> Vec<u8> {
         read(|all| std::io::stdin().lock().read_to_end(all)).await
     }
 
