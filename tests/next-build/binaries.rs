@@ -65,7 +65,7 @@ async fn members_of_both_builds_work_together() {
     assert!(servers[2].terminate().success());
     let mut old = servers.remove(2).run_by(&current, Vec::new());
     old.start();
-    let (status, printed) = old.ends();
+    let (status, printed) = old.wait_for_exit();
     assert!(!status.success());
     let reached = format!("this cluster has reached level {}, and this version knows", node::LEVEL);
     assert!(printed.contains(&reached), "{printed}");

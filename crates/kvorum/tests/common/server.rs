@@ -281,7 +281,7 @@ impl Server {
     }
 
     /// Waits until the process exits by itself. Returns its status and log.
-    pub(crate) fn ends(&mut self) -> (ExitStatus, String) {
+    pub(crate) fn wait_for_exit(&mut self) -> (ExitStatus, String) {
         let status = wait_for_exit(&mut self.child.take().expect("the server is running"));
         (status, self.printed())
     }

@@ -273,7 +273,7 @@ async fn an_empty_member_restores_the_archive_only_with_the_flag() {
     std::fs::remove_dir_all(server.data()).expect("remove the directory");
 
     server.start();
-    let (status, printed) = server.ends();
+    let (status, printed) = server.wait_for_exit();
     assert!(!status.success() && printed.contains("--archive-restore"), "{printed}");
     let mut server = server.with(&["--archive-restore"]);
     server.start_and_wait().await;

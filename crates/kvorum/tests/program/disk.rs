@@ -211,7 +211,7 @@ async fn a_read_only_directory_is_reported() {
     mount.set_read_only(true);
     let probe = fs::write(mount.data().join("probe"), "").expect_err("the disk is read-only");
     server.start();
-    let (status, printed) = server.ends();
+    let (status, printed) = server.wait_for_exit();
     assert_eq!(status.code(), Some(1), "{printed}");
     let data = server.data().display().to_string();
     for message in [data.as_str(), &probe.to_string(), "must be able to write"] {
@@ -227,7 +227,7 @@ async fn a_read_only_directory_is_reported() {
 fn assert_start_fails(server: &mut Server, file: &Path) -> String {
     let before = fs::read(file).expect("read the file");
     server.start();
-    let (status, printed) = server.ends();
+    let (status, printed) = server.wait_for_exit();
     assert_eq!(status.code(), Some(1), "{printed}");
     let last = printed.lines().rfind(|line| line.starts_with("kvorum: ")).expect("an error line");
     assert!(fs::read(file).expect("read the file") == before, "nothing is overwritten");
@@ -406,7 +406,7 @@ async fn read_until_damage_is_reported(server: &mut Server, keys: &[String]) -> 
             Err(_) => {}
         }
         if server.has_exited() {
-            let (_, printed) = server.ends();
+            let (_, printed) = server.wait_for_exit();
             return Some(printed[before..].to_owned());
         }
         assert!(

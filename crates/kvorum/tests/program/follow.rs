@@ -207,7 +207,7 @@ async fn a_replica_refuses_another_history() {
     second.start_and_wait().await;
     second.kv().put(put("a", "x")).await.expect("put");
     ours.start();
-    let (status, printed) = ours.ends();
+    let (status, printed) = ours.wait_for_exit();
     assert!(!status.success() && printed.contains("is not the one that was followed"), "{printed}");
 }
 

@@ -73,7 +73,7 @@ async fn continues_after(stop_etcd: fn(Etcd) -> tempfile::TempDir) {
     let server = || server::members(&["default"]).remove(0);
     let mut early = server().at(first.data());
     early.start();
-    let (status, printed) = early.ends();
+    let (status, printed) = early.wait_for_exit();
     assert!(!status.success() && printed.contains("stop the etcd that runs there"), "{printed}");
 
     WRITES.iter().for_each(|line| drop(run_line(&etcdctl, &first.address, line)));

@@ -106,7 +106,7 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
     second.start_and_wait().await;
 
     remove(&first, id).await.expect("remove the member");
-    let (status, printed) = second.ends();
+    let (status, printed) = second.wait_for_exit();
     assert!(!status.success());
     assert!(printed.contains("permanently removed"), "{printed}");
     load.wait_for_puts(100).await;
@@ -120,7 +120,7 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
     leader(&servers).await;
     let [mut first, third] = servers;
     remove(&third, first_id).await.expect("remove the member");
-    first.ends();
+    first.wait_for_exit();
     third.kv().put(put("last", "one")).await.expect("put");
     assert_has_keys(&third, &keys).await;
     let refused = remove(&third, third_id).await.expect_err("the last member cannot be removed");
@@ -150,7 +150,7 @@ async fn a_surviving_member_forms_a_new_cluster() {
     }
     // A removed member that restarts exits with an error.
     lost.start();
-    let (_, printed) = lost.ends();
+    let (_, printed) = lost.wait_for_exit();
     assert!(printed.contains("permanently removed"), "{printed}");
 }
 
@@ -161,7 +161,7 @@ async fn initial_members_find_each_other_by_discovery() {
     let mut servers =
         ["a", "b", "c"].map(|name| members(&[name]).remove(0).with_discovery(&registry, "t"));
     servers[0].start();
-    let (status, printed) = servers[0].ends();
+    let (status, printed) = servers[0].wait_for_exit();
     assert!(!status.success() && printed.contains("discovery: size key not found"), "{printed}");
     registry.kv().put(put(size, "2")).await.expect("put");
     servers[0].start();
@@ -170,7 +170,7 @@ async fn initial_members_find_each_other_by_discovery() {
     servers[1].ready().await;
     servers[0].kv().put(put("a", "1")).await.expect("put");
     servers[2].start();
-    let (status, printed) = servers[2].ends();
+    let (status, printed) = servers[2].wait_for_exit();
     assert!(!status.success() && printed.contains("discovery: cluster is full"), "{printed}");
     // After its first start, a member does not need the discovery service.
     drop(registry);

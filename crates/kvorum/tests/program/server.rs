@@ -258,7 +258,7 @@ async fn a_member_with_an_unexpected_name_is_reported() {
 /// Starts a member that must exit with an error. Returns its log.
 fn assert_start_fails(server: &mut Server) -> String {
     server.start();
-    let (status, printed) = server.ends();
+    let (status, printed) = server.wait_for_exit();
     assert_eq!(status.code(), Some(1), "{printed}");
     printed
 }
@@ -332,7 +332,7 @@ async fn a_log_that_cannot_be_written_stops_the_member() {
         acknowledged += 1;
         assert!(acknowledged < 100, "the file size limit has no effect");
     }
-    let (status, printed) = server.ends();
+    let (status, printed) = server.wait_for_exit();
     assert_eq!(status.code(), Some(1), "{printed}");
     assert!(
         printed.contains("the log stopped") && printed.contains("cannot be written"),

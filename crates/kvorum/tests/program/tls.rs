@@ -259,7 +259,7 @@ async fn problems_with_certificates_are_reported_at_the_start() {
         let mut server = server.with(&[&url]).with(&flags);
         server.start();
         let started = Instant::now();
-        let (status, printed) = server.ends();
+        let (status, printed) = server.wait_for_exit();
         assert!(started.elapsed() < WAIT && status.code() == Some(1), "{flags:?}");
         assert!(printed.contains(message), "{flags:?}: {printed}");
     }
