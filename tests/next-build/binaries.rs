@@ -20,7 +20,8 @@ async fn members_of_both_builds_work_together() {
     let current = std::env::var_os("KVORUM_THIS_BUILD").expect("xtask sets KVORUM_THIS_BUILD");
     let (current, next) = (PathBuf::from(current), PathBuf::from(env!("CARGO_BIN_EXE_kvorum")));
     let servers = members(&["a", "b", "c"]).into_iter();
-    let mut servers: Vec<_> = servers.map(|server| server.run_by(&current, Vec::new())).collect();
+    let mut servers: Vec<_> =
+        servers.map(|server| server.with_program(&current, Vec::new())).collect();
     servers.iter_mut().for_each(Server::start);
     for server in &servers {
         server.ready().await;
@@ -36,7 +37,7 @@ async fn members_of_both_builds_work_together() {
             assert_eq!(level(&servers[0]).await, node::LEVEL - 1);
         }
         assert!(servers[index].terminate().success());
-        let server = servers.remove(index).run_by(&next, Vec::new());
+        let server = servers.remove(index).with_program(&next, Vec::new());
         servers.insert(index, server);
         servers[index].start();
         servers[index].ready().await;
@@ -63,13 +64,13 @@ async fn members_of_both_builds_work_together() {
     // This build does not skip unknown entries: it exits with an error, and the next build can
     // still use the directory.
     assert!(servers[2].terminate().success());
-    let mut old = servers.remove(2).run_by(&current, Vec::new());
+    let mut old = servers.remove(2).with_program(&current, Vec::new());
     old.start();
     let (status, printed) = old.wait_for_exit();
     assert!(!status.success());
     let reached = format!("this cluster has reached level {}, and this version knows", node::LEVEL);
     assert!(printed.contains(&reached), "{printed}");
-    let mut server = old.run_by(&next, Vec::new());
+    let mut server = old.with_program(&next, Vec::new());
     server.start();
     server.ready().await;
     assert_eq!(value_of(&server, "a").await, "12341234");

@@ -62,7 +62,7 @@ impl Mount {
         let data = self.dir.path().join(name);
         let mut args = self.nsenter_args();
         args.push(env!("CARGO_BIN_EXE_kvorum").into());
-        server.at(data).run_by("nsenter", args)
+        server.at(data).with_program("nsenter", args)
     }
 
     fn nsenter_args(&self) -> Vec<OsString> {

@@ -150,7 +150,7 @@ impl Server {
     }
 
     /// Runs the member with another program, passing `leading_args` before the server's own.
-    pub(crate) fn run_by(
+    pub(crate) fn with_program(
         mut self,
         program: impl Into<PathBuf>,
         leading_args: Vec<OsString>,

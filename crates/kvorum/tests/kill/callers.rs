@@ -280,5 +280,5 @@ fn record_events(
 /// Makes the server run this test binary, with a disk that ignores all but the first `syncs` syncs.
 pub(crate) fn lossy(server: Server, syncs: u64) -> Server {
     let program = std::env::current_exe().expect("the path of this binary");
-    server.run_by(program, Vec::new()).with_env(crate::SYNCS_VAR, syncs.to_string())
+    server.with_program(program, Vec::new()).with_env(crate::SYNCS_VAR, syncs.to_string())
 }

@@ -117,7 +117,8 @@ async fn three_servers_keep_what_three_etcds_had_acknowledged() {
     let keys = load.stop().await;
     assert_diff_reads(&members[0]);
 
-    let run_by_kvorum = |member: Server| member.run_by(env!("CARGO_BIN_EXE_kvorum"), Vec::new());
+    let run_by_kvorum =
+        |member: Server| member.with_program(env!("CARGO_BIN_EXE_kvorum"), Vec::new());
     let mut members: Vec<_> = members.into_iter().map(run_by_kvorum).collect();
     // A majority serves. The third member then catches up.
     for group in [0..2, 2..3] {
@@ -144,7 +145,7 @@ fn assert_diff_reads(member: &Server) {
 pub(crate) fn run_by_etcd(server: Server) -> Server {
     let etcd = program("ETCD", "etcd").into_os_string();
     // The script removes the first arguments, which only `kvorum` needs.
-    server.run_by("sh", vec!["-c".into(), "shift 3; exec \"$0\" \"$@\"".into(), etcd])
+    server.with_program("sh", vec!["-c".into(), "shift 3; exec \"$0\" \"$@\"".into(), etcd])
 }
 
 /// The name and checksum of every file under `dir`.
