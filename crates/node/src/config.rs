@@ -105,7 +105,7 @@ pub struct Changes {
     pub strict: bool,
     /// Whether the member starts a new cluster from its data directory, and removes all other
     /// members (`--force-new-cluster`).
-    pub alone: bool,
+    pub force_new_cluster: bool,
     /// Cap on learners when a client of this member adds one (`--max-learners`).
     pub max_learners: u32,
 }
@@ -119,7 +119,7 @@ impl Default for Changes {
             is_permanent: true,
             gives_up_place: false,
             strict: true,
-            alone: false,
+            force_new_cluster: false,
             max_learners,
         }
     }

@@ -302,7 +302,7 @@ impl ServerArgs {
                 gives_up_place: false,
                 joins: self.join.is_some() || self.initial_cluster_state == ClusterState::Existing,
                 strict: self.strict_reconfig_check,
-                alone: self.force_new_cluster,
+                force_new_cluster: self.force_new_cluster,
                 max_learners: self.requests.max_learners,
             },
             token: self.initial_cluster_token.clone(),

@@ -62,7 +62,7 @@ impl Node {
         let Config { seed, timing, .. } = self.config;
         let mut conf = self.state.members.conf();
         self.state.flushed_conf.clone_from(&conf);
-        let alone = self.config.changes.alone;
+        let alone = self.config.changes.force_new_cluster;
         if alone {
             conf = ConfState { voters: vec![me.0], ..ConfState::default() };
         }

@@ -390,7 +390,7 @@ impl Node {
     /// Removes all other members, one at a time, if this member is to continue alone
     /// (`--force-new-cluster`).
     pub(super) fn remove_others(&mut self) {
-        if !self.config.changes.alone || self.raft.is_none() {
+        if !self.config.changes.force_new_cluster || self.raft.is_none() {
             return;
         }
         let Some((_, me)) = self.me() else { return };
@@ -408,7 +408,7 @@ impl Node {
             // Entries that are not applied yet may add more members.
             (None, _) if !is_up_to_date => {}
             (None, _) => {
-                self.config.changes.alone = false;
+                self.config.changes.force_new_cluster = false;
                 self.raft.as_mut().into_iter().for_each(|raft| raft.set_alone(false));
             }
         }
