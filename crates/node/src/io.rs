@@ -120,7 +120,7 @@ pub enum Output {
         has_relayed: bool,
         /// Whether this member connects to the relays of all servers, so that it is reachable
         /// through each of them.
-        attends_relays: bool,
+        connects_to_relays: bool,
     },
     /// The state that this member reports has changed.
     Report(MemberReport),

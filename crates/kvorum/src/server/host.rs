@@ -94,7 +94,7 @@ pub(crate) struct Peers {
     /// Whether some members are reached through relays only, or are invited to a relay.
     pub(crate) has_relayed: bool,
     /// Whether this member connects to the relays of the other servers.
-    pub(crate) attends_relays: bool,
+    pub(crate) connects_to_relays: bool,
 }
 
 pub(crate) type NodeLink = Link<Event>;
@@ -400,12 +400,12 @@ impl Host {
                 // This fails only when the server ends.
                 Output::Sidecar(message) => drop(self.to_sidecar.send(message)),
                 Output::Report(report) => self.report(report),
-                Output::Peers { urls, has_relayed, attends_relays } => {
+                Output::Peers { urls, has_relayed, connects_to_relays } => {
                     // The membership has changed, so this member's learner status may have changed
                     // too.
                     self.task.set_learner(self.node.refuses_clients_as_learner());
                     let urls = urls.into_iter().collect();
-                    let peers = Peers { urls, has_relayed, attends_relays };
+                    let peers = Peers { urls, has_relayed, connects_to_relays };
                     self.peers_sender.send_replace(Some(peers));
                 }
                 Output::Formed(cluster) => tracing::info!("this is cluster {cluster}"),

@@ -334,7 +334,7 @@ fn connect_peers(
     let peers = Peers {
         urls: known.into_iter().map(|(name, urls)| (name, urls.peer)).collect(),
         has_relayed: settings.is_mixed(),
-        attends_relays: settings.is_mixed(),
+        connects_to_relays: settings.is_mixed(),
     };
     let me = peers::LocalMember { name: settings.name.clone(), joins: settings.changes.joins };
     tokio::spawn(peers::dial_members(me, peers, tls.clone(), node.clone(), stop.clone()));

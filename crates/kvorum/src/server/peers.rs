@@ -202,7 +202,7 @@ fn links(me: &LocalMember, peers: &Peers) -> BTreeMap<DialTarget, Vec<ListenUrl>
         if urls.is_empty() {
             continue;
         }
-        if peers.attends_relays {
+        if peers.connects_to_relays {
             links.insert(DialTarget::RelayOf(name.clone()), urls.clone());
         }
         let (dials_first, joins) = (me.name < *name, me.joins);

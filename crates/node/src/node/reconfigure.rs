@@ -151,7 +151,7 @@ impl Node {
         self.outbox.push(Output::Peers {
             urls: urls.collect(),
             has_relayed,
-            attends_relays: has_relayed && votes,
+            connects_to_relays: has_relayed && votes,
         });
         self.peers.set_members(others);
         Ok(())
