@@ -242,7 +242,7 @@ fn change_hard_state(log: &mut Recovered, change: impl FnOnce(&mut HardState)) {
 /// A named sample of each message that a node persists in its log or with its store, except for
 /// clients' requests. Each sample has all fields set.
 #[must_use]
-pub fn kept() -> Vec<(&'static str, Vec<u8>)> {
+pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
     let entry = Entry { term: 1, index: 2, data: b"\xff".as_slice().into(), ..Entry::default() };
     let hard_state = HardState { term: 1, vote: 2, commit: 3 };
     let claim = Some(Claim {

@@ -226,7 +226,7 @@ fn records_of_the_log_keep_their_encoding() {
     ];
     let command = |(name, request)| (name, testing::command(RaftId(1), 2, 3, request));
     let mut samples: Vec<Sample> = requests.map(command).into();
-    samples.extend(testing::kept());
+    samples.extend(testing::persisted_samples());
     check("log", samples, 0);
 }
 
