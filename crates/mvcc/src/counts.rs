@@ -221,7 +221,7 @@ impl Store {
     }
 
     /// Counts or splits the next pending bucket, as far as the budget allows.
-    pub fn count_on(&mut self, budget: &mut Budget) -> Result<()> {
+    pub fn count_step(&mut self, budget: &mut Budget) -> Result<()> {
         let Some(first) = (self.written == 0).then(|| self.counts.pending.pop()).flatten() else {
             return Ok(());
         };
@@ -325,7 +325,7 @@ mod tests {
             revisions.push(store.revision);
             revisions.iter().for_each(|at| check(&store, *at));
             while store.wants_count() {
-                store.count_on(&mut Budget::new(60)).unwrap();
+                store.count_step(&mut Budget::new(60)).unwrap();
                 check(&store, store.revision);
             }
             revisions.iter().for_each(|at| check(&store, *at));
@@ -340,7 +340,7 @@ mod tests {
         let mut store = Store::new();
         (0..2000).for_each(|number| put(&mut store, number));
         while store.wants_count() {
-            store.count_on(&mut Budget::new(100)).unwrap();
+            store.count_step(&mut Budget::new(100)).unwrap();
         }
         assert_eq!(Counts::decode(&store.counts.encode()).buckets, store.counts.buckets);
         store.counts = Counts::decode(&Bytes::new());
@@ -348,7 +348,7 @@ mod tests {
         check(&store, store.revision);
         let mut number = 2000;
         while store.wants_count() {
-            store.count_on(&mut Budget::new(100)).unwrap();
+            store.count_step(&mut Budget::new(100)).unwrap();
             // Keys are written while the count is in progress.
             put(&mut store, number % 2500);
             number += 997;

@@ -118,7 +118,7 @@ proptest! {
         let mut worker = MemWorker::default();
         for action in &actions {
             if store.wants_count() {
-                store.count_on(&mut Budget::new(1)).unwrap();
+                store.count_step(&mut Budget::new(1)).unwrap();
             }
             match action {
                 Action::Put(put) => {

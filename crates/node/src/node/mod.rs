@@ -338,7 +338,7 @@ impl Node {
     fn count_keys(&mut self) {
         if self.state.store.wants_count() {
             let mut budget = Budget::new(self.config.limits.read_keys / KEY_COUNT_BUDGET_DIVISOR);
-            if let Err(error) = self.state.store.count_on(&mut budget) {
+            if let Err(error) = self.state.store.count_step(&mut budget) {
                 self.halt(error.to_string());
             }
         }
