@@ -216,7 +216,7 @@ impl Store {
 
     /// Whether a bucket has to be counted or split. Always false while a write is in progress.
     #[must_use]
-    pub fn wants_count(&self) -> bool {
+    pub fn needs_count(&self) -> bool {
         self.written == 0 && !self.counts.pending.is_empty()
     }
 
@@ -324,7 +324,7 @@ mod tests {
             step(&mut store);
             revisions.push(store.revision);
             revisions.iter().for_each(|at| check(&store, *at));
-            while store.wants_count() {
+            while store.needs_count() {
                 store.count_step(&mut Budget::new(60)).unwrap();
                 check(&store, store.revision);
             }
@@ -339,15 +339,15 @@ mod tests {
     fn a_store_without_saved_counts_counts_again() {
         let mut store = Store::new();
         (0..2000).for_each(|number| put(&mut store, number));
-        while store.wants_count() {
+        while store.needs_count() {
             store.count_step(&mut Budget::new(100)).unwrap();
         }
         assert_eq!(Counts::decode(&store.counts.encode()).buckets, store.counts.buckets);
         store.counts = Counts::decode(&Bytes::new());
-        assert!(store.wants_count() && store.counts.encode().is_empty());
+        assert!(store.needs_count() && store.counts.encode().is_empty());
         check(&store, store.revision);
         let mut number = 2000;
-        while store.wants_count() {
+        while store.needs_count() {
             store.count_step(&mut Budget::new(100)).unwrap();
             // Keys are written while the count is in progress.
             put(&mut store, number % 2500);

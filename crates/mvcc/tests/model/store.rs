@@ -117,7 +117,7 @@ proptest! {
         let mut twin = Store::new();
         let mut worker = MemWorker::default();
         for action in &actions {
-            if store.wants_count() {
+            if store.needs_count() {
                 store.count_step(&mut Budget::new(1)).unwrap();
             }
             match action {

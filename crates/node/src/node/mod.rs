@@ -336,7 +336,7 @@ impl Node {
 
     /// Counts the store's keys in the background, if the base has no saved count.
     fn count_keys(&mut self) {
-        if self.state.store.wants_count() {
+        if self.state.store.needs_count() {
             let mut budget = Budget::new(self.config.limits.read_keys / KEY_COUNT_BUDGET_DIVISOR);
             if let Err(error) = self.state.store.count_step(&mut budget) {
                 self.halt(error.to_string());

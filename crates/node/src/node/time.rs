@@ -35,7 +35,7 @@ impl Node {
             || clock.proposals_pending
             || self.may_ask_leader()
             || state.store.is_shedding()
-            || state.store.wants_count()
+            || state.store.needs_count()
             || self.can_resume_read()
             || state.sessions.is_due()
             || state.reads.is_ready(|origin| !state.sessions.is_held(origin));
