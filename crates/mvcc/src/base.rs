@@ -85,7 +85,7 @@ impl Summary {
 
     /// Whether the base holds compacted versions that can be removed now.
     #[must_use]
-    pub fn wants_purge(&self) -> bool {
+    pub fn needs_purge(&self) -> bool {
         match self.purge.next {
             Some(next) => next.main <= self.purge.target.min(self.revision),
             None => self.purge.target < self.compact_revision,

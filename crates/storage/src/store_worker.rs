@@ -249,7 +249,7 @@ where
             Job::Purge => {
                 self.free_unused_pages()?;
                 let store = self.current()?;
-                if !store.summary.wants_purge() {
+                if !store.summary.needs_purge() {
                     return self.base();
                 }
                 let (summary, change) = (store.summary.clone(), store.generation.change()?);
@@ -388,7 +388,7 @@ where
         mut change: Change,
         steps: usize,
     ) -> Outcome<Progress> {
-        if steps < self.options.job_steps && summary.wants_purge() {
+        if steps < self.options.job_steps && summary.needs_purge() {
             let rows = self.options.step_rows;
             change.writer(|writer| base_writer::purge(writer, &mut summary, rows))?;
             return Ok(self.continue_with(Work::Purge { summary, change, steps: steps + 1 }));

@@ -139,7 +139,7 @@ fn the_reserve_allows_deletions_on_a_full_disk() {
         store.compact(store.revision()).expect("compacts");
         let job = freeze(&mut store);
         install_base(&mut store, run(&mut store_worker, job));
-        while store.base().expect("a base").summary().wants_purge() {
+        while store.base().expect("a base").summary().needs_purge() {
             let done = run(&mut store_worker, Job::Purge);
             install_base(&mut store, done);
         }

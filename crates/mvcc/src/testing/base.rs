@@ -61,7 +61,7 @@ impl MemWorker {
     /// Purges one slice of compacted versions. Returns false if there is nothing to purge.
     pub fn purge(&mut self, store: &mut Store, slice: usize) -> bool {
         let mut summary = self.base.summary.clone();
-        if !summary.wants_purge() {
+        if !summary.needs_purge() {
             return false;
         }
         purge(&mut self.base, &mut summary, slice).expect("memory does not fail");

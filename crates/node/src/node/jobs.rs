@@ -108,7 +108,7 @@ impl Node {
         let base = self.state.store.base().filter(|_| due)?;
         let awaits_archive =
             base.summary().next_purge() > self.scheduler.archived && !self.is_short_of_space();
-        (base.summary().wants_purge() && !awaits_archive).then_some((JobKind::Purge, Job::Purge))
+        (base.summary().needs_purge() && !awaits_archive).then_some((JobKind::Purge, Job::Purge))
     }
 
     /// Whether the disk or the quota is nearly full, so that purges must not wait for the archive.
