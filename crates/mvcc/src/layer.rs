@@ -117,7 +117,7 @@ impl Layer {
     }
 
     /// Frees the memory of up to `count` rows and keys of a flushed layer.
-    pub(crate) fn shed(&mut self, count: usize) {
+    pub(crate) fn free_flushed(&mut self, count: usize) {
         for _ in 0..count {
             let (row, key) = (self.rows.pop(), self.keys.pop_last());
             self.attached.pop_last();

@@ -26,7 +26,7 @@ pub struct Store {
     pub(crate) flushing: Option<FrozenLayer>,
     /// The newest changes.
     pub(crate) recent: Layer,
-    /// Flushed layers whose memory is still to be freed by [`Store::shed`].
+    /// Flushed layers whose memory is still to be freed by [`Store::free_flushed`].
     flushed: Vec<Layer>,
     pub(crate) revision: i64,
     pub(crate) compact_revision: i64,
@@ -173,7 +173,7 @@ impl Store {
         self.flushing.as_ref()
     }
 
-    /// Replaces the base. If it includes the frozen layer, that is left for [`Self::shed`].
+    /// Replaces the base. If it includes the frozen layer, that is left for [`Self::free_flushed`].
     pub fn replace_base(&mut self, base: SharedBase) {
         let flushed = self.flushing.take_if(|layer| layer.revision <= base.summary().revision);
         // If a job still shares the layer, the job frees it.
@@ -182,9 +182,9 @@ impl Store {
     }
 
     /// Frees the memory of up to `rows` flushed changes. Freeing takes time, so it is bounded.
-    pub fn shed(&mut self, rows: usize) {
+    pub fn free_flushed(&mut self, rows: usize) {
         let Some(layer) = self.flushed.last_mut() else { return };
-        layer.shed(rows.max(1));
+        layer.free_flushed(rows.max(1));
         self.flushed.pop_if(|layer| layer.is_empty());
     }
 

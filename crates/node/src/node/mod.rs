@@ -308,7 +308,7 @@ impl Node {
         self.answer_reads();
         self.resume_reads();
         self.step_watches();
-        self.state.store.shed(self.config.limits.apply_entries);
+        self.state.store.free_flushed(self.config.limits.apply_entries);
         self.count_keys();
         self.start_job();
         self.outbox.flush();
