@@ -189,7 +189,7 @@ impl Store {
     }
 
     /// Whether flushed changes still take memory.
-    pub fn is_shedding(&self) -> bool {
+    pub fn has_flushed_layers(&self) -> bool {
         !self.flushed.is_empty()
     }
 

@@ -34,7 +34,7 @@ impl Node {
             || clock.entries_pending
             || clock.proposals_pending
             || self.may_ask_leader()
-            || state.store.is_shedding()
+            || state.store.has_flushed_layers()
             || state.store.needs_count()
             || self.can_resume_read()
             || state.sessions.is_due()
