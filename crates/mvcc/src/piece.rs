@@ -82,7 +82,7 @@ pub fn read_rows(
 
 /// Decodes the rows of a piece, which share its bytes. Fails if a row is invalid or out of order,
 /// so that a peer's bad data does not reach the file.
-pub fn rows_of(piece: &Bytes) -> Result<Rows> {
+pub fn decode_piece(piece: &Bytes) -> Result<Rows> {
     let list = RowList::decode(piece.clone())
         .map_err(|error| Damage(format!("a piece of a snapshot cannot be read: {error}")))?;
     let mut rows: Vec<(Revision, Bytes)> = Vec::new();
@@ -150,12 +150,15 @@ mod tests {
             RowList { rows: vec![row] }.encode_to_vec()
         };
         let three = row(3, b"\x0a\x01k\x18\x03");
-        assert_eq!(rows_of(&three.clone().into()).map(|rows| rows.len()), Ok(1));
+        assert_eq!(decode_piece(&three.clone().into()).map(|rows| rows.len()), Ok(1));
         let two = row(2, b"\x0a\x01k\x18\x02");
-        assert!(rows_of(&[three.clone(), three.clone()].concat().into()).is_err(), "duplicate");
-        assert!(rows_of(&[three.clone(), two].concat().into()).is_err(), "out of order");
-        assert!(rows_of(&three[..7].to_vec().into()).is_err(), "truncated");
-        assert!(rows_of(&row(3, b"ab").into()).is_err(), "not a row");
-        assert!(rows_of(&row(3, b"\x0a\x01k\x18\x04").into()).is_err(), "wrong revision");
+        assert!(
+            decode_piece(&[three.clone(), three.clone()].concat().into()).is_err(),
+            "duplicate"
+        );
+        assert!(decode_piece(&[three.clone(), two].concat().into()).is_err(), "out of order");
+        assert!(decode_piece(&three[..7].to_vec().into()).is_err(), "truncated");
+        assert!(decode_piece(&row(3, b"ab").into()).is_err(), "not a row");
+        assert!(decode_piece(&row(3, b"\x0a\x01k\x18\x04").into()).is_err(), "wrong revision");
     }
 }

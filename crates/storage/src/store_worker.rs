@@ -258,7 +258,7 @@ where
             Job::Begin { generation, from } => self.start_next(generation, from),
             Job::Fill(piece) => {
                 let next = self.next()?;
-                let rows = match piece::rows_of(&piece) {
+                let rows = match piece::decode_piece(&piece) {
                     Ok(rows) => rows,
                     Err(damage) => return self.refuse(damage.0),
                 };

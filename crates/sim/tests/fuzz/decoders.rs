@@ -161,7 +161,7 @@ pub(crate) fn snapshot(input: &[u8]) -> String {
     let mut reader = Reader(input);
     let rows = Bytes::copy_from_slice(reader.bytes());
     let summary = Summary::read(reader.bytes());
-    let decoded = piece::rows_of(&rows).map(|rows| rows.len());
+    let decoded = piece::decode_piece(&rows).map(|rows| rows.len());
     let (Ok(_), Ok(summary)) = (&decoded, &summary) else {
         let text = |damage: &mvcc::base::Damage| damage.0.clone();
         return format!(
