@@ -158,7 +158,7 @@ impl Watchers {
 
     /// Sets the number of rows of history that one step reads, at least one.
     #[must_use]
-    pub fn in_slices(mut self, rows: usize) -> Self {
+    pub fn with_step_rows(mut self, rows: usize) -> Self {
         (self.limits.live_events, self.limits.step_rows) = (rows.max(1), rows.max(1));
         self
     }
@@ -167,7 +167,7 @@ impl Watchers {
     #[cfg(feature = "testing")]
     pub fn with_step_limits(store: &Store, events: usize, rows: usize) -> Self {
         let limits = WatchLimits { batch_events: events, ..LIMITS };
-        Self { limits, ..Self::new(store) }.in_slices(rows)
+        Self { limits, ..Self::new(store) }.with_step_rows(rows)
     }
 
     /// Like [`new`](Self::new), with a limit on the number of watches.

@@ -162,7 +162,7 @@ impl Node {
             committed: Committed::default(),
             flushed,
             flushed_conf: ConfState::default(),
-            watchers: Watchers::new(&store).in_slices(config.limits.watch_rows),
+            watchers: Watchers::new(&store).with_step_rows(config.limits.watch_rows),
             store,
             sessions: Sessions::default(),
             proposals: Proposals::default(),
