@@ -333,7 +333,7 @@ impl<D: Directory> Log<D> {
     /// Whether the next batch has to repeat all slots and the cut: it is the first batch of a
     /// segment, but not of the log.
     fn repeats_slots(&self) -> bool {
-        self.tail.is_at_front() && self.tail.next() > FIRST_NUMBER
+        self.tail.is_segment_empty() && self.tail.next() > FIRST_NUMBER
     }
 
     fn with_slots(&self, batch: &Batch) -> Batch {

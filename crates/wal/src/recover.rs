@@ -137,7 +137,7 @@ pub fn recover<E>(
                 Err(damage) => break damage,
             }
         };
-        if segment == 0 && !has_first_segment && tail.is_at_front() {
+        if segment == 0 && !has_first_segment && tail.is_segment_empty() {
             let why = Refusal::Lost { number: tail.next, damage };
             return Err(Refused { segment, at: tail.position, why }.into());
         }

@@ -49,7 +49,7 @@ impl Tail {
 
     /// Whether the last segment holds no batch yet.
     #[must_use]
-    pub fn is_at_front(&self) -> bool {
+    pub fn is_segment_empty(&self) -> bool {
         self.position == SEGMENT_HEADER_BYTES as u64
     }
 
