@@ -33,7 +33,7 @@
 //!   others. [`Store::delete_range`], [`Store::txn`] and [`Store::range`] do everything at once.
 //! * [`Store::grant`] and [`WriteTxn::revoke`] manage leases. The caller decides when one expires.
 //! * [`Store::follow`] applies the history of another cluster, with its revisions.
-//! * [`check::is_read_only`] finds the transactions that need no log, which [`TxnReading`] runs.
+//! * [`check::is_read_only`] finds the transactions that need no log, which [`TxnCursor`] runs.
 //! * [`Watchers::request`] handles a client's watch requests. Call [`Watchers::changed`] after each
 //!   write, and [`Watchers::step`] for the messages to send, again while it returns `more`.
 //!   [`Watchers::hold`] pauses a slow session, and [`Watchers::end`] removes a session.
@@ -100,6 +100,6 @@ pub use lease::Attached;
 pub use lease_list::LeaseList;
 pub use range::RangeCursor;
 pub use store::{Changes, LayerSize, Store};
-pub use txn::TxnReading;
+pub use txn::TxnCursor;
 pub use watch::{Step, Watchers};
 pub use write::WriteTxn;

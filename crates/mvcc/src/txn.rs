@@ -279,12 +279,12 @@ fn holds_for_missing_key(compare: &Compare) -> bool {
 
 /// A read-only transaction, answered over many turns like a [`RangeCursor`], at one revision.
 #[derive(Clone, Debug)]
-pub struct TxnReading {
+pub struct TxnCursor {
     request: TxnRequest,
     txn: Txn,
 }
 
-impl TxnReading {
+impl TxnCursor {
     /// Begins the transaction.
     #[must_use]
     pub fn new(store: &Store, request: TxnRequest) -> Self {

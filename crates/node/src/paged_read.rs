@@ -4,7 +4,7 @@ use api::lease::LeaseTimeToLiveResponse;
 use api::maintenance::HashKvResponse;
 use api::session::{RangePartResponse, Request, Response};
 use api::{Error, Result};
-use mvcc::{Attached, Budget, Hashing, HistoryReading, RangeCursor, Store, TxnReading};
+use mvcc::{Attached, Budget, Hashing, HistoryReading, RangeCursor, Store, TxnCursor};
 
 use crate::auth::LeaseKeys;
 
@@ -13,7 +13,7 @@ use crate::auth::LeaseKeys;
 pub(crate) enum PagedRead {
     Range(RangeCursor),
     Part(RangeCursor),
-    Txn(TxnReading),
+    Txn(TxnCursor),
     Hash(Hashing),
     History(HistoryReading),
     /// The keys of a lease.
@@ -28,7 +28,7 @@ impl PagedRead {
         Ok(match request {
             Request::Range(range) => Self::Range(RangeCursor::new(store, range.clone())?),
             Request::RangePart(part) => Self::Part(RangeCursor::part(store, part.range.clone())?),
-            Request::Txn(txn) => Self::Txn(TxnReading::new(store, txn.clone())),
+            Request::Txn(txn) => Self::Txn(TxnCursor::new(store, txn.clone())),
             Request::HashKv(hash) => Self::Hash(Hashing::new(store, hash.revision)?),
             Request::HistoryPart(part) => Self::History(HistoryReading::new(store, part)?),
             Request::LeaseTimeToLive(lease) => Self::Lease(lease.id, Attached::new(lease.id)),

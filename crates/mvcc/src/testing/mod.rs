@@ -44,7 +44,7 @@ use api::watch::{
     FilterType, WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest,
 };
 
-use crate::{Budget, Step, Store, TxnReading, Watchers, WriteTxn, check};
+use crate::{Budget, Step, Store, TxnCursor, Watchers, WriteTxn, check};
 use args::Args;
 pub use base::{MemBase, MemWorker};
 pub use scripts::SCRIPTS;
@@ -57,7 +57,7 @@ pub fn run(script: &str) -> String {
 
 /// Runs a read-only transaction in the smallest slices.
 pub fn read_txn(store: &Store, txn: &TxnRequest) -> api::Result<TxnResponse> {
-    let mut cursor = TxnReading::new(store, txn.clone());
+    let mut cursor = TxnCursor::new(store, txn.clone());
     loop {
         if let Some(response) = cursor.step(store, &mut Budget::new(1))? {
             return Ok(response);

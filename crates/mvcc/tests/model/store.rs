@@ -7,7 +7,7 @@ use api::limits::TXN_OPS;
 use api::session::Response;
 use mvcc::model::Model;
 use mvcc::testing::{MemWorker, read_txn, write_in_slices};
-use mvcc::{Attached, Budget, Hashing, RangeCursor, Store, TxnReading, WriteTxn, check};
+use mvcc::{Attached, Budget, Hashing, RangeCursor, Store, TxnCursor, WriteTxn, check};
 use proptest::prelude::*;
 
 use crate::requests;
@@ -275,7 +275,7 @@ proptest! {
         let success = ranges.into_iter().map(RequestOp::Range).collect();
         let txn = TxnRequest { success, ..TxnRequest::default() };
         let expected = store.clone().txn(&txn);
-        let mut cursor = TxnReading::new(&store, txn);
+        let mut cursor = TxnCursor::new(&store, txn);
         let mut meanwhile = meanwhile.iter();
         let sliced = loop {
             if let Some(response) = cursor.step(&store, &mut Budget::new(slice)).transpose() {
@@ -375,7 +375,7 @@ fn completes_within(keys: usize) -> bool {
         RequestOp::Range(RangeRequest { key: key.into(), ..RangeRequest::default() })
     };
     let txn = TxnRequest { success: vec![get("a"), get("b")], ..TxnRequest::default() };
-    let mut cursor = TxnReading::new(&store, txn.clone());
+    let mut cursor = TxnCursor::new(&store, txn.clone());
     if cursor.step(&store, &mut Budget::new(keys)).unwrap().is_some() {
         return true;
     }
@@ -403,7 +403,7 @@ fn a_transaction_at_a_compacted_revision_is_refused() {
         RequestOp::Range(RangeRequest { key: "a".into(), revision, ..RangeRequest::default() })
     };
     let txn = TxnRequest { success: vec![get(0), get(2)], ..TxnRequest::default() };
-    let mut cursor = TxnReading::new(&store, txn);
+    let mut cursor = TxnCursor::new(&store, txn);
     assert_eq!(cursor.step(&store, &mut Budget::new(1)), Ok(None));
     store.compact(3).unwrap();
     worker.freeze(&mut store);
