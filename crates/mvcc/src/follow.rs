@@ -93,7 +93,7 @@ mod tests {
     use super::*;
     use crate::budget::Budget;
     use crate::hash::Hashing;
-    use crate::history::HistoryReading;
+    use crate::history::HistoryCursor;
 
     fn put(key: &str, value: &str) -> PutRequest {
         PutRequest { key: key.to_owned().into(), value: value.to_owned().into(), ..<_>::default() }
@@ -116,7 +116,7 @@ mod tests {
     }
 
     fn rows(store: &Store) -> Vec<HistoryRow> {
-        let mut cursor = HistoryReading::new(store, &<_>::default()).unwrap();
+        let mut cursor = HistoryCursor::new(store, &<_>::default()).unwrap();
         let part = cursor.step(store, &mut Budget::unlimited()).unwrap();
         part.unwrap().rows
     }

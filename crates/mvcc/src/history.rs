@@ -14,14 +14,14 @@ use crate::store::Store;
 
 /// Reads one part of the history over several turns.
 #[derive(Clone, Debug)]
-pub struct HistoryReading {
+pub struct HistoryCursor {
     next: Revision,
     part: HistoryPartResponse,
     bytes: usize,
     request: HistoryPartRequest,
 }
 
-impl HistoryReading {
+impl HistoryCursor {
     /// Begins to read the requested part.
     pub fn new(store: &Store, request: &HistoryPartRequest) -> Result<Self> {
         let mut part = HistoryPartResponse::default();

@@ -93,7 +93,7 @@ mod write;
 
 pub use budget::Budget;
 pub use hash::{Hash, Hashing};
-pub use history::HistoryReading;
+pub use history::HistoryCursor;
 pub use key_range::KeyRange;
 pub use key_version::{KeyVersion, Revision};
 pub use lease::Attached;

@@ -4,7 +4,7 @@ use api::lease::LeaseTimeToLiveResponse;
 use api::maintenance::HashKvResponse;
 use api::session::{RangePartResponse, Request, Response};
 use api::{Error, Result};
-use mvcc::{Attached, Budget, Hashing, HistoryReading, RangeCursor, Store, TxnCursor};
+use mvcc::{Attached, Budget, Hashing, HistoryCursor, RangeCursor, Store, TxnCursor};
 
 use crate::auth::LeaseKeys;
 
@@ -15,7 +15,7 @@ pub(crate) enum PagedRead {
     Part(RangeCursor),
     Txn(TxnCursor),
     Hash(Hashing),
-    History(HistoryReading),
+    History(HistoryCursor),
     /// The keys of a lease.
     Lease(i64, Attached),
     /// The permission check for the keys of a request's leases, which precedes the request.
@@ -30,7 +30,7 @@ impl PagedRead {
             Request::RangePart(part) => Self::Part(RangeCursor::part(store, part.range.clone())?),
             Request::Txn(txn) => Self::Txn(TxnCursor::new(store, txn.clone())),
             Request::HashKv(hash) => Self::Hash(Hashing::new(store, hash.revision)?),
-            Request::HistoryPart(part) => Self::History(HistoryReading::new(store, part)?),
+            Request::HistoryPart(part) => Self::History(HistoryCursor::new(store, part)?),
             Request::LeaseTimeToLive(lease) => Self::Lease(lease.id, Attached::new(lease.id)),
             _ => return Err(Error::Unimplemented(format!("{request:?} is not supported"))),
         })
