@@ -92,7 +92,7 @@ mod tests {
 
     use super::*;
     use crate::budget::Budget;
-    use crate::hash::Hashing;
+    use crate::hash::HashCursor;
     use crate::history::HistoryCursor;
 
     fn put(key: &str, value: &str) -> PutRequest {
@@ -122,7 +122,7 @@ mod tests {
     }
 
     fn hash(store: &Store) -> u32 {
-        let mut hashing = Hashing::new(store, 0).unwrap();
+        let mut hashing = HashCursor::new(store, 0).unwrap();
         let hash = hashing.step(store, &mut Budget::unlimited()).unwrap();
         hash.unwrap().hash
     }

@@ -22,7 +22,7 @@ pub struct Hash {
 
 /// A hash that is computed over many turns. Writes in between do not change its result.
 #[derive(Clone, Debug)]
-pub struct Hashing {
+pub struct HashCursor {
     /// The revision that the caller asked for; 0 for the newest.
     requested: i64,
     /// The hash of the rows before `next`.
@@ -35,7 +35,7 @@ pub struct Hashing {
     unvisited: KeyRange,
 }
 
-impl Hashing {
+impl HashCursor {
     /// Begins to hash all rows up to the `requested` revision; 0 is the newest.
     pub fn new(store: &Store, requested: i64) -> Result<Self> {
         let revision = if requested == 0 { store.revision } else { requested };
@@ -110,7 +110,7 @@ impl Hashing {
 impl Store {
     /// Hashes all rows up to `revision` at once; 0 is the newest.
     pub fn hash(&self, revision: i64) -> Result<Hash> {
-        let mut hashing = Hashing::new(self, revision)?;
+        let mut hashing = HashCursor::new(self, revision)?;
         loop {
             if let Some(hash) = hashing.step(self, &mut Budget::unlimited())? {
                 return Ok(hash);

@@ -92,7 +92,7 @@ mod watch;
 mod write;
 
 pub use budget::Budget;
-pub use hash::{Hash, Hashing};
+pub use hash::{Hash, HashCursor};
 pub use history::HistoryCursor;
 pub use key_range::KeyRange;
 pub use key_version::{KeyVersion, Revision};

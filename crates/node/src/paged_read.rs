@@ -4,7 +4,7 @@ use api::lease::LeaseTimeToLiveResponse;
 use api::maintenance::HashKvResponse;
 use api::session::{RangePartResponse, Request, Response};
 use api::{Error, Result};
-use mvcc::{Attached, Budget, Hashing, HistoryCursor, RangeCursor, Store, TxnCursor};
+use mvcc::{Attached, Budget, HashCursor, HistoryCursor, RangeCursor, Store, TxnCursor};
 
 use crate::auth::LeaseKeys;
 
@@ -14,7 +14,7 @@ pub(crate) enum PagedRead {
     Range(RangeCursor),
     Part(RangeCursor),
     Txn(TxnCursor),
-    Hash(Hashing),
+    Hash(HashCursor),
     History(HistoryCursor),
     /// The keys of a lease.
     Lease(i64, Attached),
@@ -29,7 +29,7 @@ impl PagedRead {
             Request::Range(range) => Self::Range(RangeCursor::new(store, range.clone())?),
             Request::RangePart(part) => Self::Part(RangeCursor::part(store, part.range.clone())?),
             Request::Txn(txn) => Self::Txn(TxnCursor::new(store, txn.clone())),
-            Request::HashKv(hash) => Self::Hash(Hashing::new(store, hash.revision)?),
+            Request::HashKv(hash) => Self::Hash(HashCursor::new(store, hash.revision)?),
             Request::HistoryPart(part) => Self::History(HistoryCursor::new(store, part)?),
             Request::LeaseTimeToLive(lease) => Self::Lease(lease.id, Attached::new(lease.id)),
             _ => return Err(Error::Unimplemented(format!("{request:?} is not supported"))),

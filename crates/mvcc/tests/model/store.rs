@@ -7,7 +7,7 @@ use api::limits::TXN_OPS;
 use api::session::Response;
 use mvcc::model::Model;
 use mvcc::testing::{MemWorker, read_txn, write_in_slices};
-use mvcc::{Attached, Budget, Hashing, RangeCursor, Store, TxnCursor, WriteTxn, check};
+use mvcc::{Attached, Budget, HashCursor, RangeCursor, Store, TxnCursor, WriteTxn, check};
 use proptest::prelude::*;
 
 use crate::requests;
@@ -194,7 +194,7 @@ proptest! {
             }
             if turn == begin {
                 hashed_revision = store.revision();
-                hashing = Hashing::new(&store, hashed_revision).ok();
+                hashing = HashCursor::new(&store, hashed_revision).ok();
             }
             let Some(slices) = &mut hashing else { continue };
             match slices.step(&store, &mut Budget::new(rows)) {
