@@ -76,14 +76,14 @@ impl Store {
 
 /// Reads the keys of a lease over several turns.
 #[derive(Clone, Debug)]
-pub struct Attached {
+pub struct LeaseKeysCursor {
     lease: i64,
     /// The last key that was visited.
     after: Bytes,
     keys: Vec<Bytes>,
 }
 
-impl Attached {
+impl LeaseKeysCursor {
     /// Begins to read the keys of `lease`.
     #[must_use]
     pub fn new(lease: i64) -> Self {

@@ -96,7 +96,7 @@ pub use hash::{Hash, HashCursor};
 pub use history::HistoryCursor;
 pub use key_range::KeyRange;
 pub use key_version::{KeyVersion, Revision};
-pub use lease::Attached;
+pub use lease::LeaseKeysCursor;
 pub use lease_list::LeaseList;
 pub use range::RangeCursor;
 pub use store::{Changes, LayerSize, Store};

@@ -4,7 +4,7 @@ use api::lease::LeaseTimeToLiveResponse;
 use api::maintenance::HashKvResponse;
 use api::session::{RangePartResponse, Request, Response};
 use api::{Error, Result};
-use mvcc::{Attached, Budget, HashCursor, HistoryCursor, RangeCursor, Store, TxnCursor};
+use mvcc::{Budget, HashCursor, HistoryCursor, LeaseKeysCursor, RangeCursor, Store, TxnCursor};
 
 use crate::auth::LeaseKeys;
 
@@ -17,7 +17,7 @@ pub(crate) enum PagedRead {
     Hash(HashCursor),
     History(HistoryCursor),
     /// The keys of a lease.
-    Lease(i64, Attached),
+    Lease(i64, LeaseKeysCursor),
     /// The permission check for the keys of a request's leases, which precedes the request.
     Check(LeaseKeys, Request),
 }
@@ -31,7 +31,9 @@ impl PagedRead {
             Request::Txn(txn) => Self::Txn(TxnCursor::new(store, txn.clone())),
             Request::HashKv(hash) => Self::Hash(HashCursor::new(store, hash.revision)?),
             Request::HistoryPart(part) => Self::History(HistoryCursor::new(store, part)?),
-            Request::LeaseTimeToLive(lease) => Self::Lease(lease.id, Attached::new(lease.id)),
+            Request::LeaseTimeToLive(lease) => {
+                Self::Lease(lease.id, LeaseKeysCursor::new(lease.id))
+            }
             _ => return Err(Error::Unimplemented(format!("{request:?} is not supported"))),
         })
     }

@@ -8,7 +8,7 @@ use api::watch::{Event, EventType, WatchResponse};
 
 use crate::Revision;
 use crate::key_version::is_tombstone;
-use crate::{Attached, Budget, Hash, Store, encode};
+use crate::{Budget, Hash, LeaseKeysCursor, Store, encode};
 
 /// The most events of one answer that are printed.
 const EVENTS_SHOWN: usize = 8;
@@ -101,7 +101,7 @@ pub(super) fn rows(store: &Store) -> Result<String> {
 pub(super) fn leases(store: &Store) -> Result<String> {
     let mut out = String::new();
     for (id, seconds) in store.leases() {
-        let mut attached = Attached::new(id);
+        let mut attached = LeaseKeysCursor::new(id);
         let keys = loop {
             if let Some(keys) = attached.step(store, &mut Budget::new(1))? {
                 break keys;

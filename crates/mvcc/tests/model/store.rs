@@ -7,7 +7,7 @@ use api::limits::TXN_OPS;
 use api::session::Response;
 use mvcc::model::Model;
 use mvcc::testing::{MemWorker, read_txn, write_in_slices};
-use mvcc::{Attached, Budget, HashCursor, RangeCursor, Store, TxnCursor, WriteTxn, check};
+use mvcc::{Budget, HashCursor, LeaseKeysCursor, RangeCursor, Store, TxnCursor, WriteTxn, check};
 use proptest::prelude::*;
 
 use crate::requests;
@@ -102,7 +102,7 @@ fn revoke(store: &mut Store, id: i64) -> api::Result<i64> {
 fn leases_agree(store: &Store, model: &Model) -> Result<(), TestCaseError> {
     prop_assert!(store.leases().eq(model.leases.iter().map(|id| (*id, 10 * id))));
     for &id in &model.leases {
-        let keys = Attached::new(id).step(store, &mut Budget::new(usize::MAX));
+        let keys = LeaseKeysCursor::new(id).step(store, &mut Budget::new(usize::MAX));
         prop_assert_eq!(keys, Ok(Some(model.attached(id))));
     }
     Ok(())

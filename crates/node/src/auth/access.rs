@@ -5,7 +5,7 @@ use api::kv::{DeleteRangeRequest, PutRequest, RequestOp, TxnRequest};
 use api::maintenance::AlarmAction;
 use api::session::Request;
 use api::{Bytes, Error, Message, Result};
-use mvcc::{Attached, Budget, KeyRange, Store};
+use mvcc::{Budget, KeyRange, LeaseKeysCursor, Store};
 
 use super::users::{Users, has_role};
 
@@ -228,7 +228,7 @@ fn bounds(range: KeyRange) -> (Bytes, Option<Bytes>) {
 pub(crate) struct LeaseKeys {
     leases: Vec<i64>,
     /// The cursor over the keys of the last lease in `leases`.
-    keys: Option<Attached>,
+    keys: Option<LeaseKeysCursor>,
     allowed: Vec<KeyRange>,
 }
 
@@ -236,7 +236,7 @@ impl LeaseKeys {
     /// Continues as far as the budget allows. Returns true once all keys are checked and allowed.
     pub(crate) fn step(&mut self, store: &Store, budget: &mut Budget) -> Result<bool> {
         while let Some(&lease) = self.leases.last() {
-            let attached = self.keys.get_or_insert_with(|| Attached::new(lease));
+            let attached = self.keys.get_or_insert_with(|| LeaseKeysCursor::new(lease));
             let Some(keys) = attached.step(store, budget)? else { return Ok(false) };
             let allowed = |key: &Bytes| self.allowed.iter().any(|range| range.contains(key));
             if !keys.iter().all(allowed) {
