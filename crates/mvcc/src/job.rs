@@ -57,7 +57,7 @@ pub enum Job {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
     /// The current generation. Layers that are flushed meanwhile are written to both generations.
-    Here,
+    Local,
     /// A peer's snapshot.
     Peer,
 }

@@ -109,7 +109,7 @@ impl StoreScheduler {
         min_size: u64,
         now: u64,
     ) -> Option<(JobKind, Job)> {
-        if let Next::Filling(Source::Here) = self.next {
+        if let Next::Filling(Source::Local) = self.next {
             return Some((JobKind::Copy, Job::Copy));
         }
         let size = base.size();
@@ -120,7 +120,7 @@ impl StoreScheduler {
         let due = shrinks && now >= self.copy_retry_at;
         let wanted = self.requested_generation > self.generation;
         (self.next == Next::None && (due || wanted)).then(|| {
-            let (generation, from) = (self.next_generation(), Source::Here);
+            let (generation, from) = (self.next_generation(), Source::Local);
             (JobKind::Begin(from), Job::Begin { generation, from })
         })
     }

@@ -301,7 +301,7 @@ where
         };
         let copy = match from {
             Source::Peer => None,
-            Source::Here => {
+            Source::Local => {
                 let base = self.current()?.generation.base()?;
                 base.map(|base| (base, Some(Revision::first(0))))
             }

@@ -221,7 +221,7 @@ impl World {
         }
         match (choice % 5, self.generation, self.next) {
             (0, Some(current), None) => {
-                Some(Job::Begin { generation: current + 1, from: Source::Here })
+                Some(Job::Begin { generation: current + 1, from: Source::Local })
             }
             // Nothing is purged while there is a copy.
             (1, Some(_), None) => Some(Job::Purge),

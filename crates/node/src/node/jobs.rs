@@ -50,7 +50,7 @@ impl Node {
             // A flush writes to the old generation, so the new one would lack its changes.
             Next::Recorded { .. } => return None,
             Next::Copied => {
-                return Some((JobKind::Finish(Source::Here), Job::Finish { summary: None }));
+                return Some((JobKind::Finish(Source::Local), Job::Finish { summary: None }));
             }
             Next::Filling(_) | Next::None => {}
         }
@@ -135,7 +135,7 @@ impl Node {
             (JobKind::Fill, Done::Ready) => {}
             (JobKind::Copy, Done::Copied { all: true }) => self.scheduler.next = Next::Copied,
             (JobKind::Copy, Done::Copied { all: false }) => {}
-            (JobKind::Finish(Source::Here), Done::Finished(base)) => {
+            (JobKind::Finish(Source::Local), Done::Finished(base)) => {
                 self.scheduler.copied_bytes = base.size();
                 self.use_base(base);
                 let record = self.scheduler.record_next(self.outbox.batch());
@@ -158,7 +158,7 @@ impl Node {
             (kind, Done::Refused(why)) => {
                 self.scheduler.next = Next::None;
                 match kind {
-                    JobKind::Finish(Source::Here) => {
+                    JobKind::Finish(Source::Local) => {
                         self.scheduler.give_up_copy(self.clock.now, why);
                     }
                     _ => self.snapshots.drop_incoming(),
@@ -179,7 +179,7 @@ impl Node {
             JobKind::Purge => self.space.set_store_full(true),
             JobKind::Switch | JobKind::Abandon => {}
             // A failed copy is harmless: the file just stays large.
-            JobKind::Begin(Source::Here) | JobKind::Copy | JobKind::Finish(Source::Here) => {
+            JobKind::Begin(Source::Local) | JobKind::Copy | JobKind::Finish(Source::Local) => {
                 self.scheduler.next = Next::None;
                 self.scheduler.give_up_copy(self.clock.now, reason);
             }
