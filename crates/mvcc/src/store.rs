@@ -121,7 +121,7 @@ impl Store {
 
     /// The size of the changes in memory that could be flushed next. Those of a write in progress
     /// do not count, because they may be rolled back.
-    pub fn weight(&self) -> LayerSize {
+    pub fn recent_size(&self) -> LayerSize {
         match self.written {
             0 => LayerSize { rows: self.recent.len(), bytes: self.recent.memory() },
             _ => self.size_before_write,
@@ -139,7 +139,7 @@ impl Store {
     /// Adds a change to the write in progress, without updating the key counts.
     pub(crate) fn append(&mut self, new: KeyVersion, row: KeyValue) {
         if self.written == 0 {
-            self.size_before_write = self.weight();
+            self.size_before_write = self.recent_size();
         }
         match new.version {
             0 => self.changes.deletes += 1,

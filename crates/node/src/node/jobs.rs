@@ -85,7 +85,7 @@ impl Node {
 
     fn is_flush_due(&self) -> bool {
         let (store, limits) = (&self.state.store, &self.config.limits);
-        let weight = store.weight();
+        let weight = store.recent_size();
         let base = store.base().map(|base| base.summary());
         let compacted = base.map_or(-1, |summary| summary.compact_revision);
         let entries = self.state.applied - self.state.flushed.index;
@@ -259,6 +259,6 @@ impl Node {
     /// Whether the store worker is behind: too many changes are only in memory, so writes have to
     /// wait.
     pub(super) fn is_behind(&self) -> bool {
-        self.state.store.weight().bytes >= self.config.limits.max_unflushed_bytes()
+        self.state.store.recent_size().bytes >= self.config.limits.max_unflushed_bytes()
     }
 }
