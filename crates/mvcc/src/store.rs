@@ -85,7 +85,7 @@ impl Store {
     }
 
     /// Opens a store on an existing base: after a restart, or from a snapshot.
-    pub fn on(base: SharedBase) -> Self {
+    pub fn with_base(base: SharedBase) -> Self {
         let Summary { revision, compact_revision, .. } = *base.summary();
         let leases = base.summary().leases.to_map();
         let counts = Counts::decode(&base.summary().counts);

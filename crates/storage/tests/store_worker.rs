@@ -335,7 +335,7 @@ impl World {
         self.store = Store::new();
         if let Some(base) = base {
             flushed = writes_in(&base);
-            self.store = Store::on(base);
+            self.store = Store::with_base(base);
         }
         prop_assert!(
             flushed >= self.durable_writes,
@@ -396,7 +396,7 @@ proptest! {
         let done = run(Job::Finish { summary: Some(summary.clone()) });
         let Done::Finished(arrived) = done else { return Err(TestCaseError::fail("no base")) };
         prop_assert_eq!(arrived.summary(), &summary);
-        assert_same(&Store::on(arrived), &Store::on(base.clone()))?;
+        assert_same(&Store::with_base(arrived), &Store::with_base(base.clone()))?;
 
         // An incomplete snapshot is refused.
         run(Job::Switch);
@@ -475,7 +475,7 @@ fn a_flipped_bit_is_never_read_as_other_data() {
         let read = std::panic::catch_unwind(|| {
             let directory = FaultyDirectory::new(directory, Faults::default());
             let (store_worker, base) = StoreWorker::open(directory, OPTIONS, Some(1)).ok()?;
-            let found = Store::on(base?).range(&all(0)).ok();
+            let found = Store::with_base(base?).range(&all(0)).ok();
             drop(store_worker);
             found
         });

@@ -171,7 +171,7 @@ proptest! {
         prop_assert_eq!(store.hash(0), twin.hash(0));
         prop_assert_eq!(store.bytes(), twin.bytes());
         // A new store on the same base has the same contents.
-        let reopened = Store::on(store.base().unwrap().clone());
+        let reopened = Store::with_base(store.base().unwrap().clone());
         all_states_agree(&reopened, &model)?;
         leases_agree(&reopened, &model)?;
         prop_assert_eq!(reopened.hash(0), twin.hash(0));

@@ -147,7 +147,7 @@ impl Node {
         let others = others.filter(|_| identity.formation().is_none());
         let key = identity.formation().map_or(config.cluster_key, Formation::cluster_key);
         let peers = Peers::new(others, key, Rng::new(rng.next()));
-        let store = base.map_or_else(Store::new, Store::on);
+        let store = base.map_or_else(Store::new, Store::with_base);
         let level = Level::new(applied_state.level, config.level)?;
         let followed = applied_state.followed.unwrap_or_default();
         let (alarms, users, members) = applied_state.into_parts();

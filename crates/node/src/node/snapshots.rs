@@ -200,7 +200,7 @@ impl Node {
             ));
         }
         self.apply_level(applied_state.level)?;
-        self.state.store = Store::on(base);
+        self.state.store = Store::with_base(base);
         self.state.members = self.members_in(applied_state.clone());
         self.state.flushed_conf = self.state.members.conf();
         self.state.followed = applied_state.followed.unwrap_or_default();

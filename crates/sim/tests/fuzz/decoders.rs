@@ -184,7 +184,7 @@ pub(crate) fn snapshot(input: &[u8]) -> String {
         }
     };
     // An accepted store must be readable, or return errors.
-    let store = Store::on(base);
+    let store = Store::with_base(base);
     let all = RangeRequest { key: vec![0].into(), range_end: vec![0].into(), ..Default::default() };
     let decoded = store.range(&all).map(|decoded| "r".repeat(decoded.kvs.len().min(9)));
     format!("{decoded:?} {:?}", store.hash(0).map(|_| ()))
