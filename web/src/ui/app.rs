@@ -97,7 +97,7 @@ fn lessons(page: Page, live: Live) -> Lessons {
             untrack(|| page.heal_all());
         }
     });
-    lessons.show_asked();
+    lessons.show_if_requested();
     lessons
 }
 

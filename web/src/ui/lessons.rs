@@ -46,7 +46,7 @@ impl Lessons {
     }
 
     /// Shows the lessons if the page's address contains `lesson` or `lesson=NAME`.
-    pub fn show_asked(self) {
+    pub fn show_if_requested(self) {
         if let Some(name) = visit::parameter("lesson") {
             self.show(Some(&*name).filter(|name| !name.is_empty()));
         }

@@ -68,7 +68,7 @@ fn LabPage() -> impl IntoView {
     let player = Player::open(&hash());
     provide_context(player);
     let lessons = Lessons::new(Stage::Lab, facts(player));
-    lessons.show_asked();
+    lessons.show_if_requested();
     let on_key = window_event_listener(ev::keydown, move |event| handle_key(player, &event));
     let on_hash = window_event_listener(ev::hashchange, move |_| player.open_link(&hash()));
     on_cleanup(move || {
