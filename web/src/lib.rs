@@ -17,7 +17,7 @@ pub mod parts {
     pub use crate::browser::clipboard::copy;
     pub use crate::browser::time::{now_ms, sleep};
     pub use crate::browser::visit::prefers_reduced_motion;
-    pub use crate::ui::{Clusters, Diagram, LessonPanel, Lessons, Logo, Part, prose};
+    pub use crate::ui::{Diagram, LessonPanel, Lessons, Logo, NavLinks, Part, prose};
 }
 
 use leptos::prelude::*;

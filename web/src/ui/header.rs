@@ -20,7 +20,7 @@ pub(super) fn Header() -> impl IntoView {
                 "Kvorum"
             </h1>
             <Show when=move || page.source.hosts()>
-                <Clusters lab=false/>
+                <NavLinks lab=false/>
             </Show>
             <dl class="facts">
                 <div>
@@ -56,7 +56,7 @@ pub(super) fn Header() -> impl IntoView {
 
 /// Links to the cluster of this page, to the Lab, and to the manual.
 #[component]
-pub fn Clusters(
+pub fn NavLinks(
     /// Whether the page shows the Lab.
     lab: bool,
 ) -> impl IntoView {

@@ -47,5 +47,5 @@ mod word;
 
 pub(crate) use app::App;
 pub use diagram::{Diagram, Part};
-pub use header::{Clusters, Logo};
+pub use header::{Logo, NavLinks};
 pub use lessons::{LessonPanel, Lessons, prose};

@@ -20,7 +20,7 @@ use web_sys::{Element, HtmlElement};
 
 use actions::Actions;
 use client::Client;
-use kvorum_web::parts::{Clusters, Diagram, LessonPanel, Lessons, Logo, Part};
+use kvorum_web::parts::{Diagram, LessonPanel, Lessons, Logo, NavLinks, Part};
 use kvorum_web::rules::lesson::{Facts, Stage};
 use kvorum_web::rules::live;
 use player::Player;
@@ -81,7 +81,7 @@ fn LabPage() -> impl IntoView {
                 <Logo/>
                 "Kvorum"
             </h1>
-            <Clusters lab=true/>
+            <NavLinks lab=true/>
             <button
                 type="button"
                 id="lessons"
