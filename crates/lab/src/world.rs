@@ -217,7 +217,7 @@ impl World {
                 ..RangeRequest::default()
             }),
         };
-        self.history.ask(name, request.clone(), &self.invariants.truth);
+        self.history.invoke(name, request.clone(), &self.invariants.truth);
         self.story.request(self.cluster.now(), member, operation, id);
         if !self.cluster.send_message(name, &ClientMessage::Request(Call::new(id, request))) {
             self.story.unreachable(self.cluster.now(), member, id);

@@ -106,7 +106,7 @@ impl HistoryChecker {
                 if let Some(value) = value {
                     self.request_by_value.insert(value, request.clone());
                 }
-                let id = self.history.ask(&caller, request, &self.log);
+                let id = self.history.invoke(&caller, request, &self.log);
                 self.in_flight.insert(caller, id);
             }
             Entry::Failed { caller } => self.history.lost(&caller),

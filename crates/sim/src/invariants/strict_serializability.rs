@@ -91,7 +91,7 @@ impl History {
     }
 
     /// Records that a client sends a request. Returns the request's id.
-    pub fn ask(&mut self, client: &str, request: Request, truth: &CommittedLog) -> u64 {
+    pub fn invoke(&mut self, client: &str, request: Request, truth: &CommittedLog) -> u64 {
         self.last_id += 1;
         let (kind, floor) = (kind_of(&request), truth.model().revision());
         if kind == Kind::Write {

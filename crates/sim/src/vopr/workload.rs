@@ -52,7 +52,7 @@ impl Simulation {
 
     /// Sends a request of a client. Returns the request's id.
     pub(super) fn request(&mut self, client: &str, request: Request) -> u64 {
-        let id = self.history.ask(client, request.clone(), &self.invariants.truth);
+        let id = self.history.invoke(client, request.clone(), &self.invariants.truth);
         if !self.cluster.send_message(client, &ClientMessage::Request(Call::new(id, request))) {
             // The request could not be sent. The session is treated as lost once earlier answers
             // were checked.
