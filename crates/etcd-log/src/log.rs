@@ -99,7 +99,7 @@ impl Log {
     ///
     /// # Errors
     /// Fails if entries are missing, or an entry cannot be decoded.
-    pub fn behind(&self, index: u64) -> Result<Vec<Entry>, Invalid> {
+    pub fn entries_after(&self, index: u64) -> Result<Vec<Entry>, Invalid> {
         let entries = self.entries.iter().filter(|entry| entry.at.index > index);
         let entries = entries.map(|entry| {
             let change = match entry.kind {

@@ -105,7 +105,7 @@ fn read(files: &[&Writer]) -> Result<Log, Invalid> {
 
 /// The indexes, terms and values of the puts after an entry.
 fn puts(log: &Log, index: u64) -> Vec<(u64, u64, String)> {
-    let entries = log.behind(index).expect("decode the entries").into_iter();
+    let entries = log.entries_after(index).expect("decode the entries").into_iter();
     let put = |entry: Entry| {
         let Change::Command(Command { request: Request::Put(put), .. }) = entry.change else {
             panic!("not a put: {:?}", entry.change)
@@ -132,14 +132,14 @@ fn entries_continue_from_file_to_file() {
     assert_eq!((log.member, log.cluster, log.term, log.commit), (5, 7, 2, 3));
     assert_eq!(puts(&log, 1), [(2, 1, "longer".into()), (3, 2, "b".into())]);
     assert_eq!((log.term_of(2), log.term_of(4)), (Some(1), None));
-    let entries = log.behind(2).expect("decode the entries");
+    let entries = log.entries_after(2).expect("decode the entries");
     let Change::Command(command) = &entries[0].change else { panic!("{entries:?}") };
     assert_eq!((command.user.as_str(), command.auth_revision), ("u", 4));
 
     // The second file can be read without the first.
     let log = read(&[&second]).expect("read the log");
     assert_eq!(puts(&log, 2), [(3, 2, "b".into())]);
-    assert_eq!(log.behind(1), Err(Invalid::Missing { from: 2, to: 2 }));
+    assert_eq!(log.entries_after(1), Err(Invalid::Missing { from: 2, to: 2 }));
 }
 
 #[test]
@@ -210,10 +210,11 @@ fn entries_without_effect_have_no_command() {
     for (index, data) in [&[][..], &version, &v2, &wrapped].into_iter().enumerate() {
         file.entry((index as u64 + 1, 1), data);
     }
-    let entries = read(&[&file]).expect("read the log").behind(0).expect("decode the entries");
+    let entries =
+        read(&[&file]).expect("read the log").entries_after(0).expect("decode the entries");
     assert!(entries.iter().all(|entry| entry.change == Change::Nothing), "{entries:?}");
     file.entry((5, 1), &later);
-    assert_eq!(read(&[&file]).expect("read the log").behind(0), Err(Invalid::Unknown(5)));
+    assert_eq!(read(&[&file]).expect("read the log").entries_after(0), Err(Invalid::Unknown(5)));
 }
 
 #[test]
@@ -221,7 +222,8 @@ fn changes_of_members_keep_etcds_data() {
     let add = message(&[(1, &9), (2, &3), (3, &77), (4, &b"{}".as_slice())]);
     let mut file = Writer::begin();
     file.record(ENTRY, &message(&[(1, &1), (2, &1), (3, &1), (4, &add.as_slice())]));
-    let entries = read(&[&file]).expect("read the log").behind(0).expect("decode the entries");
+    let entries =
+        read(&[&file]).expect("read the log").entries_after(0).expect("decode the entries");
     let change = Change::Member { kind: 3, id: 77, member: "{}".into() };
     assert_eq!(entries[0].change, change);
 }

@@ -94,7 +94,7 @@ pub(super) fn take_over(
     let (applied, stored_term) = database.applied()?;
     let term = log.term_of(applied).unwrap_or(stored_term);
     let state = EtcdState { applied: (applied, term), commit: log.commit, term: log.term };
-    let entries = log.behind(applied).map_err(|why| log_error(&dir.join(WAL_DIR), &why))?;
+    let entries = log.entries_after(applied).map_err(|why| log_error(&dir.join(WAL_DIR), &why))?;
     let cluster = cluster(log, members(&database, &entries)?, &config.name)?;
     let applied_state = cluster.applied_state(state, database.auth()?, database.alarms()?);
     let count = entries.len();
