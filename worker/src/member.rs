@@ -162,7 +162,7 @@ impl Member {
     /// Writes and syncs all batches since the last call, with one flush. Returns true if the disk
     /// is full, in which case the host retries later.
     pub fn sync(&mut self, now: f64) -> bool {
-        if self.synced_batch == self.queued_batch && !self.journal.waits() {
+        if self.synced_batch == self.queued_batch && !self.journal.needs_retry() {
             return false;
         }
         match self.journal.sync() {
@@ -175,7 +175,7 @@ impl Member {
             }
             Err(error) => self.fail(&error.to_string()),
         }
-        self.journal.waits()
+        self.journal.needs_retry()
     }
 
     /// Runs one step of background work: a job of the store, and password hashing.

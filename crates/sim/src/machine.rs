@@ -328,7 +328,7 @@ impl Cluster {
         }
         let Some(running) = machine.process(process_id) else { return };
         let Ok(number) = running.journal.sync() else { return self.disk_failed(name) };
-        if running.journal.waits() && !std::mem::replace(&mut running.rechecks_space, true) {
+        if running.journal.needs_retry() && !std::mem::replace(&mut running.rechecks_space, true) {
             self.agenda.after(
                 FULL_DISK_RETRY_MS,
                 Event::CheckFreeSpace { machine: name.into(), process_id },

@@ -77,7 +77,7 @@ impl<D: Directory> Journal<D> {
     /// even without new batches. Otherwise a node that stopped appending for lack of space would
     /// never learn that space is available again.
     #[must_use]
-    pub fn waits(&self) -> bool {
+    pub fn needs_retry(&self) -> bool {
         !self.pending.is_empty() || self.log.is_low()
     }
 

@@ -219,7 +219,7 @@ fn run_log<D: Directory>(
     metrics: &Metrics,
 ) -> Result<()> {
     loop {
-        match next_batch(queue, journal.waits()) {
+        match next_batch(queue, journal.needs_retry()) {
             Ok(batch) => journal.append(batch)?,
             Err(RecvTimeoutError::Timeout) => {}
             // The node has ended.
