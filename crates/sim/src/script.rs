@@ -302,7 +302,7 @@ impl Runner {
                     is_permanent,
                     gives_up_place,
                     strict,
-                    alone,
+                    force_new_cluster: alone,
                     max_learners,
                 };
                 self.cluster.set_changes(&name, changes);
