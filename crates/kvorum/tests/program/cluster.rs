@@ -1,9 +1,11 @@
 //! etcd's gRPC API through a hub, served by three in-process members.
 
+use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use api::Bytes;
 use api::frame::{ClientKind, Frame, Register};
+use api::session::ClientMessage;
+use api::{Bytes, Message as _};
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::AlarmAction;
 use etcdpb::etcdserverpb::cluster_client::ClusterClient;
@@ -394,14 +396,19 @@ async fn a_transaction_nested_too_deeply_harms_no_member() {
         who: ClientKind::Console,
     });
     send(&mut console, register.encode()).await;
-    // Request 7 is a transaction whose only operation is a transaction, and so on.
-    const DEPTH: usize = 1_000_000;
-    let mut body = vec![0, 7, 3];
-    for _ in 0..DEPTH {
-        body.extend([0, 1, 3]);
+    // The message is encoded by hand, from the inside out, because prost's encoder would overflow
+    // the stack. Fields 2 and 4 wrap a transaction in `success` and `request_txn`, and also in the
+    // call's `request`. Field 1 makes the call a `ClientMessage`.
+    const DEPTH: usize = 100_000;
+    let mut body = VecDeque::new();
+    for field in [4, 2].repeat(DEPTH).into_iter().chain([1]) {
+        let mut prefix = vec![field << 3 | 2];
+        prost::encoding::encode_varint(body.len() as u64, &mut prefix);
+        prefix.into_iter().rev().for_each(|byte| body.push_front(byte));
     }
-    body.extend([0, 0, 0]);
-    body.extend(std::iter::repeat_n(0, DEPTH));
+    let body = Vec::from(body);
+    let error = ClientMessage::decode(body.as_slice()).expect_err("the nesting is too deep");
+    assert!(error.to_string().contains("recursion limit"), "{error}");
     let session = 5;
     send(&mut console, Frame::Client { session, body: &body }.encode()).await;
     tokio::time::sleep(Duration::from_millis(500)).await;
