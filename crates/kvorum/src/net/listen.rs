@@ -111,7 +111,7 @@ impl Port {
 }
 
 /// Listens at the URLs; `flag` names their flag in errors. Returns each URL with its actual port.
-/// Two URLs may share a port, which then accepts both clear text and TLS.
+/// An address that is listed with both `http` and `https` accepts both clear text and TLS.
 pub(crate) async fn bind(
     flag: &str,
     urls: &[ListenUrl],
@@ -119,15 +119,11 @@ pub(crate) async fn bind(
     let mut bound: Vec<ListenUrl> = Vec::new();
     let mut listeners: Vec<Listener> = Vec::new();
     for url in urls {
-        let is_same = |other: &&ListenUrl| (&other.host, other.port) == (&url.host, url.port);
-        if let Some(port) = bound.iter().find(is_same).map(|url| url.port) {
-            for listener in &mut listeners {
-                if let Listener::Tcp { socket, plain, tls } = listener
-                    && socket.local_addr()?.port() == port
-                {
-                    (*plain, *tls) = (true, true);
-                }
-            }
+        // Each URL with port 0 gets a port of its own.
+        let is_same = |other: &ListenUrl| {
+            (&other.host, other.port) == (&url.host, url.port) && (url.port != 0 || url.is_unix)
+        };
+        if bound.iter().any(is_same) {
             bound.push(url.clone());
             continue;
         }
@@ -141,7 +137,8 @@ pub(crate) async fn bind(
             .await
             .map_err(|error| bind_error(flag, &error, url))?;
         let port = socket.local_addr()?.port();
-        let listener = |socket| Listener::Tcp { socket, plain: !url.tls, tls: url.tls };
+        let accepts = |tls| url.tls == tls || urls.iter().any(|u| is_same(u) && u.tls == tls);
+        let listener = |socket| Listener::Tcp { socket, plain: accepts(false), tls: accepts(true) };
         listeners.push(listener(socket));
         bound.push(ListenUrl { port, ..url.clone() });
         if ip == Ipv4Addr::LOCALHOST {
@@ -341,5 +338,38 @@ async fn serve(
     };
     if let Err(error) = ended {
         tracing::debug!("connection ended: {error}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ListenUrl, Listener, bind};
+
+    /// Binds these hosts, with or without TLS, to one port. Returns whether each IPv4 listener
+    /// accepts clear text and TLS.
+    async fn protocols(hosts: &[(&str, bool)]) -> Vec<(bool, bool)> {
+        let free = std::net::TcpListener::bind("0.0.0.0:0").unwrap().local_addr().unwrap().port();
+        let url = |&(host, tls): &(&str, bool)| ListenUrl { tls, ..ListenUrl::plain(host, free) };
+        let urls: Vec<_> = hosts.iter().map(url).collect();
+        let (_, listeners) = bind("--listen-client-urls", &urls).await.unwrap();
+        let protocols = listeners.iter().filter_map(|listener| match listener {
+            Listener::Tcp { socket, plain, tls } => {
+                socket.local_addr().unwrap().is_ipv4().then_some((*plain, *tls))
+            }
+            Listener::Unix { .. } => None,
+        });
+        protocols.collect()
+    }
+
+    #[tokio::test]
+    async fn an_address_accepts_only_the_schemes_of_its_own_urls() {
+        let (local, other) = ("127.0.0.1", "127.0.0.2");
+        assert_eq!(protocols(&[(local, true), (local, true)]).await, [(false, true)]);
+        assert_eq!(protocols(&[(local, false), (local, false)]).await, [(true, false)]);
+        // Only Linux has more than one loopback address by default.
+        if cfg!(target_os = "linux") {
+            let hosts = [(other, true), (local, false), (local, true)];
+            assert_eq!(protocols(&hosts).await, [(false, true), (true, true)]);
+        }
     }
 }
