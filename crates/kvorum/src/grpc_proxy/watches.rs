@@ -86,18 +86,21 @@ impl Watches {
                     callers.send(stream, Ok(canceled));
                 }
             }
-            WatchRequest::Progress(_) => {
-                let stream_watches = self.clients.range((stream, i64::MIN)..=(stream, i64::MAX));
-                let watches: BTreeSet<u64> = stream_watches.map(|(_, watch)| *watch).collect();
-                for watch in watches.iter().filter_map(|watch| self.watches.get(watch)) {
-                    // This fails if the watch has ended; its clients then get the error.
-                    let _ = watch.requests.send(WatchRequest::Progress(WatchProgressRequest {}));
-                }
-                if !watches.is_empty() {
-                    self.progress.insert(stream, (watches, i64::MAX));
-                }
-            }
+            WatchRequest::Progress(_) => self.request_progress(stream),
             WatchRequest::Nothing => {}
+        }
+    }
+
+    /// Requests the progress of all upstream watches of a stream.
+    fn request_progress(&mut self, stream: u64) {
+        let stream_watches = self.clients.range((stream, i64::MIN)..=(stream, i64::MAX));
+        let watches: BTreeSet<u64> = stream_watches.map(|(_, watch)| *watch).collect();
+        for watch in watches.iter().filter_map(|watch| self.watches.get(watch)) {
+            // This fails if the watch has ended; its clients then get the error.
+            let _ = watch.requests.send(WatchRequest::Progress(WatchProgressRequest {}));
+        }
+        if !watches.is_empty() {
+            self.progress.insert(stream, (watches, i64::MAX));
         }
     }
 
@@ -253,6 +256,11 @@ impl Watches {
                 self.shared.remove(shared);
             }
             self.watches.remove(&number);
+        }
+        // A pending progress request must not wait for this watch, so it starts again without it.
+        let (stream, _) = client;
+        if self.progress.remove(&stream).is_some() {
+            self.request_progress(stream);
         }
     }
 }

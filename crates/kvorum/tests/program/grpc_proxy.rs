@@ -89,6 +89,18 @@ async fn a_proxy_shares_watches_and_caches_reads() {
     sender.send(pb::WatchRequest::Progress(pb::WatchProgressRequest {})).expect("send");
     let progress = next(&mut streams[0]).await;
     assert_eq!((progress.watch_id, progress.header.revision), (-1, 4));
+    // A progress request is answered even if one of its watches is canceled meanwhile.
+    for watch_id in 1..=20 {
+        let other = pb::WatchCreateRequest { key: "b".into(), watch_id, ..create() };
+        streams[0].0.send(other.into()).expect("send");
+        assert!(next(&mut streams[0]).await.created);
+        streams[0].0.send(pb::WatchRequest::Progress(pb::WatchProgressRequest {})).expect("send");
+        let cancel = pb::WatchRequest::Cancel(pb::WatchCancelRequest { watch_id });
+        streams[0].0.send(cancel).expect("send");
+        let mut ids = [next(&mut streams[0]).await.watch_id, next(&mut streams[0]).await.watch_id];
+        ids.sort_unstable();
+        assert_eq!(ids, [-1, watch_id]);
+    }
     // Closing one stream does not affect the others that share its watch.
     drop(streams.remove(0));
     tokio::time::sleep(Duration::from_millis(20)).await;
