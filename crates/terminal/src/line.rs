@@ -53,7 +53,7 @@ fn variable(word: &str) -> Option<(&str, &str)> {
 
 /// Splits a line into its last word, which may be incomplete, and the text before it.
 pub(crate) fn split_last(line: &str) -> Option<(Line, String)> {
-    let start = line.rfind(char::is_whitespace).map_or(0, |index| index + 1);
+    let start = line.rfind(|c: char| c.is_ascii_whitespace()).map_or(0, |index| index + 1);
     let (before, last) = line.split_at(start);
     // Words in quotes are not completed.
     Some((Line::parse(before).ok()?, shlex::split(last)?.pop().unwrap_or_default()))
@@ -97,6 +97,7 @@ mod tests {
         assert_eq!(split("etcdctl get "), Some((1, String::new())));
         assert_eq!(split(""), Some((0, String::new())));
         assert_eq!(split("put 'a b"), None);
+        assert_eq!(split("get a\u{a0}b"), Some((1, "a\u{a0}b".into())));
     }
 
     #[test]
