@@ -196,6 +196,7 @@ impl Client {
 
     /// Ends a raw stream, and discards its queued outputs.
     pub fn close(&mut self, stream: StreamId) {
+        self.pieces.remove(&stream.0);
         if self.streams.end(stream) {
             self.send(stream.0, &ClientMessage::End(End {}));
         }
@@ -407,6 +408,7 @@ impl Client {
 
     fn end_stream(&mut self, stream: StreamId, error: Error) {
         self.streams.end(stream);
+        self.pieces.remove(&stream.0);
         self.send(stream.0, &ClientMessage::End(End {}));
         self.out.push_back(Output::Stream { stream, result: Err(error) });
     }
@@ -425,4 +427,20 @@ impl Client {
 fn backoff(losses: u32) -> u64 {
     let doublings = losses.saturating_sub(2).min(10);
     (BACKOFF_MIN_MS << doublings).min(BACKOFF_MAX_MS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Client, Input};
+
+    #[test]
+    fn a_closed_stream_frees_its_partial_answer() {
+        let mut client = Client::new();
+        client.handle(0, Input::Up);
+        let stream = client.open();
+        client.handle(0, Input::Piece { session: stream.0, last: false, body: b"piece" });
+        assert_eq!(client.pieces.len(), 1);
+        client.close(stream);
+        assert!(client.pieces.is_empty());
+    }
 }
