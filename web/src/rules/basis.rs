@@ -63,8 +63,8 @@ pub fn put(seen: &KeyValue, value: Bytes) -> TxnRequest {
     let exists = seen.version > 0;
     let revision = if exists { seen.mod_revision } else { 0 };
     let unchanged = TargetUnion::ModRevision(revision);
-    // The key keeps its lease.
-    let ignore_lease = exists && seen.lease != 0;
+    // The key keeps its lease, if it has one. The lease of an unopened key is not in `seen`.
+    let ignore_lease = exists;
     let put = PutRequest { key: key.clone(), value, ignore_lease, ..PutRequest::default() };
     let read = RangeRequest { key: key.clone(), ..RangeRequest::default() };
     TxnRequest {
@@ -128,6 +128,16 @@ mod tests {
         assert_eq!(basis.theirs(b"theirs"), None, "both wrote the same");
         let unchanged = Compare::new("k", CompareResult::Equal, TargetUnion::ModRevision(2));
         assert_eq!(put(&basis.seen, "mine".into()).compare, [unchanged]);
+    }
+
+    #[test]
+    fn a_put_keeps_a_lease_that_the_page_has_not_read() {
+        let keeps_lease = |seen| match &put(&seen, "new".into()).success[..] {
+            [RequestOp::Put(put)] => put.ignore_lease,
+            other => panic!("{other:?}"),
+        };
+        assert!(keeps_lease(kv("", 2, 1)));
+        assert!(!keeps_lease(absent("k".into(), 0)), "etcd refuses the flag for a new key");
     }
 
     #[test]
