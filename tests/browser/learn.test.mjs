@@ -129,7 +129,7 @@ scene('each lesson about live members can be learned', async (stage) => {
     ],
     'Revision and version': [
       type('put fruit apple', 'put tree oak'), ['Nothing', type('put fruit pear', 'put fruit fig')],
-      type('del fruit', 'put fruit plum'), type('get fruit --rev=4'),
+      type('del fruit', 'put fruit plum'), () => page.getByRole('button', { name: /^Run get fruit --rev=\d+$/ }).click(),
     ],
     'Lose the majority': [
       async () => { await crash(leader); await crash(follower); },

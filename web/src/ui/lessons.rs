@@ -281,15 +281,19 @@ fn StepItem(
         StepState::Later => "later",
     };
     let step = StoredValue::new(step);
-    let filled = move |select: fn(&Step) -> &Vec<String>| {
-        // A text is redrawn only when a fact in it changes.
-        let texts = Memo::new(move |_| {
+    // The texts are memoized, so they are redrawn only when a fact in them changes.
+    let with_facts = move |select: fn(&Step) -> &Vec<String>| {
+        Memo::new(move |_| {
             let step = step.read_value();
             let fill = |text: &String| {
                 progress.with(|c| lessons.facts.with(|facts| c.fill(at, text, facts)))
             };
             select(&step).iter().map(fill).collect::<Vec<_>>()
-        });
+        })
+    };
+    let tries = with_facts(|step| &step.tries);
+    let filled = move |select: fn(&Step) -> &Vec<String>| {
+        let texts = with_facts(select);
         move || texts.get().iter().map(|text| view! { <p>{prose(text)}</p> }).collect_view()
     };
     let guess = step.read_value().guess.clone();
@@ -303,7 +307,7 @@ fn StepItem(
             highlight::controls(&step.read_value().text);
             view! {
                 {filled(|step| &step.text)}
-                <Commands tries=step.read_value().tries.clone()/>
+                {move || view! { <Commands tries=tries.get()/> }}
             }
             .into_any()
         }
