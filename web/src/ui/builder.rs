@@ -9,14 +9,15 @@ use crate::page::TIMEOUTS;
 use crate::rules::builder::{self, Fields, RESULTS, TARGETS, VERBS};
 use crate::rules::command;
 
-/// The kind of a field: free text with a placeholder, or a drop-down list.
+/// The kind of a field: free text with a placeholder, or a drop-down list with a label.
 enum FieldKind {
     Text(&'static str),
-    Choice(&'static [&'static str]),
+    Choice(&'static str, &'static [&'static str]),
 }
 
-const GUARD: &[FieldKind] = &[Text("key"), Choice(TARGETS), Choice(RESULTS), Text("")];
-const OPERATION: &[FieldKind] = &[Choice(VERBS), Text("key"), Text("value")];
+const GUARD: &[FieldKind] =
+    &[Text("key"), Choice("property", TARGETS), Choice("comparison", RESULTS), Text("")];
+const OPERATION: &[FieldKind] = &[Choice("operation", VERBS), Text("key"), Text("value")];
 
 /// A line of the form.
 #[derive(Clone)]
@@ -81,7 +82,7 @@ fn Lines(
         last_id.update_value(|last_id| *last_id += 1);
         let value = |kind: &FieldKind| match kind {
             Text(_) => RwSignal::new(String::new()),
-            Choice(values) => RwSignal::new(values[0].to_owned()),
+            Choice(_, values) => RwSignal::new(values[0].to_owned()),
         };
         let values = kinds.iter().map(value).collect();
         lines.update(|lines| lines.push(Line { id: last_id.get_value(), values }));
@@ -97,9 +98,9 @@ fn Lines(
                 bind:value=value/>
         }
         .into_any(),
-        Choice(values) => view! {
+        Choice(label, values) => view! {
             <select
-                aria-label=format!("{name}: what")
+                aria-label=format!("{name}: {label}")
                 on:change=move |event| value.set(event_target_value(&event))
             >
                 {values.iter().map(|value| view! { <option>{*value}</option> }).collect_view()}
