@@ -56,6 +56,7 @@ fn main() -> ExitCode {
         ["notice", name, "within", seeds] => {
             number(seeds).map(|seeds| exit_code(is_detected(name, None, seeds)))
         }
+        ["mutants"] => Some(mutants("")),
         ["mutants", word] => Some(mutants(word)),
         _ => None,
     }
