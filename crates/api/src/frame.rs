@@ -390,7 +390,7 @@ pub enum FrameError {
     #[error("frame of {0} bytes; the limit is {max}", max = limits::FRAME_BYTES)]
     TooLarge(usize),
     /// The frame has another version.
-    #[error("frame of version {0}; this build speaks version {VERSION}")]
+    #[error("frame of version {0}; this build supports version {VERSION}")]
     Version(u8),
     /// The bytes are not a valid frame.
     #[error("frame cannot be read: {0}")]
