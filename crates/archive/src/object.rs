@@ -37,16 +37,18 @@ pub enum Invalid {
     #[error("it is not an object of an archive")]
     Foreign,
     /// The object has a newer format.
-    #[error("a later version of Kvorum has written it: use that version")]
+    #[error("it was written by a later version of Kvorum: use that version")]
     NewerFormat,
     /// The object is encrypted, and no key was given.
-    #[error("it is encrypted: name the file with its key by --archive-key-file")]
+    #[error("it is encrypted: pass the key file with --archive-key-file")]
     KeyMissing,
     /// The object is corrupt, was renamed, or was encrypted with a different key.
     #[error("it is damaged, was renamed, or is encrypted with another key")]
     Damaged,
     /// The secret for the key is too short.
-    #[error("a key needs at least {MIN_SECRET_BYTES} characters; `openssl rand -hex 32` makes one")]
+    #[error(
+        "a key needs at least {MIN_SECRET_BYTES} characters; `openssl rand -hex 32` generates one"
+    )]
     SecretTooShort,
 }
 
