@@ -170,7 +170,7 @@ impl File {
         if let Some(end) = end {
             pages.skip_to(end);
             if pages.next > end {
-                let reason = "the member's history has grown below the revision of the backup";
+                let reason = "the member's history changed below the backup's revision";
                 return Err(Error::Damaged(reason.into()));
             }
         }
