@@ -65,7 +65,7 @@ scene('a replica in Node copies the history of etcd, and can replace it', async 
   assert.equal(await replica.etcdctl.value('a', '--consistency=s'), '2');
   await etcd.start();
   await upstream.run('del', 'b');
-  assert.match(await ctl(replica, 'follow', 'finish'), /takes writes from now on/);
+  assert.match(await ctl(replica, 'follow', 'finish'), /accepts writes from now on/);
   await etcd.end();
   await replica.etcdctl.run('put', 'moved', 'yes');
   assert.equal(await replica.etcdctl.value('b'), undefined);

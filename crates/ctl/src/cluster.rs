@@ -45,7 +45,7 @@ fn row(member: &Member) -> Vec<String> {
 
 /// The row of an open invitation. Its name column shows how many members may still join.
 fn invitation_row(invitation: &Invitation) -> Vec<String> {
-    let name = format!("{} may come", invitation.uses.max(1));
+    let name = format!("uses left: {}", invitation.uses.max(1));
     let empty = String::new;
     let learner = invitation.is_learner.to_string();
     vec![format!("{:x}", invitation.id), "invited".into(), name, empty(), empty(), learner]
@@ -191,9 +191,8 @@ pub(crate) async fn finish_following<H: Host>(shell: Shell<'_, H>) -> Result<(),
     // No timeout: this waits until the followed cluster's last changes have been copied.
     let answer = client.call_untimed::<methods::FollowFinish>(FinishRequest {}).await?;
     let text = format!(
-        "This cluster takes writes from now on, after revision {}.\n\
-         Cluster {:x} takes none any more: it has the alarm CORRUPT. Point its clients here, then \
-         stop it.\n",
+        "This cluster accepts writes from now on, after revision {}.\nCluster {:x} now rejects \
+         them: it has the alarm CORRUPT. Point its clients here, then stop it.\n",
         answer.header.revision, answer.cluster
     );
     client.host.print(text.as_bytes());

@@ -47,13 +47,15 @@ pub(crate) fn usage(name: &str, path: &[&'static Command]) -> String {
         out += "\nFlags:\n";
         out += &columns(own.into_iter());
     }
-    out + &format!("\n`{name} options` shows the flags that all commands take.\n")
+    out + &format!("\n`{name} options` shows the global flags.\n")
 }
 
 /// The help text for the global flags.
 pub(crate) fn options(root: &Command) -> String {
     let variables = match root.name {
-        "etcdctl" => "\nA variable ETCDCTL_NAME sets the flag --name, unless it is given.\n",
+        "etcdctl" => {
+            "\nThe environment variable ETCDCTL_NAME sets the default of the flag --name.\n"
+        }
         _ => "",
     };
     format!(

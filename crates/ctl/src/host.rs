@@ -24,13 +24,13 @@ pub trait Host {
 
     /// Returns the `/metrics` of the member at this endpoint. Pages do not support this.
     fn metrics(&self, _: Target) -> impl Future<Output = Result<String, String>> {
-        std::future::ready(Err("metrics are read by the program alone".into()))
+        std::future::ready(Err("reading metrics requires the kvorum binary".into()))
     }
 
     /// Opens the data directory of a stopped member, and does not change it. Pages do not support
     /// this.
     fn open_data(&self, _path: &str) -> impl Future<Output = Result<ReadRange<'_>, String>> {
-        std::future::ready(Err("data directories are read by the program alone".into()))
+        std::future::ready(Err("reading a data directory requires the kvorum binary".into()))
     }
 
     /// Prints to standard output.

@@ -204,7 +204,7 @@ async fn dispatch<H: Host>(
         Action::FollowFinish => cluster::finish_following(shell).await,
         Action::Defrag => endpoint::defrag(shell).await,
         Action::SnapshotSave => snapshot::save(shell).await,
-        Action::Archive => Err(Failure::error("archives are read by the program alone")),
+        Action::Archive => Err(Failure::error("reading an archive requires the kvorum binary")),
         Action::SnapshotStatus => utl::status(&shell),
         Action::SnapshotRestore => utl::restore(&shell),
         Action::FileHashKv => utl::hash_kv(&shell),

@@ -135,7 +135,7 @@ impl<'h, H: Host> Shell<'h, H> {
 /// Builds the connection settings from the flags.
 fn target(input: &Input) -> Result<Target, Failure> {
     if !input.text("discovery-srv").is_empty() {
-        let message = "--discovery-srv is not in this version: name the members in --endpoints";
+        let message = "--discovery-srv is not supported: list the members in --endpoints";
         return Err(Failure::feature(message));
     }
     let file = |flag: &str| Some(input.text(flag).to_owned()).filter(|path| !path.is_empty());
@@ -322,14 +322,14 @@ fn apply_env<H: Host>(host: &H, input: &mut Input) -> Result<(), Failure> {
         match names.iter().find(|flag| env_name(flag) == name) {
             Some(flag) if input.is_set(flag) => {
                 return Err(Failure::error(format!(
-                    "both --{flag} and {name} are set: leave one of them out"
+                    "both --{flag} and {name} are set: unset one of them"
                 )));
             }
             Some(flag) => input.set_if_unset(flag, &value),
             // Only old versions of etcdctl need `ETCDCTL_API`; `watch` reads its own variables.
             None if name == "ETCDCTL_API" || name.starts_with("ETCDCTL_WATCH_") => {}
             None => {
-                let line = format!("Warning: no flag of all commands is called {name}\n");
+                let line = format!("Warning: {name} does not match any global flag\n");
                 host.print_error(line.as_bytes());
             }
         }

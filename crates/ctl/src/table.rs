@@ -35,19 +35,23 @@ const fn group(
     Command { name, args_usage: "", about, flags, kind: CommandKind::Group(commands) }
 }
 
-const PREV_KV: Flag = switch("prev-kv", "show what was there before, too");
-const CONSISTENCY: Flag =
-    flag("consistency", Text, "l", "l asks the leader (linearizable), s any member (serializable)");
-const PEER_URLS: Flag =
-    flag("peer-urls", Text, "", "where the other members reach it; several with commas between");
+const PREV_KV: Flag = switch("prev-kv", "also print the previous key-value pair");
+const CONSISTENCY: Flag = flag("consistency", Text, "l", "l for linearizable, s for serializable");
+const PEER_URLS: Flag = flag("peer-urls", Text, "", "comma-separated peer URLs of the member");
 const CLUSTER: Flag =
-    switch("cluster", "ask all members that the cluster lists, not those of --endpoints");
-const PASSWORD_FROM_TERMINAL: Flag =
-    flag("interactive", Bool, "true", "ask for the password; =false reads it from standard input");
-const AUTO_COMPACT: Flag = switch("auto-compact", "drop the history of the test afterwards");
-const AUTO_DEFRAG: Flag = switch("auto-defrag", "give its space back afterwards");
-const KEYS: &[Flag] =
-    &[switch("prefix", "all keys that begin with KEY"), switch("from-key", "all keys from KEY on")];
+    switch("cluster", "use all endpoints from the member list instead of --endpoints");
+const PASSWORD_FROM_TERMINAL: Flag = flag(
+    "interactive",
+    Bool,
+    "true",
+    "prompt for the password; =false reads it from standard input",
+);
+const AUTO_COMPACT: Flag = switch("auto-compact", "compact the history after the test");
+const AUTO_DEFRAG: Flag = switch("auto-defrag", "defragment after the test");
+const KEYS: &[Flag] = &[
+    switch("prefix", "all keys with the prefix KEY"),
+    switch("from-key", "all keys greater than or equal to KEY"),
+];
 
 /// The commands for backups, which need no cluster.
 const SNAPSHOT_STATUS: Command = command(
@@ -60,47 +64,54 @@ const SNAPSHOT_STATUS: Command = command(
 const SNAPSHOT_RESTORE: Command = command(
     "restore",
     "FILE",
-    "Make the data directory of a new member from a backup",
+    "Create the data directory of a new member from a backup",
     &[
-        flag("data-dir", Text, "", "the directory; NAME.etcd if nobody says"),
+        flag("data-dir", Text, "", "the data directory; defaults to NAME.etcd"),
         flag("name", Text, "default", "the member's name"),
         flag(
             "initial-cluster",
             List,
             "default=http://localhost:2380",
-            "all members of the new cluster, as NAME=URL with commas between",
+            "all members of the new cluster, as comma-separated NAME=URL",
         ),
-        flag("initial-cluster-token", Text, "etcd-cluster", "tells clusters apart"),
+        flag(
+            "initial-cluster-token",
+            Text,
+            "etcd-cluster",
+            "the token that distinguishes the new cluster",
+        ),
         flag(
             "initial-advertise-peer-urls",
             List,
             "http://localhost:2380",
-            "where the others reach this member",
+            "the peer URLs of this member",
         ),
         flag("wal-dir", Text, "", "has no effect: the log is in the data directory"),
-        flag("initial-memory-map-size", Int, "0", "has no effect: nothing is mapped"),
-        switch("skip-hash-check", "take a file without a hash, such as a member's own database"),
-        flag("bump-revision", Int, "0", "go on with a revision that is higher by this"),
-        switch("mark-compacted", "end all history there; needed with --bump-revision"),
+        flag("initial-memory-map-size", Int, "0", "has no effect: Kvorum does not use mmap"),
+        switch("skip-hash-check", "accept a file without a hash, such as a member's database"),
+        flag("bump-revision", Int, "0", "increase the revision by this amount"),
+        switch(
+            "mark-compacted",
+            "mark the latest revision as compacted; required with --bump-revision",
+        ),
     ],
     SnapshotRestore,
 );
 const COMPLETION: Command = command(
     "completion",
     "SHELL",
-    "Print what bash, zsh, fish or powershell needs to complete words",
+    "Print the completion script for bash, zsh, fish or powershell",
     &[],
     Completion,
 );
 const VERSION: Command = command("version", "", "Show the version", &[], Version);
-const OPTIONS: Command =
-    command("options", "", "Show the flags that all commands take", &[], Options);
-const HELP: Command = command("help", "[COMMAND]", "Show what a command does", &[], Help);
+const OPTIONS: Command = command("options", "", "Show the global flags", &[], Options);
+const HELP: Command = command("help", "[COMMAND]", "Show help for a command", &[], Help);
 const WRITE_OUT: Flag = short(
     'w',
-    flag("write-out", Text, "simple", "how to print: fields, json, protobuf, simple or table"),
+    flag("write-out", Text, "simple", "output format: fields, json, protobuf, simple or table"),
 );
-const SHOW_HELP: Flag = short('h', switch("help", "show this"));
+const SHOW_HELP: Flag = short('h', switch("help", "show help"));
 
 /// The program etcdutl, which works with files.
 pub(crate) static UTL: Command = Command {
@@ -113,24 +124,19 @@ pub(crate) static UTL: Command = Command {
         SHOW_HELP,
     ],
     kind: CommandKind::Group(&[
-        group(
-            "snapshot",
-            "Look at backups, and restore them",
-            &[],
-            &[SNAPSHOT_RESTORE, SNAPSHOT_STATUS],
-        ),
+        group("snapshot", "Inspect and restore backups", &[], &[SNAPSHOT_RESTORE, SNAPSHOT_STATUS]),
         command(
             "hashkv",
             "FILE",
             "Show the hash of all keys, as `etcdctl endpoint hashkv` does",
-            &[flag("rev", Int, "0", "up to this revision")],
+            &[flag("rev", Int, "0", "hash up to this revision")],
             FileHashKv,
         ),
         command(
             "defrag",
             "",
-            "Say how a data directory gives back space",
-            &[flag("data-dir", Text, "", "the directory")],
+            "Explain how to defragment a data directory",
+            &[flag("data-dir", Text, "", "the data directory")],
             DirDefrag,
         ),
         VERSION,
@@ -144,43 +150,38 @@ pub(crate) static UTL: Command = Command {
 pub(crate) static ROOT: Command = Command {
     name: "etcdctl",
     args_usage: "",
-    about: "Reads, writes and looks after a cluster that speaks etcd's API.",
+    about: "Reads, writes and administers a cluster through etcd's API.",
     flags: GLOBAL,
     kind: CommandKind::Group(COMMANDS),
 };
 
 const GLOBAL: &[Flag] = &[
-    flag("endpoints", List, "127.0.0.1:2379", "addresses of members, with commas between them"),
+    flag("endpoints", List, "127.0.0.1:2379", "comma-separated addresses of members"),
     WRITE_OUT,
     switch("hex", "print keys, values and ids in hexadecimal"),
-    flag("dial-timeout", Duration, "2s", "how long one try to connect may take"),
-    flag("command-timeout", Duration, "5s", "how long a short command may take in all"),
-    flag(
-        "keepalive-time",
-        Duration,
-        "2s",
-        "how long a connection may be silent before it is tried",
-    ),
-    flag("keepalive-timeout", Duration, "6s", "how long the answer to that may take"),
+    flag("dial-timeout", Duration, "2s", "timeout of a connection attempt"),
+    flag("command-timeout", Duration, "5s", "total timeout of a short-running command"),
+    flag("keepalive-time", Duration, "2s", "idle time before a keepalive ping"),
+    flag("keepalive-timeout", Duration, "6s", "timeout of a keepalive ping"),
     flag("max-request-bytes", Int, "0", "the largest request to send; 0 is 2 MiB"),
-    flag("max-recv-bytes", Int, "0", "the largest answer to take; 0 is 2 GiB"),
-    flag("user", Text, "", "who asks, as NAME or NAME:PASSWORD"),
+    flag("max-recv-bytes", Int, "0", "the largest response to accept; 0 is 2 GiB"),
+    flag("user", Text, "", "the user, as NAME or NAME:PASSWORD"),
     flag("password", Text, "", "the password of --user"),
-    flag("auth-jwt-token", Text, "", "a token to show instead of --user and --password"),
-    flag("cacert", Text, "", "file of certificates that a member's own is checked against"),
-    flag("cert", Text, "", "file of the certificate to show to members"),
-    flag("key", Text, "", "file of its key"),
+    flag("auth-jwt-token", Text, "", "a token to use instead of --user and --password"),
+    flag("cacert", Text, "", "CA certificates file for verifying members"),
+    flag("cert", Text, "", "client certificate file"),
+    flag("key", Text, "", "client private key file"),
     flag(
         "insecure-transport",
         Bool,
         "true",
-        "connect without TLS, unless an endpoint says https://",
+        "connect without TLS, unless an endpoint starts with https://",
     ),
-    switch("insecure-skip-tls-verify", "take any certificate: for tests only"),
+    switch("insecure-skip-tls-verify", "accept any certificate; for tests only"),
     short('d', flag("discovery-srv", Text, "", "domain whose SRV records name the endpoints")),
-    flag("discovery-srv-name", Text, "", "suffix of the service's name in those records"),
-    flag("insecure-discovery", Bool, "true", "take records that name endpoints without TLS"),
-    switch("debug", "print the flags as they are understood"),
+    flag("discovery-srv-name", Text, "", "suffix of the service name in the SRV records"),
+    flag("insecure-discovery", Bool, "true", "accept SRV records of endpoints without TLS"),
+    switch("debug", "print the parsed flags"),
     SHOW_HELP,
 ];
 
@@ -191,20 +192,20 @@ const COMMANDS: &[Command] = &[
         "Read a key, or the keys from KEY up to RANGE_END",
         &[
             CONSISTENCY,
-            switch("prefix", "all keys that begin with KEY"),
-            switch("from-key", "all keys from KEY on"),
-            flag("limit", Int, "0", "this many keys at most"),
-            flag("rev", Int, "0", "as it was at this revision"),
+            switch("prefix", "all keys with the prefix KEY"),
+            switch("from-key", "all keys greater than or equal to KEY"),
+            flag("limit", Int, "0", "maximum number of keys"),
+            flag("rev", Int, "0", "read at this revision"),
             flag("order", Text, "", "ASCEND or DESCEND"),
             flag("sort-by", Text, "", "order by CREATE, KEY, MODIFY, VALUE or VERSION"),
-            switch("keys-only", "leave the values out"),
-            switch("count-only", "only how many there are; with -w fields"),
-            switch("print-value-only", "leave the keys out; with -w simple"),
-            flag("min-create-rev", Int, "0", "leave out what was created before this revision"),
-            flag("max-create-rev", Int, "0", "leave out what was created after it"),
-            flag("min-mod-rev", Int, "0", "leave out what was last changed before this revision"),
-            flag("max-mod-rev", Int, "0", "leave out what was last changed after it"),
-            switch("stream", "let the answer come in parts (RangeStream)"),
+            switch("keys-only", "print only the keys"),
+            switch("count-only", "print only the count; with -w fields"),
+            switch("print-value-only", "print only the values; with -w simple"),
+            flag("min-create-rev", Int, "0", "omit keys created before this revision"),
+            flag("max-create-rev", Int, "0", "omit keys created after this revision"),
+            flag("min-mod-rev", Int, "0", "omit keys last modified before this revision"),
+            flag("max-mod-rev", Int, "0", "omit keys last modified after this revision"),
+            switch("stream", "stream the response (RangeStream)"),
         ],
         Get,
     ),
@@ -213,10 +214,10 @@ const COMMANDS: &[Command] = &[
         "KEY [VALUE]",
         "Write a key; without VALUE it is read from standard input",
         &[
-            flag("lease", Text, "0", "the lease that holds the key, in hexadecimal"),
+            flag("lease", Text, "0", "the lease to attach the key to, in hexadecimal"),
             PREV_KV,
-            switch("ignore-value", "keep the value that is there"),
-            switch("ignore-lease", "keep the lease that is there"),
+            switch("ignore-value", "keep the current value"),
+            switch("ignore-lease", "keep the current lease"),
         ],
         Put,
     ),
@@ -225,8 +226,8 @@ const COMMANDS: &[Command] = &[
         "KEY [RANGE_END]",
         "Delete a key, or the keys from KEY up to RANGE_END",
         &[
-            switch("prefix", "all keys that begin with KEY"),
-            switch("from-key", "all keys from KEY on"),
+            switch("prefix", "all keys with the prefix KEY"),
+            switch("from-key", "all keys greater than or equal to KEY"),
             PREV_KV,
             switch("range", "do not wait two seconds before a range is deleted"),
         ],
@@ -248,15 +249,15 @@ const COMMANDS: &[Command] = &[
     command(
         "txn",
         "",
-        "Do several things at once, if conditions hold, else others",
-        &[short('i', switch("interactive", "say what is expected next"))],
+        "Run a transaction",
+        &[short('i', switch("interactive", "prompt for each part of the transaction"))],
         Txn,
     ),
     command(
         "compaction",
         "REVISION",
-        "Drop the history before a revision",
-        &[switch("physical", "wait until it is really gone")],
+        "Discard the history before a revision",
+        &[switch("physical", "wait until the old revisions are physically removed")],
         Compaction,
     ),
     command(
@@ -264,72 +265,84 @@ const COMMANDS: &[Command] = &[
         "[KEY] [RANGE_END] [-- COMMAND ARGS...]",
         "Show changes as they happen, or run a command for each",
         &[
-            short('i', switch("interactive", "read lines `watch KEY` and `progress`")),
-            switch("prefix", "all keys that begin with KEY"),
-            flag("rev", Int, "0", "from this revision on"),
+            short(
+                'i',
+                switch(
+                    "interactive",
+                    "read `watch KEY` and `progress` commands from standard input",
+                ),
+            ),
+            switch("prefix", "all keys with the prefix KEY"),
+            flag("rev", Int, "0", "start at this revision"),
             PREV_KV,
-            switch("progress-notify", "say now and then how far it is"),
+            switch("progress-notify", "print periodic progress notifications"),
         ],
         Watch,
     ),
     group(
         "lease",
-        "Let keys end unless somebody keeps them alive",
+        "Manage leases, which expire keys",
         &[],
         &[
-            command("grant", "SECONDS", "Make a lease", &[], LeaseGrant),
-            command("revoke", "LEASE", "End a lease, and delete its keys", &[], LeaseRevoke),
+            command("grant", "SECONDS", "Create a lease", &[], LeaseGrant),
+            command("revoke", "LEASE", "Revoke a lease and delete its keys", &[], LeaseRevoke),
             command(
                 "timetolive",
                 "LEASE",
-                "Show how long a lease still lives",
-                &[switch("keys", "and the keys that it holds")],
+                "Show the remaining TTL of a lease",
+                &[switch("keys", "also list the attached keys")],
                 LeaseTimeToLive,
             ),
             command("list", "", "Show all leases", &[], LeaseList),
             command(
                 "keep-alive",
                 "LEASE",
-                "Keep a lease alive until this ends",
-                &[switch("once", "only once")],
+                "Renew a lease until interrupted",
+                &[switch("once", "renew once and exit")],
                 LeaseKeepAlive,
             ),
         ],
     ),
     group(
         "member",
-        "Show and change who is in the cluster",
+        "Manage the members of the cluster",
         &[],
         &[
             command("list", "", "Show all members", &[CONSISTENCY], MemberList),
             command(
                 "add",
                 "NAME",
-                "Let a new member come",
-                &[PEER_URLS, switch("learner", "without a vote at first")],
+                "Add a member",
+                &[PEER_URLS, switch("learner", "add it as a non-voting learner")],
                 MemberAdd,
             ),
             command("remove", "MEMBER", "Remove a member, or an invitation", &[], MemberRemove),
             command(
                 "update",
                 "MEMBER",
-                "Change where other members reach one",
+                "Update the peer URLs of a member",
                 &[PEER_URLS],
                 MemberUpdate,
             ),
-            command("promote", "MEMBER", "Give a learner its vote", &[], MemberPromote),
+            command(
+                "promote",
+                "MEMBER",
+                "Promote a learner to a voting member",
+                &[],
+                MemberPromote,
+            ),
             command(
                 "invite",
                 "",
-                "Make a link: whoever follows it becomes a member (not in etcd)",
+                "Create an invitation link for new members (not in etcd)",
                 &[
-                    flag("uses", Int, "1", "how many may follow it"),
-                    flag("ttl", Duration, "24h", "how long it is good"),
+                    flag("uses", Int, "1", "how many members may join with the link"),
+                    flag("ttl", Duration, "24h", "how long the link is valid"),
                     switch(
                         "vote",
-                        "guests get a vote, which counts while the other voters are even",
+                        "guests get a vote, which counts while the number of other voters is even",
                     ),
-                    switch("learner", "nobody who follows it votes, servers included"),
+                    switch("learner", "invited members never vote, not even servers"),
                 ],
                 MemberInvite,
             ),
@@ -337,52 +350,46 @@ const COMMANDS: &[Command] = &[
     ),
     group(
         "endpoint",
-        "Ask single members how they are",
+        "Query individual endpoints",
         &[CLUSTER],
         &[
-            command("health", "", "Show whether each one serves", &[], EndpointHealth),
+            command("health", "", "Check the health of each endpoint", &[], EndpointHealth),
             command("status", "", "Show versions, sizes, leader and terms", &[], EndpointStatus),
             command(
                 "hashkv",
                 "",
                 "Show a hash of all keys, which is the same on all members",
-                &[flag("rev", Int, "0", "up to this revision")],
+                &[flag("rev", Int, "0", "hash up to this revision")],
                 EndpointHashKv,
             ),
         ],
     ),
     group(
         "alarm",
-        "Show and clear alarms, such as that of a full disk",
+        "Manage alarms, such as NOSPACE",
         &[],
         &[
-            command("list", "", "Show them", &[], AlarmList),
-            command("disarm", "", "Clear them all", &[], AlarmDisarm),
+            command("list", "", "List all alarms", &[], AlarmList),
+            command("disarm", "", "Clear all alarms", &[], AlarmDisarm),
         ],
     ),
-    command(
-        "defrag",
-        "",
-        "Give back the space that members do not use any more",
-        &[CLUSTER],
-        Defrag,
-    ),
-    command("move-leader", "MEMBER", "Let another member lead", &[], MoveLeader),
+    command("defrag", "", "Release unused disk space of members", &[CLUSTER], Defrag),
+    command("move-leader", "MEMBER", "Transfer leadership to another member", &[], MoveLeader),
     group(
         "follow",
-        "Look after a cluster that follows another one (not in etcd)",
+        "Manage a cluster that follows another one (not in etcd)",
         &[],
         &[command(
             "finish",
             "",
-            "Stop the writes of the followed cluster, and let this one take them",
+            "Block writes on the followed cluster, and accept them on this one",
             &[],
             FollowFinish,
         )],
     ),
     group(
         "snapshot",
-        "Make backups, look at them, and restore them",
+        "Save, inspect and restore backups",
         &[],
         &[
             command("save", "FILE", "Write all of a member's data to a file", &[], SnapshotSave),
@@ -393,47 +400,53 @@ const COMMANDS: &[Command] = &[
     command(
         "archive",
         "list|restore",
-        "Restore any moment from what `kvorum server --archive` has written",
+        "Restore a point in time from an archive of `kvorum server --archive`",
         &[],
         Archive,
     ),
     group(
         "downgrade",
-        "Go back to an older version",
+        "Downgrade the cluster to an older version",
         &[],
         &[
-            command("validate", "VERSION", "Show whether that is possible", &[], DowngradeValidate),
-            command("enable", "VERSION", "Begin it", &[], DowngradeEnable),
-            command("cancel", "", "End it", &[], DowngradeCancel),
+            command(
+                "validate",
+                "VERSION",
+                "Check whether a downgrade is possible",
+                &[],
+                DowngradeValidate,
+            ),
+            command("enable", "VERSION", "Start a downgrade", &[], DowngradeEnable),
+            command("cancel", "", "Cancel a downgrade", &[], DowngradeCancel),
         ],
     ),
     command(
         "lock",
         "NAME [COMMAND ARGS...]",
-        "Hold a lock until this, or the command, ends",
-        &[flag("ttl", Int, "10", "seconds after which it is free if this dies")],
+        "Hold a lock until interrupted, or until the command exits",
+        &[flag("ttl", Int, "10", "TTL of the lock's session, in seconds")],
         Lock,
     ),
     command(
         "elect",
         "ELECTION [PROPOSAL]",
-        "Wait to be elected, or watch who is",
-        &[short('l', switch("listen", "only watch"))],
+        "Campaign in an election, or observe it",
+        &[short('l', switch("listen", "only observe the election"))],
         Elect,
     ),
     group(
         "auth",
-        "Say whether users need permissions",
+        "Enable or disable authentication",
         &[],
         &[
-            command("enable", "", "From now on they do", &[], AuthEnable),
-            command("disable", "", "From now on everybody may do everything", &[], AuthDisable),
-            command("status", "", "Show whether they do", &[], AuthStatus),
+            command("enable", "", "Enable authentication", &[], AuthEnable),
+            command("disable", "", "Disable authentication", &[], AuthDisable),
+            command("status", "", "Show whether authentication is enabled", &[], AuthStatus),
         ],
     ),
     group(
         "user",
-        "Show and change users",
+        "Manage users",
         &[],
         &[
             command(
@@ -442,8 +455,13 @@ const COMMANDS: &[Command] = &[
                 "Add a user",
                 &[
                     PASSWORD_FROM_TERMINAL,
-                    flag("new-user-password", Text, "", "the password, if NAME does not say it"),
-                    switch("no-password", "none: the user logs in by its certificate alone"),
+                    flag(
+                        "new-user-password",
+                        Text,
+                        "",
+                        "the password, unless given as NAME:PASSWORD",
+                    ),
+                    switch("no-password", "create a user who can log in only with a certificate"),
                 ],
                 UserAdd,
             ),
@@ -452,41 +470,41 @@ const COMMANDS: &[Command] = &[
                 "get",
                 "NAME",
                 "Show the roles of a user",
-                &[switch("detail", "and what they allow")],
+                &[switch("detail", "also show the permissions of each role")],
                 UserGet,
             ),
             command("list", "", "Show all users", &[], UserList),
             command(
                 "passwd",
                 "NAME",
-                "Give a user another password",
+                "Change the password of a user",
                 &[PASSWORD_FROM_TERMINAL],
                 UserPasswd,
             ),
-            command("grant-role", "NAME ROLE", "Give a user a role", &[], UserGrantRole),
-            command("revoke-role", "NAME ROLE", "Take a role from a user", &[], UserRevokeRole),
+            command("grant-role", "NAME ROLE", "Grant a role to a user", &[], UserGrantRole),
+            command("revoke-role", "NAME ROLE", "Revoke a role from a user", &[], UserRevokeRole),
         ],
     ),
     group(
         "role",
-        "Show and change what roles allow",
+        "Manage roles and their permissions",
         &[],
         &[
             command("add", "ROLE", "Add a role", &[], RoleAdd),
             command("delete", "ROLE", "Delete a role", &[], RoleDelete),
-            command("get", "ROLE", "Show what a role allows", &[], RoleGet),
+            command("get", "ROLE", "Show the permissions of a role", &[], RoleGet),
             command("list", "", "Show all roles", &[], RoleList),
             command(
                 "grant-permission",
                 "ROLE read|write|readwrite KEY [END_KEY]",
-                "Let a role allow something",
+                "Grant a permission to a role",
                 KEYS,
                 RoleGrantPermission,
             ),
             command(
                 "revoke-permission",
                 "ROLE KEY [END_KEY]",
-                "Do not let it any more",
+                "Revoke a permission from a role",
                 KEYS,
                 RoleRevokePermission,
             ),
@@ -495,33 +513,28 @@ const COMMANDS: &[Command] = &[
     command(
         "make-mirror",
         "DESTINATION",
-        "Copy keys to another cluster, and all that changes",
+        "Continuously copy keys to another cluster",
         &[
-            flag("prefix", Text, "", "only keys that begin so"),
-            flag("rev", Int, "0", "only what changes from this revision on"),
-            flag("dest-prefix", Text, "", "what they begin with there"),
-            switch("no-dest-prefix", "leave the prefix out there"),
-            flag("max-txn-ops", Int, "128", "changes of one transaction at most"),
+            flag("prefix", Text, "", "copy only keys with this prefix"),
+            flag("rev", Int, "0", "copy only changes from this revision on"),
+            flag("dest-prefix", Text, "", "replace the prefix with this one at the destination"),
+            switch("no-dest-prefix", "strip the prefix at the destination"),
+            flag("max-txn-ops", Int, "128", "maximum number of operations per transaction"),
         ],
         MakeMirror,
     ),
     group(
         "check",
-        "Test what a cluster can do",
+        "Test the performance of a cluster",
         &[],
         &[
             command(
                 "perf",
                 "",
-                "Whether it keeps up with so many puts, for a minute",
+                "Check the put throughput for one minute",
                 &[
-                    flag(
-                        "load",
-                        Text,
-                        "s",
-                        "how many: s is 150 a second, m 1000, l 8000, xl 15000",
-                    ),
-                    flag("prefix", Text, "/etcdctl-check-perf/", "what its keys begin with"),
+                    flag("load", Text, "s", "puts per second: s is 150, m 1000, l 8000, xl 15000"),
+                    flag("prefix", Text, "/etcdctl-check-perf/", "the prefix of the test keys"),
                     AUTO_COMPACT,
                     AUTO_DEFRAG,
                 ],
@@ -530,15 +543,20 @@ const COMMANDS: &[Command] = &[
             command(
                 "datascale",
                 "",
-                "How much memory the first endpoint takes for so many keys of 1 KiB",
+                "Measure the memory that the first endpoint uses for keys of 1 KiB",
                 &[
                     flag(
                         "load",
                         Text,
                         "s",
-                        "how many: s is 10000, m 100000, l 1000000, xl 3000000",
+                        "number of keys: s is 10000, m 100000, l 1000000, xl 3000000",
                     ),
-                    flag("prefix", Text, "/etcdctl-check-datascale/", "what its keys begin with"),
+                    flag(
+                        "prefix",
+                        Text,
+                        "/etcdctl-check-datascale/",
+                        "the prefix of the test keys",
+                    ),
                     AUTO_COMPACT,
                     AUTO_DEFRAG,
                 ],

@@ -99,7 +99,7 @@ fn compare(line: &str) -> Result<Compare, String> {
         "!=" => CompareResult::NotEqual,
         ">" => CompareResult::Greater,
         "<" => CompareResult::Less,
-        _ => return Err(format!("{} (it knows =, !=, < and >)", malformed())),
+        _ => return Err(format!("{} (expected =, !=, < or >)", malformed())),
     };
     Ok(Compare::new(key, result, operand))
 }
@@ -127,12 +127,12 @@ pub(crate) fn split(line: &str) -> Result<Vec<Bytes>, String> {
     while let Some(first) = rest.chars().next() {
         let (word, tail) = match first {
             '"' => {
-                let end = || format!("the quotes of {rest} do not end");
+                let end = || format!("unterminated quote in {rest}");
                 go::unquoted(rest).map(|(word, rest)| (word.into(), rest)).ok_or_else(end)?
             }
             '\'' => match rest[1..].split_once('\'') {
                 Some((word, tail)) => (word.to_owned().into(), tail),
-                None => return Err(format!("the quotes of {rest} do not end")),
+                None => return Err(format!("unterminated quote in {rest}")),
             },
             _ => {
                 let end = rest.find(char::is_whitespace).unwrap_or(rest.len());

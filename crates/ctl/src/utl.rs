@@ -164,7 +164,7 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     let (keys, revision) = (status.keys, compacted.unwrap_or(status.revision));
     let summary = format!("restored {keys} keys of {path} at revision {revision}");
     host.print_error(
-        format!("{summary}: `kvorum server --data-dir {dir}` begins with them\n").as_bytes(),
+        format!("{summary}: `kvorum server --data-dir {dir}` serves them\n").as_bytes(),
     );
     Ok(())
 }
@@ -202,6 +202,6 @@ pub(crate) fn defrag<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
         return Err(Failure::error("required flag(s) \"data-dir\" not set"));
     }
     Err(Failure::error(format!(
-        "{dir}: a member gives space back while it runs: start it, and use `etcdctl defrag`"
+        "{dir}: only a running member can be defragmented: start it, and use `etcdctl defrag`"
     )))
 }
