@@ -179,7 +179,7 @@ pub(crate) fn read(
                 false if *is_refused => {
                     return Err(EarlyExit::new(
                         1,
-                        format!("--{name}={value} is not possible: {reason}"),
+                        format!("--{name}={value} is not supported: {reason}"),
                     ));
                 }
                 false => warnings.push(format!("--{name}={value} has no effect: {reason}")),
@@ -189,7 +189,7 @@ pub(crate) fn read(
         }
     }
     if !unused.is_empty() {
-        warnings.push(format!("these flags change nothing in Kvorum: {}", unused.join(", ")));
+        warnings.push(format!("these flags have no effect in Kvorum: {}", unused.join(", ")));
     }
     Ok(CommandLine { args: line, warnings, is_etcd })
 }
@@ -298,7 +298,7 @@ impl Flags<'_> {
                     flag_values.insert(name.into(), normalize_go_bool(switch, &value));
                 }
                 Some(_) => {}
-                None => warnings.push(format!("{variable} is not a variable that etcd knows")),
+                None => warnings.push(format!("{variable} is not an etcd environment variable")),
             }
         }
         flag_values
@@ -335,10 +335,7 @@ impl Flags<'_> {
         }
         if !unknown.is_empty() {
             // etcd ignores these without a warning.
-            warnings.push(format!(
-                "{path} has settings that etcd does not know: {}",
-                unknown.join(", ")
-            ));
+            warnings.push(format!("{path} has unknown settings: {}", unknown.join(", ")));
         }
         Ok(flag_values)
     }
@@ -463,8 +460,8 @@ mod tests {
         ];
         let warnings = line(&unused, &[("ETCD_PORT", "1")]).expect("valid flags").warnings;
         let ignored =
-            "these flags change nothing in Kvorum: --max-wals, --memory-mlock, --pre-vote";
-        assert_eq!(warnings, ["ETCD_PORT is not a variable that etcd knows", ignored]);
+            "these flags have no effect in Kvorum: --max-wals, --memory-mlock, --pre-vote";
+        assert_eq!(warnings, ["ETCD_PORT is not an etcd environment variable", ignored]);
         for (flag, code, reason) in [
             ("--discovery=http://h", 1, "--initial-cluster"),
             ("--foo=1", 2, "flag provided but not defined: -foo"),
@@ -521,7 +518,7 @@ mod tests {
         assert!(supported.iter().all(|flag| read.args.contains(&(*flag).into())), "{read:?}");
         let warnings = [
             "--enable-v2=true has no effect: the v2 API is not served; clients must use v3",
-            "these flags change nothing in Kvorum: --corrupt-check-time, \
+            "these flags have no effect in Kvorum: --corrupt-check-time, \
              --experimental-initial-corrupt-check, --log-package-levels, --logger",
         ];
         assert_eq!(read.warnings, warnings);
@@ -573,7 +570,7 @@ mod tests {
         ];
         assert_eq!(line.args[2..], flags);
         let [_, unknown, unused] = &line.warnings[..] else { panic!("{:?}", line.warnings) };
-        assert!(unknown.ends_with("has settings that etcd does not know: nmae"), "{unknown}");
+        assert!(unknown.ends_with("has unknown settings: nmae"), "{unknown}");
         assert!(unused.contains("--socket-reuse-port"), "{unused}");
     }
 

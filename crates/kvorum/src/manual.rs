@@ -30,7 +30,7 @@ pub(crate) fn man(dir: &Path) -> Result<()> {
         clap_mangen::Man::new(command).title(name).render(&mut text)?;
         std::fs::write(&page, text).with_context(|| format!("cannot write {}", page.display()))
     };
-    std::fs::create_dir_all(dir).with_context(|| format!("cannot make {}", dir.display()))?;
+    std::fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
     write(&command, "kvorum")?;
     for command in command.get_subcommands().filter(|command| !command.is_hide_set()) {
         if command.get_name() != "help" {

@@ -99,24 +99,21 @@ impl Metrics {
             register(&registry, metric).with_label_values(&[version]).set(1);
         }
         Self(Arc::new(Inner {
-            syncs: histogram(
-                "etcd_disk_wal_fsync_duration_seconds",
-                "How long syncs of the log take",
-            ),
+            syncs: histogram("etcd_disk_wal_fsync_duration_seconds", "Duration of log syncs"),
             commits: histogram(
                 "etcd_disk_backend_commit_duration_seconds",
-                "How long steps of work on the store take",
+                "Duration of the store's jobs",
             ),
             has_leader: gauge("etcd_server_has_leader", "Whether a leader is known"),
             is_leader: gauge("etcd_server_is_leader", "Whether this member leads"),
-            is_learner: gauge("etcd_server_is_learner", "Whether this member has no vote"),
+            is_learner: gauge("etcd_server_is_learner", "Whether this member is a learner"),
             leader_changes: counter(
                 "etcd_server_leader_changes_seen_total",
                 "Changes of the leader",
             ),
             committed: gauge("etcd_server_proposals_committed_total", "Last committed index"),
             applied: gauge("etcd_server_proposals_applied_total", "Last applied index"),
-            pending: gauge("etcd_server_proposals_pending", "Writes that wait to be committed"),
+            pending: gauge("etcd_server_proposals_pending", "Writes waiting to be committed"),
             failed_writes: counter("etcd_server_proposals_failed_total", "Writes that timed out"),
             quota: gauge("etcd_server_quota_backend_bytes", "The storage quota in bytes"),
             size: gauge("etcd_mvcc_db_total_size_in_bytes", "Bytes of the store on the disk"),

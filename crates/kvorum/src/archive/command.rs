@@ -150,13 +150,13 @@ async fn restore(args: &RestoreArgs) -> Result<String> {
     let hint = match (&args.data_dir, &args.file) {
         (Some(dir), _) => {
             write_directory(dir, &cluster, rebuilt, compacted)?;
-            format!("`kvorum server --data-dir {}` begins with it", dir.display())
+            format!("`kvorum server --data-dir {}` serves it", dir.display())
         }
         (None, Some(file)) => {
             write_backup(file, rebuilt, compacted, true)?;
             format!("{} is a backup of it", file.display())
         }
-        (None, None) => bail!("name a file or --data-dir"),
+        (None, None) => bail!("specify a file or --data-dir"),
     };
     let bump_note =
         if args.mark_compacted { format!(", which is now {bumped}") } else { String::new() };

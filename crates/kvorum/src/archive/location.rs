@@ -46,7 +46,7 @@ impl Location {
         match scheme {
             "file" => Ok(Self::Directory(rest.into())),
             "s3" => Self::bucket(rest).with_context(|| format!("the archive {url}")),
-            _ => bail!("an archive is s3://BUCKET/PREFIX or a directory, and not {scheme}://"),
+            _ => bail!("an archive is s3://BUCKET/PREFIX or a directory, not {scheme}://"),
         }
     }
 
@@ -61,8 +61,8 @@ impl Location {
         let builder = AmazonS3Builder::from_env();
         if !has_credentials(&builder) {
             bail!(
-                "there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or, on \
-                 a machine of AWS that has a role, AWS_METADATA_ENDPOINT=http://169.254.169.254"
+                "there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or, \
+                 on an AWS instance with a role, AWS_METADATA_ENDPOINT=http://169.254.169.254"
             );
         }
         let endpoints = [AmazonS3ConfigKey::Endpoint, AmazonS3ConfigKey::S3Endpoint];
@@ -233,7 +233,7 @@ fn create(path: &Path, bytes: &[u8]) -> Result<bool> {
     let context = || format!("cannot write {}", path.display());
     let (dir, name) = (path.parent().expect("a parent"), path.file_name().expect("a file name"));
     fs::create_dir_all(dir).with_context(context)?;
-    let random = getrandom::u64().ok().context("the system gives no randomness")?;
+    let random = getrandom::u64().ok().context("cannot get random bytes from the system")?;
     let temporary = dir.join(format!("{TEMP_PREFIX}{random:x}"));
     let write = || {
         // The file holds the cluster's data, so only its owner may read it.

@@ -14,7 +14,7 @@ pub(crate) fn create_dir(path: &str) -> Result<(), String> {
     match first_entry {
         Ok(None) => Ok(()),
         Ok(Some(_)) => Err(format!("data-dir {path:?} not empty or could not be read")),
-        Err(error) => Err(format!("cannot make the directory {path}: {error}")),
+        Err(error) => Err(format!("cannot create the directory {path}: {error}")),
     }
 }
 

@@ -32,7 +32,7 @@ macro_rules! send {
             $(session::Request::$name(request) => {
                 $members.call::<methods::$name>(request).await.map(session::Response::from)
             })*
-            _ => Err(Error::Unimplemented("kvorum: ask a member itself for this".into())),
+            _ => Err(Error::Unimplemented("kvorum: send this request directly to a member".into())),
         }
     };
 }

@@ -135,8 +135,9 @@ impl Gateway {
         request: &M::Request,
     ) -> Result<(&'static Call, Response<Body>), Status> {
         let call = gateway::calls().find(|call| call.method == M::PATH);
-        let call =
-            call.ok_or_else(|| Status::unimplemented("this call is not in the JSON gateway"))?;
+        let call = call.ok_or_else(|| {
+            Status::unimplemented("this call is not supported by the JSON gateway")
+        })?;
         let json = call.request.json(&request.encode_to_vec());
         let json = json.ok_or_else(|| Status::internal("cannot encode the request as JSON"))?;
         let mut head = Request::post(call.path).header(CONTENT_TYPE, "application/json");

@@ -69,7 +69,7 @@ pub(super) const UNSUPPORTED: &[Unsupported] = &[
 ];
 
 const DISCOVERY: &str =
-    "peers are discovered by --discovery-endpoints alone; or name them with --initial-cluster";
+    "only --discovery-endpoints is supported for discovery; or list peers in --initial-cluster";
 const NO_V2: &str = "the v2 API is not served; clients must use v3";
 
 const fn refused(name: &'static str, harmless: &'static str, reason: &'static str) -> Unsupported {

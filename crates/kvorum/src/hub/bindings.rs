@@ -48,13 +48,13 @@ impl Bindings {
     /// missing.
     pub(crate) fn open(dir: &Path) -> Result<Self> {
         fs::create_dir_all(dir)
-            .with_context(|| format!("cannot make the data directory {}", dir.display()))?;
+            .with_context(|| format!("cannot create the data directory {}", dir.display()))?;
         let lock = lock(dir)?;
         let path = dir.join(FILE);
         let names = match fs::read(&path) {
             Ok(bytes) => decode(&bytes).with_context(|| {
                 format!(
-                    "cannot use {}; it says which cluster owns which name and is left as it is",
+                    "cannot use {}; it records which cluster owns which name, and was not modified",
                     path.display()
                 )
             })?,
@@ -108,7 +108,7 @@ fn lock(dir: &Path) -> Result<File> {
 
 fn decode(bytes: &[u8]) -> Result<BTreeMap<String, ClusterId>> {
     let AnyVersion { version } =
-        serde_json::from_slice(bytes).context("it is not a file of bindings")?;
+        serde_json::from_slice(bytes).context("it is not a bindings file")?;
     if version != VERSION {
         bail!("it is of version {version}; this program reads version {VERSION}");
     }
@@ -166,8 +166,8 @@ mod tests {
     fn an_unreadable_file_is_refused_and_kept() {
         let dir = tempfile::tempdir().expect("a directory");
         let cases: [(&str, &str); 5] = [
-            ("", "not a file of bindings"),
-            ("{\"version\":1", "not a file of bindings"),
+            ("", "not a bindings file"),
+            ("{\"version\":1", "not a bindings file"),
             ("{\"version\":2,\"more\":1}", "version 2"),
             ("{\"version\":1,\"bindings\":{\"a\":\"0\"}}", "not a cluster id"),
             ("{\"version\":1,\"bindings\":{\"a\":7}}", "damaged"),

@@ -50,7 +50,7 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
     let save = Box::new(move |name: &str, cluster| bindings.save(name, cluster));
     let relay = RelayHandle::start(config, Some(save));
 
-    let (stopper, stop) = stop::stop("the hub stops");
+    let (stopper, stop) = stop::stop("the hub is stopping");
     let sockets = if public { Sockets::for_public_hub() } else { Sockets::default() };
     let policy = Arc::new(|| AccessPolicy::All);
     let route = RelayRoute { relay: relay.clone(), policy, stop: stop.clone(), sockets };

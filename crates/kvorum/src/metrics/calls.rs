@@ -64,14 +64,14 @@ struct Method {
 impl Calls {
     pub(super) fn new(registry: &Registry, extensive: bool) -> Self {
         let counters = |name, help, labels: &[&str]| counters(registry, name, help, labels);
-        let started = counters("grpc_server_started_total", "Calls that began", &LABELS);
+        let started = counters("grpc_server_started_total", "Calls started", &LABELS);
         let with_code = [&LABELS[..], &["grpc_code"]].concat();
-        let handled = counters("grpc_server_handled_total", "Calls that ended", &with_code);
+        let handled = counters("grpc_server_handled_total", "Calls completed", &with_code);
         let received =
             counters("grpc_server_msg_received_total", "Messages of calls from clients", &LABELS);
         let sent = counters("grpc_server_msg_sent_total", "Messages of calls to clients", &LABELS);
         let handling = extensive.then(|| {
-            let help = "How long calls took until their answer began, and streams until their end";
+            let help = "Duration of calls until the response starts, and of streams until they end";
             let options = HistogramOpts::new("grpc_server_handling_seconds", help);
             register(registry, HistogramVec::new(options, &LABELS))
         });

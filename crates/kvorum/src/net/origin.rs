@@ -201,7 +201,7 @@ impl Addresses {
                 let hint = match self.hosts {
                     Hosts::Own => "",
                     _ => {
-                        ". If this server has that name, too, start it with --host-whitelist NAMES"
+                        ". If this server also has that name, start it with --host-whitelist NAMES"
                     }
                 };
                 let text = format!("{host:?} is not served here; this is {}{hint}\n", self.page());

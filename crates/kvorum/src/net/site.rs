@@ -109,7 +109,7 @@ pub(crate) fn router(site: &Site, frame_ancestors: &[String]) -> Router {
 }
 
 async fn no_page() -> impl IntoResponse {
-    (StatusCode::NOT_FOUND, "there is no page here; give one with --site DIR\n")
+    (StatusCode::NOT_FOUND, "there is no page here; pass one with --site DIR\n")
 }
 
 /// Lets browsers cache the files, but makes them revalidate on each use.

@@ -89,7 +89,7 @@ impl FromStr for ListenUrl {
         };
         let rest = rest.strip_suffix('/').unwrap_or(rest);
         let authority: Authority = rest.parse().map_err(|e| format!("{e}"))?;
-        let port = authority.port_u16().ok_or("it names no port")?;
+        let port = authority.port_u16().ok_or("it has no port")?;
         if authority.as_str().contains('@') {
             return Err("it must look like http://HOST:PORT".into());
         }

@@ -34,7 +34,7 @@ async fn exchange(mut relay_link: RelayLink, mut node_link: NodeLink) -> Result<
             out = relay_link.next() => match out.ok_or(Ended)? {
                 Outgoing::Frame(frame) => to_node.send(frame).await?,
                 Outgoing::Close { reason, .. } => {
-                    tracing::warn!("the relay let go of the member: {reason}");
+                    tracing::warn!("the relay disconnected the member: {reason}");
                     return Ok(());
                 }
             },

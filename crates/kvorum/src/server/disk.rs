@@ -59,7 +59,7 @@ where
         .recursive(true)
         .mode(DIR_MODE)
         .create(dir)
-        .with_context(|| format!("cannot make the data directory {path}"))?;
+        .with_context(|| format!("cannot create the data directory {path}"))?;
     let context = || format!("cannot use the data directory {path}");
     if fresh {
         sync_parent(dir).with_context(context)?;

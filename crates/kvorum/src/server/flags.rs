@@ -403,7 +403,7 @@ impl ServerArgs {
         if joins && members.len() == 1 && self.relay.is_empty() {
             bail!(
                 "cannot fetch cluster info from peer urls: --initial-cluster names no member but \
-                 {:?}. With --initial-cluster-state existing it has to name those that run, \
+                 {:?}. With --initial-cluster-state existing it has to list the running members \
                  too, as `etcdctl member add` prints it; a new cluster needs \
                  --initial-cluster-state new",
                 self.name
@@ -529,7 +529,7 @@ fn parse_invitation(link: &str) -> Result<InvitationLink, String> {
         pairs.find_map(|(key, value)| (key == name).then_some(value))
     };
     let keys = value("join").and_then(Invitation::read);
-    let (key, cluster_key) = keys.ok_or("this invitation is not whole: copy all of the link")?;
+    let (key, cluster_key) = keys.ok_or("this invitation is incomplete: copy the whole link")?;
     // The page may be on another host than its hub.
     let hub = parse_relay(value("hub").unwrap_or(page))?;
     Ok(InvitationLink {

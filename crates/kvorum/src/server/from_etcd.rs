@@ -51,8 +51,8 @@ pub(super) fn read_log(dir: &Path, database: &Import) -> Result<Option<Log>> {
     }
     log.map(Some).with_context(|| {
         format!(
-            "{} holds the data of an etcd that has served, and not its log, which may have more \
-             than its database. If etcd had it elsewhere, by --wal-dir, copy those files to {}",
+            "{} holds the database of an etcd but not its log, which may have newer writes. If \
+             etcd ran with --wal-dir, copy the log files to {}",
             dir.display(),
             dir.join(WAL_DIR).display()
         )
@@ -174,7 +174,8 @@ fn cluster(log: &Log, members: BTreeMap<u64, Member>, name: &str) -> Result<Etcd
         };
         if name.is_empty() {
             tracing::warn!(
-                "member {id:x} was added to the cluster of etcd and has never started: add it anew"
+                "member {id:x} was added to the cluster of etcd and has never started: add it \
+                 again"
             );
             continue;
         }
@@ -190,8 +191,8 @@ fn cluster(log: &Log, members: BTreeMap<u64, Member>, name: &str) -> Result<Etcd
     match cluster.members.iter().any(|member| member.id == log.member) {
         true => Ok(cluster),
         false => bail!(
-            "this member was removed from its etcd cluster: give it an empty directory, and add it \
-             anew"
+            "this member was removed from its etcd cluster: give it an empty directory, and add \
+             it again"
         ),
     }
 }

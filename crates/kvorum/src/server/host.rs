@@ -274,7 +274,7 @@ impl Host {
             }
             DiskEvent::Done(done) => {
                 if let Done::NoSpace { why, .. } = &done {
-                    tracing::warn!("no room for the store: {why}. {FULL_DISK_ADVICE}");
+                    tracing::warn!("no space for the store: {why}. {FULL_DISK_ADVICE}");
                 }
                 self.handle(Input::Done(done));
             }
@@ -435,7 +435,7 @@ impl Host {
             None | Some(Fill::Unchanged) => {}
             Some(Fill::Full) => self.handle(Input::LinkFull { link }),
             Some(Fill::Slow) => {
-                let reason = "the connection reads too slowly for what is sent to it";
+                let reason = "the connection reads too slowly; its send queue is full";
                 self.close(link, CloseCode::Slow, reason.into());
             }
         }
@@ -464,7 +464,7 @@ impl Host {
             Role::Halted(reason) => tracing::error!("this member has halted: {reason}"),
             Role::Waiting { awaited } if awaited.is_empty() => {}
             Role::Waiting { awaited } => {
-                tracing::info!("the cluster has not formed; awaited: {}", awaited.join(", "));
+                tracing::info!("the cluster has not formed; waiting for: {}", awaited.join(", "));
             }
             role => tracing::info!(term = report.term, "this member is {role:?}"),
         }

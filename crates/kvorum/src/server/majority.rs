@@ -60,7 +60,9 @@ fn warning(report: &MemberReport) -> Option<String> {
         text += &format!("; disconnected: {down}");
     }
     if !unrecognized.is_empty() {
-        text += &format!("; here, but not with the data that this cluster knows: {unrecognized}");
+        text += &format!(
+            "; connected, but with data that this cluster does not recognize: {unrecognized}"
+        );
     }
     Some(
         text + ". Serializable reads still work. Writes resume when enough members are back. If \
@@ -91,6 +93,9 @@ mod tests {
         assert_eq!(warning(&report), None, "two of three are a majority");
         report.peers[1].link = LinkState::Greeting;
         let text = warning(&report).expect("one of three is no majority");
-        assert!(text.contains("1 of 3") && text.contains("cluster knows: c."), "{text}");
+        assert!(
+            text.contains("1 of 3") && text.contains("cluster does not recognize: c."),
+            "{text}"
+        );
     }
 }

@@ -123,9 +123,9 @@ where
         ..Default::default()
     };
     let relay = RelayHandle::start(config, None);
-    let (stopper, stop) = stop::stop("the member stops");
+    let (stopper, stop) = stop::stop("the member is stopping");
     // Client ports close before the member shuts down, so that it never has to reject a call.
-    let (mut client_stopper, client_stop) = stop::stop("the member stops");
+    let (mut client_stopper, client_stop) = stop::stop("the member is stopping");
     let relay_route = |policy| {
         let sockets = Sockets::default();
         RelayRoute { relay: relay.clone(), policy, stop: stop.clone(), sockets }
@@ -365,5 +365,5 @@ fn random_u128() -> Result<u128> {
 
 /// A random number from the operating system.
 fn random() -> Result<u64> {
-    getrandom::u64().map_err(|error| anyhow!("the system gives no randomness: {error}"))
+    getrandom::u64().map_err(|error| anyhow!("cannot get random bytes from the system: {error}"))
 }

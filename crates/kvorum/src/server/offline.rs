@@ -38,7 +38,7 @@ pub(crate) async fn open<'a>(dir: &Path) -> Result<ReadRange<'a>> {
         !disk::is_empty(dir) || disk::has_etcd_files(dir),
         "it is not a data directory of a member"
     );
-    let copy = tempfile::tempdir().context("cannot make a temporary directory")?;
+    let copy = tempfile::tempdir().context("cannot create a temporary directory")?;
     let data = copy.path().join("data");
     copy_files(dir, &data)?;
     let flags = ["kvorum", "--force-new-cluster", "--data-dir"].map(Path::new);
@@ -53,7 +53,10 @@ pub(crate) async fn open<'a>(dir: &Path) -> Result<ReadRange<'a>> {
     };
     let started =
         timeout(START_TIMEOUT, async { node.report().wait_for(has_applied).await.is_ok() });
-    ensure!(started.await == Ok(true), "its log cannot be applied; `kvorum server` says why");
+    ensure!(
+        started.await == Ok(true),
+        "its log cannot be applied; `kvorum server` reports the reason"
+    );
     Ok(Box::new(move |range| {
         let (node, _temp_dir) = (node.clone(), &copy);
         Box::pin(async move {
@@ -73,7 +76,7 @@ fn copy_files(from: &Path, to: &Path) -> Result<()> {
         } else if from.is_file() {
             let is_locked =
                 matches!(File::open(&from)?.try_lock_shared(), Err(TryLockError::WouldBlock));
-            ensure!(!is_locked, "a server runs on it: stop that, or ask it by its endpoint");
+            ensure!(!is_locked, "a server is running on it: stop the server, or use its endpoint");
             io::copy(&mut File::open(&from)?, &mut File::create(&to)?).with_context(|| {
                 format!("cannot copy it to {}; set TMPDIR to use another directory", to.display())
             })?;

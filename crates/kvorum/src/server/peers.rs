@@ -70,7 +70,7 @@ pub(crate) fn router(node: NodeHandle, relay: relay::RelayRoute, stop: Stop) -> 
     let http = peer_http::router(node.task.clone());
     let route = PeerRoute { node, permits: Arc::new(Semaphore::new(MAX_CONNECTIONS)), stop };
     let not_found = async || {
-        let text = "members meet at /peer; clients have their own port\n";
+        let text = "this is the peer port (/peer); clients use the client port\n";
         (StatusCode::NOT_FOUND, text)
     };
     Router::new()

@@ -58,7 +58,7 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
 fn lock(path: &Path) -> Result<File> {
     let file = File::open(path).with_context(|| {
         format!(
-            "{} cannot be read, and without it the data of etcd are not whole; give this member a \
+            "{} cannot be read, and without it etcd's data is incomplete; give this member a \
              directory with all of etcd's files, or an empty one",
             path.display()
         )

@@ -148,7 +148,7 @@ impl TlsArgs {
                 settings.self_signed = true;
                 let hosts = tls_urls.iter().map(|url| url.server_name().to_owned()).collect();
                 self_sign(&dir, hosts, self.self_signed_cert_validity)
-                    .with_context(|| format!("cannot make a certificate in {}", dir.display()))?
+                    .with_context(|| format!("cannot create a certificate in {}", dir.display()))?
             }
             _ => match tls_urls.first() {
                 Some(url) => bail!(

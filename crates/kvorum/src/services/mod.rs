@@ -149,7 +149,7 @@ pub(crate) async fn unsupported_by_hub(request: HttpRequest, next: Next) -> Http
 }
 
 fn unimplemented(rpc: &str) -> Status {
-    Status::unimplemented(format!("{rpc} is not in this version of Kvorum"))
+    Status::unimplemented(format!("{rpc} is not supported by this version of Kvorum"))
 }
 
 async fn normalize_call(mut request: HttpRequest, next: Next) -> HttpResponse {
@@ -360,5 +360,5 @@ fn bad_name() -> Status {
 
 /// The error for an answer that does not match its request.
 fn mismatch() -> Status {
-    Status::internal("the member's answer is of another kind than the request")
+    Status::internal("the member's response type does not match the request")
 }

@@ -213,7 +213,7 @@ async fn a_member_that_stops_archives_its_last_changes() {
         ctl(&older, &["put", "k", "other"]);
     }
     let started = Instant::now();
-    while !older.printed().contains("goes on from older data") {
+    while !older.printed().contains("continued from older data") {
         assert!(started.elapsed() < WAIT, "{}", older.printed());
         tokio::time::sleep(Duration::from_millis(20)).await;
     }

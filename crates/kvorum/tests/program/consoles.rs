@@ -83,7 +83,7 @@ async fn a_console_that_does_not_read_does_not_slow_the_member() {
         }
     }
     assert_eq!(closed(&mut greedy).await.0, CloseCode::Slow as u16);
-    assert!(!server.printed().contains("let go of the member"), "{}", server.printed());
+    assert!(!server.printed().contains("relay disconnected the member"), "{}", server.printed());
 }
 
 /// The identity of the member `name`, as a page sends it after a start.

@@ -288,7 +288,7 @@ async fn a_damaged_log_is_reported_and_the_others_continue() {
     newer[44..48].copy_from_slice(&checksum);
     fs::write(&log, &newer).expect("write the file");
     let printed = assert_start_fails(&mut servers[2], &log);
-    assert!(printed.contains("it has format 2, this program knows up to 1"), "{printed}");
+    assert!(printed.contains("it has format 2, this program supports up to 1"), "{printed}");
     assert!(printed.contains("or a newer one; nothing was changed"), "{printed}");
 
     servers[0].kv().put(put("a", "1")).await.expect("the other members still serve");
@@ -344,7 +344,7 @@ async fn a_store_of_a_later_version_is_refused() {
     fs::write(&store, &newer).expect("write the file");
     let printed = assert_start_fails(&mut servers[0], &store);
     assert!(
-        printed.contains("the store's file has format 2, this program knows up to 1"),
+        printed.contains("the store's file has format 2, this program supports up to 1"),
         "{printed}"
     );
     assert!(printed.contains("or a newer one; nothing was changed"), "{printed}");

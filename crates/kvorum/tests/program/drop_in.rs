@@ -70,7 +70,7 @@ async fn a_server_logs_readiness_and_exits_by_sigterm() {
         let has = |key: &str| line[key].as_str().is_some_and(|text| !text.is_empty());
         assert!(["level", "ts", "caller", "msg"].into_iter().all(has), "{line}");
     }
-    assert!(log.contains("change nothing in Kvorum: --max-wals"), "{log}");
+    assert!(log.contains("have no effect in Kvorum: --max-wals"), "{log}");
     assert_eq!(terminate(&mut child), Some(15), "like etcd, the process ends by the signal");
     assert!(
         dir.path().join(format!("{name}.etcd")).is_dir(),

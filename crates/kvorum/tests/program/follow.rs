@@ -113,7 +113,7 @@ async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
     let printed =
         run(Path::new(env!("CARGO_BIN_EXE_kvorum")), &ours.address(), &["follow", "finish"], b"");
     assert!(
-        printed.code == Some(0) && printed.out.contains("takes writes from now on"),
+        printed.code == Some(0) && printed.out.contains("accepts writes from now on"),
         "{printed:?}"
     );
     let refused = etcd.kv().put(put("late", "x")).await.expect_err("etcd rejects writes");

@@ -120,7 +120,7 @@ async fn sigterm_stops_the_hub_gracefully() {
     let mut socket = hub.socket().await;
     let started = Instant::now();
     let stopping = std::thread::spawn(move || hub.terminate());
-    assert_eq!(crate::common::closed(&mut socket).await, (1001, "the hub stops".into()));
+    assert_eq!(crate::common::closed(&mut socket).await, (1001, "the hub is stopping".into()));
     assert!(stopping.join().expect("no panic").success());
     assert!(started.elapsed() < Duration::from_secs(3));
 }

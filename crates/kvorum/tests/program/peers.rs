@@ -146,7 +146,7 @@ async fn a_servers_relay_admits_consoles_but_no_uninvited_members() {
     send(&mut page, register(ClientKind::Member(identity))).await;
     let (code, reason) = refusal(&mut page).await;
     assert_eq!(code, CloseCode::Uninvited as u16);
-    assert!(reason.contains("invited nobody"), "{reason}");
+    assert!(reason.contains("no open invitation"), "{reason}");
     server.kv().put(put("a", "1")).await.expect("put");
 }
 

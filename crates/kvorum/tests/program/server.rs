@@ -116,7 +116,7 @@ async fn a_wiped_directory_is_refused() {
     servers[0].kv().put(put("a", "1")).await.expect("put");
     servers[2].kill();
     fs::remove_dir_all(servers[2].data()).expect("remove the directory");
-    assert_refused_by_peers(&mut servers[2], "what was stored here is gone").await;
+    assert_refused_by_peers(&mut servers[2], "its original data is missing").await;
     servers[1].kv().put(put("a", "2")).await.expect("the other members still serve");
 }
 
@@ -245,7 +245,7 @@ async fn a_member_with_an_unexpected_name_is_reported() {
     other[1].use_peer_port_of(&known[1]);
     known[0].start();
     other[1].start();
-    let message = "member \"x\" is none of the initial members of member \"a\"";
+    let message = "member \"x\" is not one of the initial members of member \"a\"";
     let started = Instant::now();
     while !known[0].printed().contains(message) {
         let printed = [known[0].printed(), other[1].printed()];
@@ -301,12 +301,12 @@ async fn invalid_directories_are_refused() {
     let mut etcd = members(&["a"]).remove(0);
     fs::create_dir_all(etcd.data().join("member/wal")).expect("create a directory");
     let printed = assert_start_fails(&mut etcd);
-    assert!(printed.contains("the data of etcd are not whole"), "{printed}");
+    assert!(printed.contains("etcd's data is incomplete"), "{printed}");
 
     let mut file = members(&["a"]).remove(0);
     fs::write(file.data(), "").expect("write the file");
     let printed = assert_start_fails(&mut file);
-    assert!(printed.contains("cannot make the data directory"), "{printed}");
+    assert!(printed.contains("cannot create the data directory"), "{printed}");
 
     let mut server = start_one().await;
     let mut other = members(&["a"]).remove(0);

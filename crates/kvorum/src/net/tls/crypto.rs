@@ -84,7 +84,7 @@ impl TlsPolicy {
         let rank = |version: &str| match version {
             "TLS1.2" => Ok(2),
             "TLS1.3" => Ok(3),
-            other => bail!("unexpected TLS version {other:?}; there are TLS1.2 and TLS1.3"),
+            other => bail!("unexpected TLS version {other:?}; use TLS1.2 or TLS1.3"),
         };
         let min = rank(if min.is_empty() { "TLS1.2" } else { min })?;
         let max = rank(if max.is_empty() { "TLS1.3" } else { max })?;
@@ -124,7 +124,7 @@ impl TlsPolicy {
         });
         if max == 2 && provider.cipher_suites.iter().all(is_tls13) {
             bail!(
-                "none of the cipher suites {} can be used; there are {}",
+                "none of the cipher suites {} can be used; supported: {}",
                 suites.join(","),
                 offered.join(",")
             );

@@ -242,7 +242,7 @@ impl Tls {
                 Ok(config)
             }
             (Err(error), Some((_, config))) => {
-                tracing::warn!("new files for TLS are not used: {error:#}");
+                tracing::warn!("cannot reload the TLS files: {error:#}");
                 Ok(config.clone())
             }
             (Err(error), None) => Err(error),

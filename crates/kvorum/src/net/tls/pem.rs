@@ -38,8 +38,8 @@ pub(super) fn identity(
     let signing_key = private_key(key)?;
     let signing_key = provider.key_provider.load_private_key(signing_key).map_err(|_| {
         anyhow!(
-            "{} holds a private key of a kind that is not supported; there are RSA with 2048 to \
-             4096 bits, ECDSA on P-256, P-384 and P-521, and Ed25519",
+            "{} holds a private key of an unsupported type; use RSA with 2048 to 4096 bits, \
+             ECDSA on P-256, P-384 and P-521, and Ed25519",
             key.path.display()
         )
     })?;
@@ -53,7 +53,9 @@ pub(super) fn identity(
     }
     let (certificate, key) = (certificate.path.display(), key.path.display());
     let why = match chain.iter().any(|der| matches_key(der).unwrap_or(false)) {
-        true => format!("{certificate} has the certificate of {key} behind another; put it first"),
+        true => {
+            format!("{certificate} has the certificate of {key} after another one; put it first")
+        }
         false => format!("{key} is not the key of the certificate in {certificate}"),
     };
     bail!("tls: private key does not match public key: {why}")

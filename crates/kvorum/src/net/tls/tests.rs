@@ -489,7 +489,7 @@ fn errors_name_the_problem_with_a_file() {
         (cert.as_bytes(), &cert, "own.key holds no private key in PEM: it has CERTIFICATE"),
         (cert.as_bytes(), encrypted, "own.key holds no private key in PEM: it needs a passphrase"),
         (cert.as_bytes(), &other, "own.key is not the key of the certificate in own.pem"),
-        (misordered.as_bytes(), &key, "own.pem has the certificate of own.key behind another"),
+        (misordered.as_bytes(), &key, "own.pem has the certificate of own.key after another"),
     ] {
         let text = read(certificate, key.as_bytes()).expect_err(expected).to_string();
         assert!(text.contains(expected), "{text}");
