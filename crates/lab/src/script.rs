@@ -238,7 +238,7 @@ impl fmt::Display for Script {
 
 impl Action {
     fn read<'a>(mut words: impl Iterator<Item = &'a str>) -> Result<Self> {
-        let verb = words.next().ok_or("An action must follow the time.")?;
+        let verb = words.next().ok_or("The time must be followed by an action.")?;
         let action = match verb {
             "crash" => Self::Crash(members_in(&mut words)?),
             "start" => Self::Start(members_in(&mut words)?),

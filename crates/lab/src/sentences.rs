@@ -15,7 +15,7 @@ pub(crate) fn act(action: &Action, logs: &[&Log]) -> String {
         Action::Thaw(m) => format!("Member {m} resumes."),
         Action::Link(a, b, condition) => link(*a, *b, *condition),
         Action::Part(side) => format!("You cut {} off from all others.", members(side)),
-        Action::Heal => "You mend all links.".into(),
+        Action::Heal => "You restore all links.".into(),
         Action::Clock(m, 100) => format!("The clock of member {m} is correct again."),
         Action::Clock(m, percent) => {
             format!("The clock of member {m} runs at {percent} % from now on.")
@@ -97,7 +97,7 @@ fn link(a: MemberId, b: MemberId, condition: LinkCondition) -> String {
 
 fn broken_rule(rule: Option<Rule>) -> &'static str {
     match rule {
-        None => "All members keep the rules again.",
+        None => "All members follow the rules again.",
         Some(Rule::Sync) => {
             "A rule is broken from now on: members count an entry as [synced] before it is."
         }
@@ -108,7 +108,7 @@ fn broken_rule(rule: Option<Rule>) -> &'static str {
             "A rule is broken from now on: a member that restarts forgets its last log [entry]."
         }
         Some(Rule::Disk) => {
-            "A rule is broken from now on: disks say that they have [synced], and have not."
+            "A rule is broken from now on: disks report data as [synced] when it is not."
         }
     }
 }

@@ -68,7 +68,7 @@ fn MemberActions(name: String) -> impl IntoView {
                 .into_any(),
                 Some(ProcessState::Frozen) => view! {
                     <button type="button" on:click=act("crash")>"Crash"</button>
-                    <button type="button" on:click=act("thaw")>"Let it go on"</button>
+                    <button type="button" on:click=act("thaw")>"Resume"</button>
                 }
                 .into_any(),
                 _ => view! {
@@ -143,7 +143,7 @@ fn ClusterActions() -> impl IntoView {
     view! {
         <div class="actions">
             <Show when=move || faults.get()>
-                <button type="button" on:click=move |_| player.act("heal")>"Mend all links"</button>
+                <button type="button" on:click=move |_| player.act("heal")>"Restore all links"</button>
             </Show>
             <Show when=move || player.undo_stack.with(|stack| !stack.is_empty())>
                 <button type="button" on:click=move |_| player.undo()>"Undo"</button>

@@ -13,7 +13,7 @@ pub(super) const DEFAULT_SPEED: usize = 2;
 pub(super) const RULES: [(&str, &str); 5] = [
     ("nothing", "are kept"),
     ("sync", "broken: an entry counts before it is synced"),
-    ("disk", "broken: disks say that they have synced, and have not"),
+    ("disk", "broken: disks report syncs that did not happen"),
     ("vote", "broken: a restart forgets the vote"),
     ("entry", "broken: a restart forgets the last entry"),
 ];

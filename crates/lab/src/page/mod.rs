@@ -44,8 +44,8 @@ fn show_panic(error: &str) {
     let Some(main) = document().query_selector("main").ok().flatten() else { return };
     main.set_class_name("stopped");
     main.set_inner_html(
-        "<section class=panel role=alert><h2>The Lab has stopped</h2><p></p>\
-         <p><a href='?lab'>Begin with a new cluster</a></p></section>",
+        "<section class=panel role=alert><h2>The Lab has stopped</h2><p></p><p><a \
+         href='?lab'>Start a new cluster</a></p></section>",
     );
     if let Some(text) = main.query_selector("p").ok().flatten() {
         text.set_text_content(Some(error));
@@ -106,7 +106,7 @@ fn InvalidScript(error: String) -> impl IntoView {
             <section class="panel" role="alert">
                 <h2>"This link is invalid"</h2>
                 <p>{error}</p>
-                <p><a href="?lab">"Begin with a new cluster"</a></p>
+                <p><a href="?lab">"Start a new cluster"</a></p>
             </section>
         </main>
     }
