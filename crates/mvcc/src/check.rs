@@ -212,5 +212,5 @@ fn alarm(request: &AlarmRequest) -> Result<()> {
 
 /// The error for an unknown enumeration value.
 fn unknown_value(subject: &str, number: i32) -> Error {
-    Error::Invalid(format!("kvorum: {subject} that this version does not know: {number}"))
+    Error::Invalid(format!("kvorum: {subject} that is unknown to this version: {number}"))
 }
