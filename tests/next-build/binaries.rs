@@ -68,7 +68,8 @@ async fn members_of_both_builds_work_together() {
     old.start();
     let (status, printed) = old.wait_for_exit();
     assert!(!status.success());
-    let reached = format!("this cluster has reached level {}, and this version knows", node::LEVEL);
+    let reached =
+        format!("this cluster has reached level {}, and this version supports", node::LEVEL);
     assert!(printed.contains(&reached), "{printed}");
     let mut server = old.with_program(&next, Vec::new());
     server.start();

@@ -329,8 +329,8 @@ pub enum StartError {
     },
     /// The cluster's level is above this build's.
     #[error(
-        "this cluster has reached level {agreed}, and this version knows only what belongs to \
-         level {known}: run the version that the other members run, or a newer one"
+        "this cluster has reached level {agreed}, and this version supports only up to level \
+         {known}: run the version that the other members run, or a newer one"
     )]
     OldBuild {
         /// The cluster's level.
@@ -341,7 +341,7 @@ pub enum StartError {
     /// The log is of a version from before the first release.
     #[error(
         "this directory has the format of an early version, which this host does not convert. \
-         `kvorum server`, members in Node and the page do: start one of them on it once. Nothing \
+         Open it once with `kvorum server`, a member in Node or the page to convert it. Nothing \
          was changed"
     )]
     OldFormat,

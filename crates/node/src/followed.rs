@@ -46,8 +46,7 @@ impl Followed {
     pub(crate) fn check_read(self) -> Result<()> {
         match self.incomplete {
             true => Err(Error::Unavailable(format!(
-                "kvorum: this cluster takes over the data of cluster {:x}, and does not have all \
-                 of it yet: try again soon",
+                "kvorum: this cluster is still importing the data of cluster {:x}: try again soon",
                 self.cluster
             ))),
             false => Ok(()),
@@ -74,8 +73,8 @@ impl Followed {
         };
         match self.is_following() && changes {
             true => Err(refused(format!(
-                "kvorum: this cluster follows cluster {:x}, which alone takes writes and logins: \
-                 send them to it, or to a member here that runs with --follow",
+                "kvorum: this cluster follows cluster {:x}, and accepts no writes or logins: \
+                 send them to that cluster, or to a member here that runs with --follow",
                 self.cluster
             ))),
             false => Ok(()),

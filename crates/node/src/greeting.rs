@@ -199,7 +199,8 @@ impl Greeting<'_> {
             if self.identity.formation().is_none() {
                 return Vec::new();
             }
-            let reason = "its cluster has another name or token; start it with the same ones";
+            let reason = "its cluster has another name or token; start it with this cluster's \
+                 name and token";
             return vec![self.refuse(link, &hello.me, reason)];
         }
         self.peers.begin_handshake(link, hello.me.clone());
@@ -244,8 +245,8 @@ impl Greeting<'_> {
         // The peer may still be added. Only the leader's state is current enough to refuse it.
         let taken = self.members.iter().find(|member| self.leads && member.name == *name)?;
         let reason = format!(
-            "the place of member {name} belongs to another data directory; remove the old member \
-             first (etcdctl member remove {}), then add it anew",
+            "member {name} is registered with another data directory; remove the old member \
+             first (etcdctl member remove {}), then add it again",
             taken.id
         );
         Some(self.refuse(link, &hello.me, &reason))
@@ -265,9 +266,9 @@ impl Greeting<'_> {
             Invitation::proof(&invitation.key, challenge, *incarnation)[..] == hello.invitation[..]
         };
         let reason = match self.members.invitations().iter().find(is_presented) {
-            None => "the invitation was taken back or used up, or its time is over; ask for a new \
-                     one"
-            .into(),
+            None => {
+                "the invitation was revoked, is used up or has expired; ask for a new one".into()
+            }
             Some(_) if self.members.iter().any(|member| member.name == *name) => {
                 format!("the cluster has a member {name} already; join with another name")
             }
@@ -327,7 +328,7 @@ impl Greeting<'_> {
         if !listed.iter().copied().eq(self.initial) {
             return Some(Action::Refused(format!(
                 "the cluster formed with the members {listed:?}, and this one was started with \
-                 {:?}; start all of them with the same",
+                 {:?}; start all of them with the same list",
                 self.initial
             )));
         }
@@ -337,10 +338,10 @@ impl Greeting<'_> {
             return Some(Action::Form(formation.clone()));
         }
         Some(Action::Refused(format!(
-            "cluster {} formed with other data of member {}: what was stored here is gone \
-             (cleared, or another directory). The other members go on without it as long as \
-             they are a majority. To use this place again, remove this member from the cluster \
-             and add it anew, or start a new cluster.",
+            "cluster {} formed with other data of member {}: its original data is missing \
+             (cleared, or in another directory). The other members continue without it as long \
+             as they are a majority. To rejoin, remove this member from the cluster and add it \
+             again, or start a new cluster.",
             formation.cluster_id(),
             self.identity.name(),
         )))
@@ -499,8 +500,8 @@ impl Greeting<'_> {
         let seen = self.identity.known_boot(&me.name, Some(raft)).boot;
         if me.boot.counter < seen.counter {
             return Err(format!(
-                "its directory is an older copy: its run {} comes after run {} has been here; \
-                 stop it and use the newer directory",
+                "its directory is an older copy: it connected with boot {} after boot {} was \
+                 seen; stop it and use the newer directory",
                 me.boot.counter, seen.counter
             ));
         }
@@ -561,8 +562,8 @@ impl Greeting<'_> {
 /// The message for a removed member.
 pub(crate) fn removed_message(cluster: ClusterId) -> String {
     format!(
-        "the member has been permanently removed from cluster {cluster}. To come back it needs an \
-         empty data directory, and to be added anew: etcdctl member add"
+        "the member has been permanently removed from cluster {cluster}. To rejoin, give it an \
+         empty data directory and add it again: etcdctl member add"
     )
 }
 

@@ -162,7 +162,7 @@ impl StoreScheduler {
         }
         (self.requested_generation < generation).then(|| {
             let reason = &self.copy_error;
-            let text = format!("kvorum: the store's file cannot be written anew: {reason}");
+            let text = format!("kvorum: the store's file cannot be rewritten: {reason}");
             Err(Error::Unavailable(text))
         })
     }

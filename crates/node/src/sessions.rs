@@ -135,8 +135,8 @@ impl Sessions {
         let answer = matches!(message, ServerMessage::Response(_));
         (answer && bytes > limits::PIECE_BYTES && !self.accepts(origin)).then(|| {
             Error::Unavailable(format!(
-                "kvorum: done, but its answer of {bytes} bytes found no room on the way back; ask \
-                 for less at once"
+                "kvorum: done, but its answer of {bytes} bytes did not fit in the send queue; \
+                 ask for less at once"
             ))
         })
     }

@@ -44,12 +44,12 @@ impl Greeting<'_> {
     pub(crate) fn refusal_reason(&self, name: &str) -> String {
         match self.identity.formed() {
             None => format!(
-                "member {name:?} is none of the initial members of member {:?}",
+                "member {name:?} is not one of the initial members of member {:?}",
                 self.identity.name()
             ),
             Some(_) => format!(
-                "member {name:?} is none of the members of this cluster; add it first: \
-                 etcdctl member add {name} --peer-urls=URL"
+                "member {name:?} is not a member of this cluster; add it first: etcdctl member \
+                 add {name} --peer-urls=URL"
             ),
         }
     }

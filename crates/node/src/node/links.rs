@@ -192,8 +192,8 @@ impl Node {
         let Route::Names { from, .. } = route else { return };
         let may_refuse = self.peers.may_refuse(from, None) && self.peers.lacks_key();
         if self.me().is_none() && !self.is_refused() && may_refuse {
-            let reason = "this cluster is private, and its key is not known here: come by the link \
-                          of an invitation";
+            let reason = "this cluster is private, and its key is not known here: join with an \
+                 invitation link";
             self.enter_refused(reason.into());
         }
     }
@@ -302,7 +302,7 @@ impl Node {
     /// Closes the link on a protocol violation; behind a relay, resets the handshake.
     fn close_if_invalid(&mut self, link: LinkId, from: RaftId, result: Result<(), String>) {
         if result.is_err() {
-            let reason = "a message that no member sends".to_owned();
+            let reason = "an invalid raft message".to_owned();
             self.close(link, CloseCode::Malformed, reason);
             self.peers.reset_handshake(from);
         }
@@ -511,7 +511,7 @@ impl Node {
 /// The error for a client behind a relay of a private cluster. The relay's operator could pretend
 /// to be such a client.
 fn private_cluster_error() -> Error {
-    let text = "kvorum: this cluster is private: its members answer no clients behind this hub. \
-    Ask one directly: in a page that runs one, or at a server that is one";
+    let text = "kvorum: this cluster is private: its members do not serve clients through this \
+         hub. Connect to a member directly, in its page or at its server";
     Error::Other(Code::PermissionDenied, text.into())
 }

@@ -109,8 +109,8 @@ impl Node {
                 let awaited = self.greeting().awaited();
                 let text = match awaited.as_slice() {
                     [] if self.config.changes.invitation.is_some() => {
-                        "kvorum: this member follows an invitation, and waits for its cluster to \
-                         admit it"
+                        "kvorum: this member has an invitation, and is waiting for its cluster \
+                         to admit it"
                             .into()
                     }
                     [] if self.config.changes.joins => {
