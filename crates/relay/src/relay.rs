@@ -173,7 +173,7 @@ impl Relay {
 
     fn close_slow(&mut self, conn: u64) {
         if self.conns.contains_key(&conn) {
-            let reason = "the connection reads too slowly for what is sent to it".to_owned();
+            let reason = "the connection reads too slowly; its send queue is full".to_owned();
             self.out.close(conn, CloseCode::Slow, reason);
             self.remove_conn(conn);
         }
@@ -226,8 +226,8 @@ impl Relay {
 
 fn not_invited(member: &str) -> Refusal {
     let reason = format!(
-        "this server's cluster has invited nobody, so member {member:.64?} cannot join it; ask for \
-         a new invitation (kvorum ctl member invite)"
+        "this server's cluster has no open invitation, so member {member:.64?} cannot join it; \
+         ask for a new invitation (kvorum ctl member invite)"
     );
     Refusal::new(CloseCode::Uninvited, reason)
 }

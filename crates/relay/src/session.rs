@@ -163,7 +163,8 @@ impl Room {
             }
             let name = &member.identity.name;
             let text = format!(
-                "member {name:?} went away before it answered; a write may or may not have happened"
+                "member {name:?} disconnected before it answered; a write may or may not have \
+                 happened"
             );
             out.session_lost(*console, *session, Error::Unavailable(text));
         }
