@@ -27,7 +27,7 @@ impl Archive {
             newest if at.is_some() => newest,
             Ok(Some(cluster)) if is_alone => bail!(
                 "this member has no data, but {} holds the data of cluster {cluster}. Add \
-                 --archive-restore to begin with its newest moment, or set --archive to another \
+                 --archive-restore to restore its latest revision, or set --archive to another \
                  directory or prefix to start empty",
                 self.url
             ),
@@ -50,7 +50,7 @@ impl Archive {
                 bail!("{} has several clusters: choose one of {known} by --cluster", self.url)
             }
             None => clusters.into_iter().next().with_context(|| {
-                format!("{} has no history of a cluster: is this the right place?", self.url)
+                format!("{} has no history of a cluster: check the location", self.url)
             }),
         }
     }
@@ -90,13 +90,13 @@ impl Archive {
             bytes += part.encoded_len() as u64;
             ensure!(
                 bytes <= self.memory_bytes,
-                "this moment has more than {} bytes of history, which this host cannot hold: \
-                 restore it with `kvorum ctl archive restore`",
+                "this point in time has more than {} bytes of history, which this host cannot \
+                 hold: restore it with `kvorum ctl archive restore`",
                 self.memory_bytes
             );
-            rebuild
-                .add_part(part)
-                .with_context(|| format!("the moment cannot be restored from {}", self.url))?;
+            rebuild.add_part(part).with_context(|| {
+                format!("the point in time cannot be restored from {}", self.url)
+            })?;
         }
         let rebuilt = rebuild.finish();
         if let RestorePoint::Revision(revision) = at {

@@ -109,8 +109,8 @@ impl Series {
         };
         ensure!(
             series.matches_archive(series.last_row(&end, &catalog).await?).await?,
-            "{} differs from this cluster's history up to revision {}: the cluster goes on from \
-             older data. Set --archive to another directory or prefix",
+            "{} differs from this cluster's history up to revision {}: the cluster continued \
+             from older data. Set --archive to another directory or prefix",
             archive.url,
             series.next.after
         );

@@ -41,7 +41,7 @@ pub fn parse_keep(text: &str) -> Result<Retention, String> {
         *limit_ms = u64::from(number) * hours * HOUR_MS;
     }
     match keep.all_ms {
-        0 => Err("it must say for how many hours every moment is kept, such as 48h".into()),
+        0 => Err("it must specify for how many hours every revision is kept, such as 48h".into()),
         _ => Ok(keep),
     }
 }
@@ -62,8 +62,8 @@ pub fn parse_moment(text: &str) -> Result<RestorePoint, String> {
     let unix_time = time.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
     let unix_time = unix_time.and_then(|unix_time| u64::try_from(unix_time.as_millis()).ok());
     unix_time.map(RestorePoint::Time).ok_or_else(|| {
-        "a moment is a revision, a time in UTC such as \"2026-12-31 23:59:00\", or how long ago, \
-         such as 10m"
+        "a point in time is a revision, a time in UTC such as \"2026-12-31 23:59:00\", or how \
+         long ago, such as 10m"
             .into()
     })
 }

@@ -54,7 +54,7 @@ impl Replica {
             logged = failure;
             if error == Error::NoSpace {
                 // Loading the backup again would fail again.
-                tracing::warn!("the data need a higher --quota-backend-bytes, or more disk");
+                tracing::warn!("the data needs a higher --quota-backend-bytes, or more disk");
                 sleep(NO_SPACE_DELAY).await;
             }
             sleep(RETRY_DELAY).await;
@@ -105,7 +105,7 @@ impl Replica {
                 Code::FailedPrecondition,
                 format!(
                     "kvorum: the history of cluster {cluster:x} at {} is not the one that was \
-                     followed here: {reason}. Was it restored from a backup? To follow it anew, \
+                     followed here: {reason}. Was it restored from a backup? To follow it again, \
                      start with an empty data directory",
                     self.source.settings.urls
                 ),

@@ -41,7 +41,7 @@ impl Replica {
         })?;
         tracing::warn!(
             target: USER_LOG,
-            "this cluster takes writes from now on, and cluster {cluster:x} takes none: it has the \
+            "this cluster now accepts writes, and cluster {cluster:x} rejects them: it has the \
              alarm CORRUPT"
         );
         Ok(finished)

@@ -37,7 +37,7 @@ impl Replica {
             true => self.missing_tombstones(&rows, compacted).await?,
             false => Vec::new(),
         };
-        tracing::info!(target: USER_LOG, "taking over the data of cluster {cluster:x}");
+        tracing::info!(target: USER_LOG, "importing the data of cluster {cluster:x}");
         let request = |ChangeBatch { rows, more, before }| FollowRequest {
             cluster,
             rows,

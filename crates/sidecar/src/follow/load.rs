@@ -45,8 +45,8 @@ impl Source {
             return Ok(());
         }
         let text = format!(
-            "kvorum: the data to follow have at least {bytes} bytes, and this host can load {max}: \
-             follow a prefix with fewer keys, or use `kvorum server`"
+            "kvorum: the data to follow has at least {bytes} bytes, and this host can load \
+             {max}: follow a prefix with fewer keys, or use `kvorum server`"
         );
         Err(Error::Other(Code::FailedPrecondition, text))
     }
