@@ -169,8 +169,8 @@ fn read_header(file: &impl File) -> Result<Header, FileError> {
     match newest {
         Some(header) if header.format <= FORMAT => Ok(header),
         Some(header) => Err(FileError::other(format!(
-            "the store's file has format {}, this program knows up to {FORMAT}. Start it with the \
-             version of Kvorum that wrote it, or a newer one; nothing was changed",
+            "the store's file has format {}, this program supports up to {FORMAT}. Start it with \
+             the version of Kvorum that wrote it, or a newer one; nothing was changed",
             header.format
         ))),
         None => Err(FileError::other(

@@ -50,7 +50,7 @@ impl Generation {
         let opened = Builder::new().set_cache_size(cache_bytes).create_with_backend(backing);
         // redb writes to a new file at once, and this fails on a full disk.
         if file_state.take_full() {
-            return Err(FileError::no_space("there is no room for the store's file"));
+            return Err(FileError::no_space("there is no space for the store's file"));
         }
         let database = opened.map_err(|error| to_file_error(&file_state, &error.to_string()))?;
         let database = Arc::new(database);

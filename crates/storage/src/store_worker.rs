@@ -168,8 +168,8 @@ where
             let name = name_of(KIND, number);
             if !numbers.contains(&number) {
                 return Err(FileError::other(format!(
-                    "the log names {name} as the store's file, and it is missing. Put it back, or \
-                     replace this member"
+                    "the log names {name} as the store's file, and it is missing. Restore the \
+                     file, or replace this member"
                 )));
             }
             let file = store_worker.directory.open(&name)?;
