@@ -28,10 +28,10 @@ pub(crate) fn with<T>(work: impl FnOnce(&mut Files) -> T) -> T {
 impl Files {
     pub(crate) fn read(&self, path: &str) -> Result<Bytes, String> {
         self.files.get(path).cloned().ok_or_else(|| match self.files.is_empty() {
-            true => format!("open {path}: no such file: `snapshot save {path}` makes one"),
+            true => format!("open {path}: no such file: `snapshot save {path}` creates one"),
             false => {
                 let names: Vec<&str> = self.files.keys().map(String::as_str).collect();
-                format!("open {path}: no such file: there are {}", names.join(", "))
+                format!("open {path}: no such file: available files: {}", names.join(", "))
             }
         })
     }
@@ -74,10 +74,10 @@ mod tests {
     #[test]
     fn written_files_can_be_read() {
         let mut files = Files::default();
-        assert!(files.read("a.db").unwrap_err().contains("`snapshot save a.db` makes one"));
+        assert!(files.read("a.db").unwrap_err().contains("`snapshot save a.db` creates one"));
         files.write("a.db", vec![1, 2]);
         assert_eq!(files.read("a.db").unwrap(), vec![1, 2]);
-        assert!(files.read("b.db").unwrap_err().ends_with("there are a.db"));
+        assert!(files.read("b.db").unwrap_err().ends_with("available files: a.db"));
         files.create_dir("new").unwrap();
         files.create_dir("new/member").unwrap();
         assert!(files.is_in_created_dir("new/member/db") && !files.is_in_created_dir("news"));

@@ -138,7 +138,7 @@ impl Host for Terminal {
 
     async fn run(&self, words: &[Bytes], _: Vec<(&'static str, String)>) -> Result<u8, String> {
         let program = words.first().map(|word| String::from_utf8_lossy(word)).unwrap_or_default();
-        Err(format!("a page has no programs: `{program}` cannot be started"))
+        Err(format!("a page cannot run programs: `{program}` cannot be started"))
     }
 
     fn read(&self, path: &str) -> Result<Bytes, String> {
@@ -170,7 +170,7 @@ impl File for OutputFile<'_> {
     fn append(&mut self, bytes: &[u8]) -> Result<(), String> {
         // With a blob, the browser can move the data from memory to disk.
         let part = Blob::new_with_u8_slice_sequence(&Array::of1(&js_sys::Uint8Array::from(bytes)));
-        self.parts.push(part.map_err(|_| "the browser has no room for the file")?.as_ref());
+        self.parts.push(part.map_err(|_| "the browser has no space for the file")?.as_ref());
         let fits = |contents: &Vec<u8>| Files::has_space(contents.len() + bytes.len());
         self.contents = self.contents.take().filter(fits);
         if let Some(contents) = &mut self.contents {
