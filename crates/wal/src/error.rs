@@ -98,7 +98,7 @@ pub enum Refusal {
     },
     /// A later version of Kvorum wrote the segment.
     #[error(
-        "it has format {found}, this program knows up to {FORMAT_VERSION}. Start it with the \
+        "it has format {found}, this program supports up to {FORMAT_VERSION}. Start it with the \
          version of Kvorum that wrote it, or a newer one; nothing was changed"
     )]
     Version {
@@ -125,8 +125,8 @@ pub enum Refusal {
     },
     /// A synced batch is damaged. A later batch proves that it was synced.
     #[error(
-        "batch {number} is damaged ({damage}), and it was once safe on disk: batch {later} at \
-         byte {later_at} says so. {REPLACE}"
+        "batch {number} is damaged ({damage}), although batch {later} at byte {later_at} shows \
+         that it was synced. {REPLACE}"
     )]
     Damaged {
         /// The number of the damaged batch.
@@ -149,7 +149,9 @@ pub enum Refusal {
         damage: Damage,
     },
     /// A segment is missing, and its entries with it.
-    #[error("entry {index} is missing: a file of the log is gone. Put it back. {REPLACE}")]
+    #[error(
+        "entry {index} is missing: a log file was removed. Restore that file if you can. {REPLACE}"
+    )]
     Missing {
         /// The index of the first missing entry.
         index: u64,
