@@ -37,7 +37,7 @@ scene('a page archives into a folder, and rewinds to a moment in it', async (sta
   await press(tab, 'Restore it');
   await tab.row('a', 'kept');
   await archived(hub);
-  await press(tab, 'End archiving');
+  await press(tab, 'Stop archiving');
   await until('the archive to end', async () => !/archived/.test(await hub.etcdctl.run('endpoint', 'status')));
 }, { chromium: 'only Chromium lets a page pick a folder' });
 

@@ -100,7 +100,7 @@ scene('a wiped cluster is gone, and nothing starts by itself', async (stage) => 
   await page.row('k', 'v');
   await deed(page, 'wipe').getByRole('button', { name: 'Wipe' }).click();
   const dialog = page.page.getByRole('dialog');
-  await page.says('dialog [data-field=consequences]', /has 1 key\..*cannot be brought back/);
+  await page.says('dialog [data-field=consequences]', /has 1 key\..*cannot be recovered/);
   await dialog.getByRole('button', { name: 'Cancel' }).click();
   await page.leader();
   await deed(page, 'wipe').getByRole('button', { name: 'Wipe' }).click();
@@ -141,9 +141,9 @@ scene('a name that another browser took goes back', async (stage) => {
   const back = await first.open('/');
   await back.leader();
   await second.kill();
-  await back.noticeSays(/The name went to another cluster/);
-  await back.page.locator('.notices').getByRole('button', { name: 'Take the name back' }).click();
-  await back.page.getByRole('dialog').getByRole('button', { name: 'Take the name back' }).click();
+  await back.noticeSays(/Another cluster now has this name/);
+  await back.page.locator('.notices').getByRole('button', { name: 'Reclaim the name' }).click();
+  await back.page.getByRole('dialog').getByRole('button', { name: 'Reclaim the name' }).click();
   await back.leader();
   await back.row('k', 'of the first');
   assert.equal(await back.page.textContent('[data-field=cluster-id]'), id);

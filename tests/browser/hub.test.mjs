@@ -34,7 +34,7 @@ scene('a page whose hub is gone goes on serving', async (stage) => {
   await hub.etcdctl.run('put', 'k', 'before');
   await page.row('k', 'before');
   await hub.kill();
-  await page.noticeSays(/go on without it/);
+  await page.noticeSays(/in this page keep running/);
   await page.press(await page.leader(), 'Stop');
   await page.leader({ running: 2 });
   await page.put('k', 'meanwhile');

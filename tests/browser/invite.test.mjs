@@ -40,13 +40,13 @@ scene('whoever opens the link of an invitation is a member', async (stage) => {
   const late = await stage.browser(hub);
   const refused = await late.open(`${link.slice(hub.url.length)}&member=late`);
   await until('words for who is late', async () =>
-    /taken back or used up/.test((await refused.card('late'))?.note));
+    /was revoked, is used up/.test((await refused.card('late'))?.note));
 
   // Who has gone for good is let go.
   await again.close();
   await tab.member(name, { role: 'stopped', place: /runs nowhere/ });
   await tab.press(name, 'Remove');
-  await tab.press(name, 'Remove it for good?');
+  await tab.press(name, 'Remove it permanently?');
   await until('its card to be gone', async () => !(await tab.card(name)));
 });
 
@@ -130,7 +130,7 @@ scene('a member whose data is gone is replaced on its card', async (stage) => {
   await tab.press('3', 'Restart');
   await tab.member('3', { reason: 'refused' });
   await tab.press('3', 'Replace');
-  await tab.press('3', 'Replace it by an empty one?');
+  await tab.press('3', 'Replace it with an empty one?');
   await tab.member('3', { role: 'follower', place: /in this tab/ }, HEALTHY_MS);
   const { revision } = await tab.card('1');
   await tab.member('3', { revision });

@@ -185,7 +185,7 @@ scene('JSON and YAML are checked, and made readable', async (stage) => {
   const format = (name) => tab.page.getByRole('button', { name: `Format ${name}` }).click();
   await tab.show();
   await value.fill('{"a": 1,}');
-  await tab.says('.json:not(.none)', /^No valid JSON: .* line 1/);
+  await tab.says('.json:not(.none)', /^Invalid JSON: .* line 1/);
   await value.fill('{"a":[1.10]}');
   await format('JSON');
   assert.equal(await value.inputValue(), '{\n  "a": [\n    1.10\n  ]\n}');
@@ -195,7 +195,7 @@ scene('JSON and YAML are checked, and made readable', async (stage) => {
   assert.equal(await value.inputValue(), 'kind: Pod # mine\nspec:\n  mode: 0644\n');
   await value.fill('kind: Pod\nspec: [1,\n');
   await format('YAML');
-  await tab.says('.json:not(.none)', /^No valid YAML: .* line \d/);
+  await tab.says('.json:not(.none)', /^Invalid YAML: .* line \d/);
 });
 
 scene('nobody overwrites what he has not seen', async (stage) => {
@@ -213,7 +213,7 @@ scene('nobody overwrites what he has not seen', async (stage) => {
   await page.getByRole('button', { name: 'Put', exact: true }).click();
   await tab.putSays(/not done, because the key has changed/);
   assert.equal(await etcdctl.value('k'), 'theirs');
-  await page.getByRole('button', { name: 'Put mine over it' }).click();
+  await page.getByRole('button', { name: 'Overwrite with mine' }).click();
   await until('the put', async () => (await etcdctl.value('k')) === 'mine');
 
   // All of that is in its history, and can be had again.
@@ -253,7 +253,7 @@ scene('many things at once: events, leases, transactions and deletions', async (
   for (const name of ['x/1', 'x/2', 'y']) await etcdctl.run('put', name, 'v');
   await opens('Delete many');
   await page.locator('#many-prefix').fill('x/');
-  await page.getByRole('button', { name: 'Look' }).click();
+  await page.getByRole('button', { name: 'Preview' }).click();
   await tab.says('.doomed', /x\/1.*x\/2/s);
   await page.getByRole('button', { name: 'Delete 2 keys' }).click();
   await until('both to be gone', async () => (await etcdctl.value('x/2')) === undefined);
@@ -263,7 +263,7 @@ scene('many things at once: events, leases, transactions and deletions', async (
   await etcdctl.run('put', 'x/1', 'newer');
   await page.getByRole('button', { name: 'Undo', exact: true }).click();
   await until('one to be back', async () => (await etcdctl.value('x/2')) === 'v');
-  await tab.says('[role=tabpanel] [role=status]', /1 key as before\. 1 key changed since/);
+  await tab.says('[role=tabpanel] [role=status]', /1 key restored\. 1 key skipped/);
   assert.equal(await etcdctl.value('x/1'), 'newer');
 });
 
@@ -279,13 +279,13 @@ scene('a deletion can be taken back', async (stage) => {
   await tab.says('[data-field=deleted]', /^Deleted “c”: answered by member [123]/);
   await undo.click();
   await tab.row('c', 'value of c');
-  await tab.says('[data-field=deleted]', /^Put back “c”.*Undo deleting “b”/);
+  await tab.says('[data-field=deleted]', /^Restore “c”.*Undo deleting “b”/);
 
   // What was put since stays.
   await etcdctl.run('put', 'b', 'newer');
   await tab.row('b', 'newer');
   await undo.click();
-  await tab.says('[data-field=deleted]', /^“b” was put again since, and stays/);
+  await tab.says('[data-field=deleted]', /^“b” was not restored: it exists again/);
   assert.equal(await etcdctl.value('b'), 'newer');
   await undo.click();
   await tab.row('a', 'value of a');

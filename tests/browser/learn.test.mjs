@@ -58,7 +58,7 @@ scene('a lesson ticks off what was done to the cluster', async (stage) => {
   await pick(page, leader);
   await press('Freeze');
   await drawnLeader(page, leader);
-  await press('Let it go on');
+  await press('Resume');
 
   // Another lesson begins with all members.
   await press('Crash');
@@ -246,7 +246,7 @@ scene('a lesson in the Lab follows a leader into the minority', async (stage) =>
   await page.locator('#asked').selectOption(old);
   await press('Put');
   await done('Write where nobody hears');
-  await press('Mend all links');
+  await press('Restore all links');
   await done('Bring them together');
   await tab.says('.lessons .over', /Lesson complete/);
 });

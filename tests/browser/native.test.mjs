@@ -42,8 +42,8 @@ scene('the page of one server shows its member and runs none', async (stage) => 
 
   stage.expects(...HUB_GONE);
   await server.kill();
-  await tab.noticeSays(/The server is not reachable.*Start it again/);
-  await tab.member('default', { role: 'stopped', note: 'The server would know more.' });
+  await tab.noticeSays(/The server is not reachable.*Restart it/);
+  await tab.member('default', { role: 'stopped', note: 'No report from the server.' });
   await server.start();
   await tab.member('default', { role: 'leader', place });
   await tab.row('key', 'from a shell');
@@ -77,7 +77,7 @@ scene('the page of one of three servers shows all members', async (stage) => {
 
   // Whoever leads then, it is not the one that is gone.
   await a.kill();
-  const gone = { role: 'stopped', note: 'Member b does not reach it.' };
+  const gone = { role: 'stopped', note: 'Member b cannot reach it.' };
   await tab.member('a', gone);
   const led = await leader([b, c]);
   await tab.member(led, { role: 'leader' });
@@ -87,7 +87,7 @@ scene('the page of one of three servers shows all members', async (stage) => {
 
   await c.kill();
   await tab.member('c', gone);
-  await tab.noticeSays(/Members a and c are out of reach: no majority/);
+  await tab.noticeSays(/Members a and c are unreachable: no majority/);
   await a.start();
   await tab.member('a', { role: /leader|follower/ });
   await tab.row('key', 'of two');
@@ -97,7 +97,7 @@ scene('the page of one of three servers shows all members', async (stage) => {
 scene('a native cluster that has not formed says who is awaited', async (stage) => {
   const [a] = await stage.servers(['a', 'b'], { start: ['a'] });
   const tab = await (await stage.browser(a)).open();
-  await tab.member('a', { role: 'stopped', reason: 'waiting', note: 'Waits for member b.' });
+  await tab.member('a', { role: 'stopped', reason: 'waiting', note: 'Waiting for member b.' });
   await tab.member('b', { role: 'stopped', place: 'on another server' });
   await tab.noticeSays(/Waiting for member b/);
   await hostsNothing(tab);

@@ -50,7 +50,7 @@ scene('a full quota refuses writes, and is left by deleting and compacting', asy
   await tab.put('small', 'x');
   await tab.putSays(FULL);
   for (const name of MEMBERS) {
-    await tabs[name].noticeSays(/NOSPACE: database space exceeded.* reads go on.* disarm/);
+    await tabs[name].noticeSays(/NOSPACE: database space exceeded.* reads still work.* disarm/);
   }
 
   // All that was acknowledged is read, and raft goes on.

@@ -82,7 +82,7 @@ scene('the terminal is etcdctl', async (stage) => {
   await type('ETCDCTL_API=3 etcdctl snapshot restore backup.db --data-dir /var/lib/etcd-new');
   await says(/restored \d+ keys of backup\.db at revision \d+/);
   await type('snapshot status other.db');
-  await says(/other\.db: no such file: there are .*backup\.db/);
+  await says(/other\.db: no such file: available files: .*backup\.db/);
 
   // So does the button beside the other things that are done to all data.
   await tab.page.locator('[data-deed=backup]').getByRole('button', { name: 'Save' }).click();

@@ -76,10 +76,10 @@ impl BulkUndo {
         let Some(change) = self.change.get_untracked() else { return };
         let action = async move {
             let count = self.revert(&change).await.map_err(|error| match error {
-                Error::Compacted => "The history was compacted since: what the keys were before \
-                    is no longer known."
-                    .to_owned(),
-                error => format!("It stopped: {}. Undo once more to go on.", error.text()),
+                Error::Compacted => {
+                    "The history was compacted: the previous values are lost.".to_owned()
+                }
+                error => format!("It stopped: {}. Undo again to continue.", error.text()),
             })?;
             self.change.set(None);
             Ok(describe_counts(count))
@@ -175,5 +175,5 @@ fn describe_counts(Counts { restored, skipped }: Counts) -> String {
             format!(" {} skipped (changed, or lease expired).", text::keys(skipped))
         }
     };
-    format!("{} as before.{skipped}", text::sentence(&text::keys(restored)))
+    format!("{} restored.{skipped}", text::sentence(&text::keys(restored)))
 }

@@ -77,7 +77,7 @@ impl Deleted {
         let last = self.pairs.with_untracked(|pairs| pairs.last().cloned());
         let Some(kv) = last.filter(|_| !busy) else { return };
         let name = name(&kv.key);
-        let description = format!("Put back {name}");
+        let description = format!("Restore {name}");
         self.outcome.set(Some(pending_outcome(description.clone())));
         let request = Request::Txn(undo::txn(&[Step::restore(kv.clone())]));
         self.page.call(&request, TIMEOUTS, move |answer| {
@@ -86,7 +86,7 @@ impl Deleted {
                     self.pairs.update(|pairs| pairs.retain(|pair| *pair != kv));
                     let answered = self.page.answered(&response, answer.millis);
                     let done = matches!(&response, Response::Txn(txn) if txn.succeeded);
-                    let skipped = format!("{name} was put again since, and stays");
+                    let skipped = format!("{name} was not restored: it exists again");
                     let text = if done { description } else { skipped };
                     Outcome::Done(text, answered)
                 }

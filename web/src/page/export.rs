@@ -69,7 +69,7 @@ impl Export {
 
 fn error_text(error: &Error) -> String {
     match error {
-        Error::Compacted => "The history was compacted while it was read. Export once more.".into(),
+        Error::Compacted => "The history was compacted while it was read. Export again.".into(),
         error => format!("Not exported: {}", error.text()),
     }
 }

@@ -69,10 +69,12 @@ impl Import {
             batcher.push(pairs.unwrap_or_default());
             while let Some(batch) = batcher.next(last) {
                 self.put(&batch).await.map_err(|why| {
-                    format!("{why} {done} of {total} keys are in. Choose the same file to go on.")
+                    format!(
+                        "{why} {done} of {total} keys imported. Choose the same file to resume."
+                    )
                 })?;
                 done += batch.len();
-                self.progress.set(Progress::Busy(format!("{done} of {total} keys are in.")));
+                self.progress.set(Progress::Busy(format!("{done} of {total} keys imported.")));
             }
             Ok(())
         };

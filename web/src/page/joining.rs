@@ -133,5 +133,5 @@ impl Page {
 }
 
 fn unexpected_answer() -> String {
-    "The response has an unexpected type. Load the page again.".into()
+    "The response has an unexpected type. Reload the page.".into()
 }

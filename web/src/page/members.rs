@@ -524,6 +524,6 @@ impl Page {
     }
 }
 
-const INSECURE: &str = "Browsers give files and locks to secure pages only. Open it on the machine \
-    where the hub runs, at its 127.0.0.1 address, or serve it over https. As a console it works \
-    here, too.";
+const INSECURE: &str = "Browsers allow files and locks only on secure pages. Open it on the \
+     machine where the hub runs, at its 127.0.0.1 address, or serve it over https. As a console \
+     it works here, too.";

@@ -70,7 +70,7 @@ impl Page {
         match self.link.get_untracked() {
             Link::Up => {}
             Link::Alone => return Ok(()),
-            _ => return Err("The hub is not reachable; it has to agree first.".into()),
+            _ => return Err("The hub is not reachable, and must confirm this.".into()),
         }
         let answer = Promise::new(&mut |resolve, _| self.rebinding.set_value(Some(resolve)));
         self.send(&Frame::Rebind { hosted: self.hosted_boots() });

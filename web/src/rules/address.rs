@@ -60,8 +60,8 @@ impl Address {
                 let names = address.initial.join(", ");
                 Err(format!("The members of this cluster are {names}, and not {member}."))
             }
-            None if address.is_mixed() => Err("Some members of this cluster run elsewhere: say \
-                which one is to run here, as in ?member=1&members=1,2,a,b"
+            None if address.is_mixed() => Err("Some members of this cluster run elsewhere: \
+                 choose the one to run here, as in ?member=1&members=1,2,a,b"
                 .into()),
             _ => Ok(address),
         }

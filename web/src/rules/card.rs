@@ -182,7 +182,7 @@ pub fn card(facts: &Facts) -> Card {
 /// The state of a member whose lock this page holds.
 fn hosted_state(lifecycle: &Lifecycle, report: Option<&MemberReport>) -> StateText {
     match &lifecycle.phase {
-        Phase::Held => state_text(State::Waiting, "waiting", Some("Waits for the hub.".into())),
+        Phase::Held => state_text(State::Waiting, "waiting", Some("Waiting for the hub.".into())),
         Phase::Starting => state_text(State::Waiting, "starting", None),
         Phase::Running => match report {
             Some(report) => reported(report),
@@ -199,7 +199,7 @@ fn hosted_state(lifecycle: &Lifecycle, report: Option<&MemberReport>) -> StateTe
             state_text(State::Stopped, "stopped", Some(note.into()))
         }
         Phase::Crashed { reason } => {
-            let note = format!("{} It is started again in a moment.", as_sentence(reason));
+            let note = format!("{} It restarts shortly.", as_sentence(reason));
             state_text(State::Waiting, "crashed", Some(note))
         }
         Phase::Halted(reason) => state_text(State::Stopped, "halted", Some(as_sentence(reason))),
@@ -222,7 +222,7 @@ pub(super) fn reported(report: &MemberReport) -> StateText {
             state_text(State::Waiting, "waiting", Some("The cluster is forming.".into()))
         }
         Role::Waiting { awaited } => {
-            let note = format!("Waits for {}.", text::members(awaited));
+            let note = format!("Waiting for {}.", text::members(awaited));
             state_text(State::Waiting, "waiting", Some(note))
         }
         Role::Refused(reason) => state_text(State::Refused, "refused", Some(as_sentence(reason))),
@@ -243,7 +243,7 @@ fn unhosted_state(facts: &Facts) -> StateText {
     }
     if facts.lock_elsewhere {
         return if facts.binding == Binding::Unknown {
-            state_text(State::Stopped, "unknown", Some("The hub would know more.".into()))
+            state_text(State::Stopped, "unknown", Some("Unknown without the hub.".into()))
         } else {
             state_text(State::Stopped, "stopped", None)
         };
@@ -346,7 +346,7 @@ mod tests {
         let role = Role::Waiting { awaited: vec!["2".into(), "3".into()] };
         let card = card(&Facts { report: report(role), ..hosting(Phase::Running) });
         assert_eq!(attributes(&card), ("stopped", Some("waiting")));
-        assert_eq!(card.note.as_deref(), Some("Waits for members 2 and 3."));
+        assert_eq!(card.note.as_deref(), Some("Waiting for members 2 and 3."));
     }
 
     #[test]

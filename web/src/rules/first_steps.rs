@@ -41,7 +41,7 @@ impl Step {
             }
             Self::Stored { key, in_memory } => {
                 let location = if *in_memory { "in the memory of" } else { "on disk on" };
-                format!("{key} is {location} a majority of the members. Now take the leader away.")
+                format!("{key} is {location} a majority of the members. Now crash the leader.")
             }
             Self::Joining => "A member is about to get its vote. Then the leader crashes.".into(),
             Self::Electing => "The leader is gone. The others vote for a new one.".into(),

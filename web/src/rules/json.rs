@@ -5,7 +5,7 @@ use serde::de::IgnoredAny;
 /// The error in a text that looks like JSON. `None` if it is valid, or not JSON at all.
 pub fn syntax_error(text: &str) -> Option<String> {
     let error = looks_like_json(text).then(|| serde_json::from_str::<IgnoredAny>(text).err())??;
-    Some(format!("No valid JSON: {error}."))
+    Some(format!("Invalid JSON: {error}."))
 }
 
 fn looks_like_json(text: &str) -> bool {

@@ -262,7 +262,7 @@ impl KeyTable {
                     format!("{keys} as they were at revision {revision}. They do not change.");
                 (Freshness::Past, text)
             }
-            None if !is_reachable => behind("No member is reached, so changes are not seen."),
+            None if !is_reachable => behind("No member is reachable, so changes are not seen."),
             None if !has_leader => behind("There is no leader, so newer changes may be missing."),
             None => {
                 (Freshness::Live, format!("{keys}, live since revision {}.", answered.revision))

@@ -23,7 +23,7 @@ pub fn card(name: &str, server: Option<&MemberReport>) -> Card {
     let state = match server {
         Some(report) if report.name == name => reported(report),
         Some(report) => peer(name, report),
-        None => state_text(State::Stopped, "unknown", Some("The server would know more.".into())),
+        None => state_text(State::Stopped, "unknown", Some("No report from the server.".into())),
     };
     let location = match server {
         Some(report) if report.name == name => Location::Server,
@@ -47,11 +47,11 @@ fn peer(name: &str, report: &MemberReport) -> StateText {
         }
         LinkState::Up if report.leader.is_some() => state_text(State::Follower, "follower", None),
         // The member may also be a candidate, but only its own report would show that.
-        LinkState::Up => state_text(State::Follower, "in reach", None),
+        LinkState::Up => state_text(State::Follower, "reachable", None),
         LinkState::Greeting => state_text(State::Waiting, "greeting", None),
         LinkState::Down => {
-            let note = format!("Member {} does not reach it.", report.name);
-            state_text(State::Stopped, "out of reach", Some(note))
+            let note = format!("Member {} cannot reach it.", report.name);
+            state_text(State::Stopped, "unreachable", Some(note))
         }
     }
 }
@@ -90,9 +90,9 @@ mod tests {
     fn an_unreachable_member_counts_as_not_running() {
         let report = report(Role::Candidate, None, [LinkState::Down, LinkState::Up]);
         let lost = card("c", Some(&report));
-        assert_eq!((lost.state, lost.text.as_str()), (State::Stopped, "out of reach"));
-        assert_eq!(lost.note.as_deref(), Some("Member a does not reach it."));
-        assert_eq!(card("b", Some(&report)).text, "in reach");
+        assert_eq!((lost.state, lost.text.as_str()), (State::Stopped, "unreachable"));
+        assert_eq!(lost.note.as_deref(), Some("Member a cannot reach it."));
+        assert_eq!(card("b", Some(&report)).text, "reachable");
         let unknown = card("a", None);
         assert_eq!((unknown.location, unknown.text.as_str()), (Location::SomeServer, "unknown"));
     }

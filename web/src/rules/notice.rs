@@ -152,12 +152,12 @@ impl Notice {
             Self::Away { older: false } => {
                 "The data of this cluster is not in this browser.".into()
             }
-            Self::Away { older: true } => "The name went to another cluster.".into(),
+            Self::Away { older: true } => "Another cluster now has this name.".into(),
             Self::NoMajority { missing, .. } => {
                 let verb = if missing.len() == 1 { "is" } else { "are" };
                 let subject = text::sentence(&text::members(missing));
                 let state = match source {
-                    Source::Server => "out of reach",
+                    Source::Server => "unreachable",
                     _ => "not running",
                 };
                 format!("{subject} {verb} {state}: no majority.")
@@ -171,38 +171,38 @@ impl Notice {
     pub fn body(&self, source: Source) -> String {
         match self {
             Self::OldBuild => {
-                format!("The {} was updated. Reload the page to go on.", source.name())
+                format!("The {} was updated. Reload the page to continue.", source.name())
             }
             Self::CannotHost(why) => why.clone(),
             Self::HubDown { .. } if source == Source::Server => {
-                "Start it again; this page finds it by \
-                itself. Other members of its cluster have pages of their own."
+                "Restart it; this page reconnects automatically. The other members serve their \
+                 own pages."
                     .into()
             }
-            Self::HubDown { serves: true } => "The members of this page go on without it. Other \
-                tabs, other machines and etcdctl reach them again when it is back; this page finds \
-                it by itself."
+            Self::HubDown { serves: true } => "The members in this page keep running. Other \
+                 tabs, other machines and etcdctl cannot reach them until it is back. This page \
+                 reconnects automatically."
                 .into(),
-            Self::HubDown { serves: false } => "Members elsewhere are out of reach without it. \
-                Start it again with kvorum; this page finds it by itself."
+            Self::HubDown { serves: false } => "Remote members are unreachable without it. \
+                 Restart it with kvorum; this page reconnects automatically."
                 .into(),
-            Self::OtherTab => "This browser does not let its tabs reach each other. Go on in that \
-                tab, or close it and reload this page."
+            Self::OtherTab => "Tabs cannot communicate in this browser. Use that tab, or close \
+                 it and reload this page."
                 .into(),
             Self::InMemory(why) => {
                 format!(
-                    "Your data is in memory: it is lost when this page is closed or loaded again \
+                    "Your data is in memory: it is lost when this page is closed or reloaded \
                      ({why})."
                 )
             }
             Self::AsksForHub => "Your browser may ask whether this site may reach apps on this \
-                device: allow it, or the page finds neither the hub nor the other members."
+                 device: allow it, or the page cannot reach the hub or other members."
                 .into(),
             Self::Forming { .. } => {
-                "A new cluster serves once all its members have been up together.".into()
+                "A new cluster serves once a majority of its initial members runs.".into()
             }
-            Self::Away { older: false } => "It may be in another browser, or it was in a private \
-                window that is closed, or the site's data was cleared."
+            Self::Away { older: false } => "It may be in another browser, or it was lost with a \
+                 private window or cleared site data."
                 .into(),
             Self::Away { older: true } => "It was started in another browser, or in a private \
                 window. This browser still holds the cluster that had the name before."
@@ -214,8 +214,8 @@ impl Notice {
                 "Nothing can be read or written until more members run.".into()
             }
             Self::NoSpace(names) => format!(
-                "{} raised this alarm: writes are refused, reads go on. Delete keys, compact, \
-                 which gives their space back, then disarm.",
+                "{} raised this alarm: writes are refused, reads still work. Delete keys, \
+                 compact to free their space, then disarm.",
                 text::sentence(&text::members(names))
             ),
             Self::Corrupt(names) => format!(
@@ -264,7 +264,7 @@ mod tests {
     #[test]
     fn for_servers_the_report_of_one_of_them_is_shown() {
         let shown = notices(&with([State::Candidate, State::Stopped, State::Stopped]));
-        let text = "Members 2 and 3 are out of reach: no majority.";
+        let text = "Members 2 and 3 are unreachable: no majority.";
         assert_eq!(shown[0].title(Source::Server), text);
         let hub_down = Notice::HubDown { serves: false };
         assert_eq!(hub_down.title(Source::Server), "The server is not reachable.");

@@ -37,10 +37,10 @@ impl Quorum {
         let is_away = card.location == Location::Nowhere && !card.state.runs() && card.remove;
         let spare = self.running.checked_sub(self.voters / 2 + 1).filter(|_| is_away)?;
         let others = match spare {
-            _ if observes => "It has no vote, so nothing waits for it.".into(),
-            0 => "The others go on. If one more fails, nothing can be written.".into(),
-            1 => "The others go on, and one more may fail.".into(),
-            spare => format!("The others go on, and {spare} more may fail."),
+            _ if observes => "It has no vote, so writes do not wait for it.".into(),
+            0 => "The others continue. If one more fails, nothing can be written.".into(),
+            1 => "The others continue, and one more may fail.".into(),
+            spare => format!("The others continue, and {spare} more may fail."),
         };
         Some(format!("{others} If it never comes back, remove it."))
     }

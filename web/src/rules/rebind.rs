@@ -19,7 +19,7 @@ pub fn question(rebind: Rebind) -> &'static str {
     match rebind {
         Rebind::New => "Start a new cluster here?",
         Rebind::Restore => "Restore this backup?",
-        Rebind::Back => "Take the name back?",
+        Rebind::Back => "Reclaim the name?",
         Rebind::Wipe => "Wipe this cluster?",
     }
 }
@@ -29,7 +29,7 @@ pub fn button_label(rebind: Rebind) -> &'static str {
     match rebind {
         Rebind::New => "Start a new cluster",
         Rebind::Restore => "Restore it",
-        Rebind::Back => "Take the name back",
+        Rebind::Back => "Reclaim the name",
         Rebind::Wipe => "Wipe it",
     }
 }
@@ -41,8 +41,8 @@ pub fn consequences(rebind: Rebind, cluster: &str, key_count: Option<i64>) -> St
         Some(1) => "The old one has 1 key. What this browser holds of it".into(),
         Some(n) => format!("The old one has {n} keys. What this browser holds of it"),
     };
-    let removed = "is removed and cannot be brought back; export it first if you may want it \
-        again. Another browser that holds a part of it cannot run it under this name any more.";
+    let removed = "is removed and cannot be recovered; export it first if you may need it. \
+         Another browser that holds a part of it cannot run it under this name any more.";
     match rebind {
         Rebind::New => format!(
             "The name “{cluster}” goes to a new, empty cluster whose members run in this browser. \
@@ -53,7 +53,8 @@ pub fn consequences(rebind: Rebind, cluster: &str, key_count: Option<i64>) -> St
              begin with the backup: keys, history, leases and users. {keys} {removed}"
         ),
         Rebind::Wipe => format!(
-            "All members of “{cluster}” in this browser end, and the name is free. {keys} {removed}"
+            "All members of “{cluster}” in this browser stop, and the name is free. {keys} \
+             {removed}"
         ),
         Rebind::Back => format!(
             "The name “{cluster}” goes back to the cluster that this browser holds, and its \

@@ -63,7 +63,7 @@ pub(super) fn FolderRow() -> impl IntoView {
             </Show>
             <ProgressButton progress name="Choose a folder" start=move || change("choose")/>
             <Show when=move || !page.folder.with(String::is_empty)>
-                <ProgressButton progress name="End archiving" start=move || change("forget")/>
+                <ProgressButton progress name="Stop archiving" start=move || change("forget")/>
             </Show>
             <ProgressLines progress/>
         </div>

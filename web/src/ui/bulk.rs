@@ -34,7 +34,7 @@ pub(super) fn DeleteMany() -> impl IntoView {
                 }
                 Ok(Response::Range(page)) => drop(preview.try_set(Some((requested, page)))),
                 Ok(_) => {}
-                Err(error) => show(Err(format!("Look: {}", error.text()))),
+                Err(error) => show(Err(format!("Preview: {}", error.text()))),
             }
         });
     };
@@ -50,7 +50,7 @@ pub(super) fn DeleteMany() -> impl IntoView {
                     undo.remember(Some(change));
                     Ok(format!("Deleted {}.", text::keys(found.count as u64)))
                 }
-                Ok(_) => Err("Some of these keys have changed: look again.".into()),
+                Ok(_) => Err("Some of these keys have changed: preview again.".into()),
                 Err(error) => Err(format!("Delete: {}", error.text())),
             });
         });
@@ -77,7 +77,7 @@ pub(super) fn DeleteMany() -> impl IntoView {
                 <input id="many-prefix" type="text" class="mono" size="16" autocomplete="off"
                     spellcheck="false" autocapitalize="off" bind:value=prefix/>
             </label>
-            <button type="submit">"Look"</button>
+            <button type="submit">"Preview"</button>
         </form>
         <Show when=move || preview.with(Option::is_some)>
             <ul class="doomed" aria-label="These would be deleted">{names}</ul>

@@ -235,7 +235,7 @@ fn WipeRow() -> impl IntoView {
         <div class="deed" data-deed="wipe">
             <p>
                 <strong>"Wipe"</strong>
-                " the cluster: its members here end, and their data is removed."
+                " the cluster: its members here stop, and their data is removed."
             </p>
             <button type="button" class="danger" on:click=move |_| question.ask(Rebind::Wipe)>
                 "Wipe"

@@ -174,7 +174,7 @@ fn Yaml() -> impl IntoView {
                     }
                     checked.set((formatted, "Valid YAML.".into()));
                 }
-                Err(why) => checked.set((value, format!("No valid YAML: {why}."))),
+                Err(why) => checked.set((value, format!("Invalid YAML: {why}."))),
             }
         });
     };
@@ -275,11 +275,11 @@ fn Conflict() -> impl IntoView {
                 <div class="actions">
                     <Show when=theirs_exists>
                         <button type="button" on:click=move |_| editor.take_theirs()>
-                            "Take theirs"
+                            "Use theirs"
                         </button>
                     </Show>
                     <button type="button" class="danger" on:click=move |_| editor.overwrite()>
-                        {move || if theirs_exists() { "Put mine over it" } else { "Put it again" }}
+                        {move || if theirs_exists() { "Overwrite with mine" } else { "Put it again" }}
                     </button>
                 </div>
             </div>

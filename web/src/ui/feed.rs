@@ -55,8 +55,8 @@ pub(super) fn Feed() -> impl IntoView {
     };
     let text = move || match (paused.get(), missed.get()) {
         (false, _) => "Pause".to_owned(),
-        (true, 0) => "Go on".to_owned(),
-        (true, more) => format!("Go on ({more} more)"),
+        (true, 0) => "Resume".to_owned(),
+        (true, more) => format!("Resume ({more} more)"),
     };
     view! {
         <div class="actions">

@@ -14,7 +14,7 @@ pub(super) fn FirstCommands() -> impl IntoView {
     let commands = commands.map(|command| view! { <Command command=command.to_owned()/> });
     view! {
         <section class="first-minute">
-            <h2>"By command"</h2>
+            <h2>"Command line"</h2>
             <ol class="commands">{commands.collect_view()}</ol>
             <Show when=move || !is_reached>
                 <ShellUnreachable source/>

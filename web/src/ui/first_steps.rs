@@ -103,7 +103,7 @@ async fn crash_leader(page: Page, key: String, step: RwSignal<Step>) {
     let crashed_ms = time::now_ms();
     step.set(Step::Electing);
     if !wait_until(|| leader().is_some_and(|name| name != crashed)).await {
-        let text = "There is no majority without it: bring it back by its card below.";
+        let text = "There is no majority without it: restart it on its card below.";
         return step.set(Step::Failed(text.into()));
     }
     let ms = (time::now_ms() - crashed_ms) as u64;

@@ -59,7 +59,7 @@ pub(super) fn KeyHistory() -> impl IntoView {
         <p class="soft">{move || history.end.get()}</p>
         <Show when=move || history.end.with(Option::is_none)>
             <button type="button" class="more" on:click=move |_| history.more()>
-                "Older ones"
+                "Older versions"
             </button>
         </Show>
         <Show when=move || chosen.with(Option::is_some)>

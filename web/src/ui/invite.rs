@@ -85,7 +85,7 @@ pub(super) fn Invite() -> impl IntoView {
                 </label>
                 <label>
                     <input type="checkbox" bind:checked=votes/>
-                    " with a vote, which counts while the other voters are an even number"
+                    " with a vote, which counts while the number of other voters is even"
                 </label>
                 <label>
                     "from "
@@ -105,7 +105,7 @@ pub(super) fn Invite() -> impl IntoView {
                             {text(&item)}
                             " "
                             <button type="button" class="quiet" on:click=move |_| revoke(item.id)>
-                                "Take back"
+                                "Revoke"
                             </button>
                         </li>
                     </For>
@@ -158,5 +158,5 @@ fn text(open: &OpenInvitation) -> String {
         uses => format!("{uses} more people"),
     };
     let ending = if open.votes { ", with a vote." } else { "." };
-    format!("{subject} can come{ending}")
+    format!("{subject} can join{ending}")
 }

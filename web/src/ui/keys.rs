@@ -89,7 +89,7 @@ fn EquivalentCommand() -> impl IntoView {
         let command = page.command.get();
         (!command.is_empty()).then(|| view! { <Command command/> })
     };
-    view! { <ul class="commands same" aria-label="The same by etcdctl">{line}</ul> }
+    view! { <ul class="commands same" aria-label="The same with etcdctl">{line}</ul> }
 }
 
 /// Opens the key in the page's address.

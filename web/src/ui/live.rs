@@ -226,12 +226,12 @@ fn MemberControls(name: String) -> impl IntoView {
                     aria-pressed=move || frozen().to_string()
                     on:click=move |_| page.freeze(&stored_name.read_value(), !frozen())
                 >
-                    {move || if frozen() { "Let it go on" } else { "Freeze" }}
+                    {move || if frozen() { "Resume" } else { "Freeze" }}
                 </button>
             </Show>
             <Show when=move || !is_here()>
                 <span class="soft">
-                    "does not run in this tab, so it is out of reach from here"
+                    "does not run in this tab, so it cannot be controlled here"
                 </span>
             </Show>
         </div>
@@ -274,7 +274,7 @@ fn LinkControls(a: String, b: String) -> impl IntoView {
             <Show
                 when=is_controllable
                 fallback=|| view! {
-                    <span class="soft">"is between other tabs, out of reach from here"</span>
+                    <span class="soft">"is between other tabs, so it cannot be changed here"</span>
                 }
             >
                 <span class="choices">{choices.map(choice).collect_view()}</span>

@@ -33,7 +33,7 @@ pub(super) fn LoginForm() -> impl IntoView {
             <section class="notice" data-notice="login" aria-labelledby="login-title">
                 <p>
                     <strong id="login-title">"This cluster has users."</strong>
-                    " Log in to see and change what you may."
+                    " Log in to access the keys."
                 </p>
                 <form class="login" on:submit=submit>
                     <input type="text" class="mono" aria-label="User" placeholder="user"

@@ -61,15 +61,14 @@ pub(super) fn Members(live: Live, lessons: Lessons) -> impl IntoView {
                 })}
             <Show when=move || page.source == Source::Server>
                 <p class="about" data-field="native">
-                    "This page shows a native cluster: its members are servers, each a process of \
-                    its own. It runs none of them, and of the others it shows what its own server \
-                    knows."
+                    "This page shows a native cluster: each member is a server process. None \
+                     runs in this page; their state is as reported by this page's server."
                 </p>
             </Show>
             <Show when=move || page.source == Source::UntrustedHub>
                 <p class="about" data-field="private">
-                    "This cluster is private: the hub passes on what its members say and cannot \
-                    read it. Only pages and servers that are members can ask it: invite them."
+                    "This cluster is private: the hub forwards its messages but cannot read \
+                     them. Only pages and servers that are members can access it: invite them."
                 </p>
             </Show>
             <LiveDiagram live/>
@@ -255,11 +254,13 @@ fn ConfirmButton(
     let is_confirming = RwSignal::new(false);
     let text = move || match (action, is_confirming.get()) {
         (ConfirmedAction::Replace, false) => "Replace",
-        (ConfirmedAction::Replace, true) => "Replace it by an empty one?",
+        (ConfirmedAction::Replace, true) => "Replace it with an empty one?",
         (ConfirmedAction::Remove, false) => "Remove",
-        (ConfirmedAction::Remove, true) => "Remove it for good?",
+        (ConfirmedAction::Remove, true) => "Remove it permanently?",
         (ConfirmedAction::Vote, false) => "Give a vote",
-        (ConfirmedAction::Vote, true) => "Let it count while the other voters are even?",
+        (ConfirmedAction::Vote, true) => {
+            "Its vote counts while the number of other voters is even. Continue?"
+        }
     };
     let click = move |_| {
         let is_confirmed = is_confirming.get_untracked();

@@ -49,7 +49,7 @@ fn NoticeBox(notice: Notice) -> impl IntoView {
                     {older
                         .then(|| view! {
                             <button type="button" on:click=move |_| question.ask(Rebind::Back)>
-                                "Take the name back"
+                                "Reclaim the name"
                             </button>
                         })}
                     <button type="button" on:click=move |_| question.ask(Rebind::New)>

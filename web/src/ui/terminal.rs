@@ -91,7 +91,7 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
             <Show when=move || loaded.get()>
                 <kvorum-terminal hidden=move || !open.get() on:session=serve>
                     {move || match failed.get() {
-                        true => "The terminal could not be loaded. Load the page again.",
+                        true => "The terminal could not be loaded. Reload the page.",
                         false => "Loading…",
                     }}
                 </kvorum-terminal>
