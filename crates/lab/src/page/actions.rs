@@ -143,7 +143,9 @@ fn ClusterActions() -> impl IntoView {
     view! {
         <div class="actions">
             <Show when=move || faults.get()>
-                <button type="button" on:click=move |_| player.act("heal")>"Restore all links"</button>
+                <button type="button" on:click=move |_| player.act("heal")>
+                    "Restore all links"
+                </button>
             </Show>
             <Show when=move || player.undo_stack.with(|stack| !stack.is_empty())>
                 <button type="button" on:click=move |_| player.undo()>"Undo"</button>
