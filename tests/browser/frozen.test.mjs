@@ -102,7 +102,7 @@ async function play(stage, freeze) {
 /** Puts by the form, also where etcdctl was first, and answers the revision. */
 async function putOver(tab, key, value) {
   await tab.put(key, value);
-  const over = tab.page.getByRole('button', { name: 'Overwrite with mine' });
+  const over = tab.page.getByRole('button', { name: 'Overwrite theirs' });
   const revision = await until('an answer', async () => {
     if (await over.isVisible()) await over.click({ timeout: 1000 });
     const answer = await tab.page.textContent('[data-field=put-answer]');

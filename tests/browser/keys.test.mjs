@@ -213,7 +213,7 @@ scene('nobody overwrites what he has not seen', async (stage) => {
   await page.getByRole('button', { name: 'Put', exact: true }).click();
   await tab.putSays(/not done, because the key has changed/);
   assert.equal(await etcdctl.value('k'), 'theirs');
-  await page.getByRole('button', { name: 'Overwrite with mine' }).click();
+  await page.getByRole('button', { name: 'Overwrite theirs' }).click();
   await until('the put', async () => (await etcdctl.value('k')) === 'mine');
 
   // All of that is in its history, and can be had again.

@@ -279,7 +279,7 @@ fn Conflict() -> impl IntoView {
                         </button>
                     </Show>
                     <button type="button" class="danger" on:click=move |_| editor.overwrite()>
-                        {move || if theirs_exists() { "Overwrite with mine" } else { "Put it again" }}
+                        {move || if theirs_exists() { "Overwrite theirs" } else { "Put it again" }}
                     </button>
                 </div>
             </div>
