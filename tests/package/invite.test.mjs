@@ -22,7 +22,7 @@ scene('servers and members in Node join by the links of etcdctl and of the packa
   const tab = await browser.open('/');
   await tab.leader();
   const link = (await ctl(hub, 'member', 'invite')).trim();
-  assert.match(await ctl(hub, 'member', 'list'), /invited, uses left: 1/);
+  assert.match(await ctl(hub, 'member', 'list'), /invited, 1 may come/);
 
   const [port] = await freePorts(1);
   const url = `http://127.0.0.1:${port}`;

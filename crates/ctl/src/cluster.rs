@@ -45,7 +45,7 @@ fn row(member: &Member) -> Vec<String> {
 
 /// The row of an open invitation. Its name column shows how many members may still join.
 fn invitation_row(invitation: &Invitation) -> Vec<String> {
-    let name = format!("uses left: {}", invitation.uses.max(1));
+    let name = format!("{} may come", invitation.uses.max(1));
     let empty = String::new;
     let learner = invitation.is_learner.to_string();
     vec![format!("{:x}", invitation.id), "invited".into(), name, empty(), empty(), learner]
