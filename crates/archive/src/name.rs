@@ -1,4 +1,5 @@
-//! The names of objects. They sort by revision, so that a listing is in order.
+//! The names of an archive's objects, which sort by revision. An object holds either recent
+//! changes, or one piece of a *full state* (a copy of the whole store, split into several objects).
 
 use std::fmt::{self, Display, Formatter};
 
@@ -151,11 +152,11 @@ impl Catalog {
     #[must_use]
     pub fn changes_after(&self, revision: i64) -> &[ChangesName] {
         let later = self.changes.partition_point(|changes| changes.after <= revision);
-        // Several objects may begin after the same revision.
-        let last = later.checked_sub(1).map_or(0, |last| {
+        // Step back to the last objects that begin by `revision`: several may share that start.
+        let first = later.checked_sub(1).map_or(0, |last| {
             let after = self.changes[last].after;
             self.changes.partition_point(|changes| changes.after < after)
         });
-        &self.changes[last..]
+        &self.changes[first..]
     }
 }

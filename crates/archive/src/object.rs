@@ -1,4 +1,5 @@
-//! Encodes and decodes an object: a [`Part`] with a checksum, or encrypted.
+//! Encodes and decodes an archived object: a [`Part`] of the history, either checksummed or
+//! encrypted.
 //!
 //! ```text
 //!  0         7      8
@@ -56,7 +57,7 @@ pub enum Invalid {
 #[derive(Clone)]
 pub struct Key {
     cipher: XChaCha20Poly1305,
-    /// The cipher for the secret with a byte order mark, which earlier builds did not remove.
+    /// Decrypts the objects of earlier builds, which kept the byte order mark in the secret.
     with_bom: XChaCha20Poly1305,
 }
 

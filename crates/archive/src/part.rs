@@ -1,4 +1,5 @@
-//! The content of an archived object: a part of the store's history.
+//! The content of an archived object: a part of the store's history. Each *row* is one change of a
+//! key, in etcd's encoding.
 
 use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, HistoryRow, StoredAuth};
 use prost::Message;
@@ -94,7 +95,7 @@ impl PartSplitter {
         self.part.rows.extend(response.rows);
         let revision = match response.next {
             None => response.header.revision,
-            // A revision is never split.
+            // End a full part only where a new revision begins, so that no revision is split.
             Some(next) if next.sub == 0 && self.bytes >= PART_BYTES => next.main - 1,
             Some(_) => return None,
         };

@@ -1,4 +1,5 @@
-//! Rebuilds the store at a point in history, from a full state and the changes after it.
+//! Rebuilds the store at a point in history, from a full state (an archived copy of the whole
+//! store) and the changes after it. Both are read as a sequence of [`Part`]s.
 
 use std::collections::BTreeMap;
 
@@ -23,12 +24,12 @@ impl RestorePoint {
     /// The full state to restore from: the latest state that is not after this point.
     #[must_use]
     pub fn state(self, catalog: &Catalog) -> Option<(StateName, EndMarker)> {
-        let before = |(state, marker): &&(StateName, EndMarker)| match self {
+        let is_not_later = |(state, marker): &&(StateName, EndMarker)| match self {
             Self::Newest => true,
             Self::Revision(revision) => state.revision <= revision,
             Self::Time(time_ms) => marker.time_ms <= time_ms,
         };
-        catalog.states.iter().rev().find(before).copied()
+        catalog.states.iter().rev().find(is_not_later).copied()
     }
 }
 
@@ -45,21 +46,21 @@ pub struct Gap {
 /// A rebuild in progress. Add the parts of a full state first, then the changes after it.
 #[derive(Debug)]
 pub struct Rebuild {
-    at: RestorePoint,
+    point: RestorePoint,
     /// The revision up to which all rows have been added.
     revision: i64,
     compact_revision: i64,
-    /// The latest sample of the revision that is not after the restore point.
+    /// The latest (time, revision) sample that is not after the restore point.
     moment: Moment,
     is_complete: bool,
     rows: Vec<HistoryRow>,
     /// The last two versions of the leases, users and roles, older first.
     unversioned: [Unversioned; 2],
-    /// The last revision of the part that held the newer version.
+    /// The last revision of the part that held `unversioned[1]`.
     unversioned_revision: i64,
 }
 
-/// The contents of the store at a moment.
+/// The contents of the store at the restore point.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Rebuilt {
     /// The restored revision, and the last time at which the store was seen at that revision.
@@ -75,9 +76,9 @@ pub struct Rebuilt {
 impl Rebuild {
     /// Creates an empty rebuild.
     #[must_use]
-    pub fn new(at: RestorePoint) -> Self {
+    pub fn new(point: RestorePoint) -> Self {
         Self {
-            at,
+            point,
             revision: 0,
             compact_revision: 0,
             moment: Moment::default(),
@@ -102,7 +103,7 @@ impl Rebuild {
         if part.after > self.revision {
             return Err(Gap { after: self.revision, until: part.after });
         }
-        // Parts may overlap, if two members have written them.
+        // Skip the rows that were already added: the parts of two leaders may overlap.
         let duplicates = part.rows.partition_point(|row| revision_of(row) <= self.revision);
         self.rows.extend(part.rows.into_iter().skip(duplicates));
         self.revision = self.revision.max(part.revision);
@@ -113,32 +114,34 @@ impl Rebuild {
             self.unversioned_revision = part.revision;
         }
         for moment in part.moments {
-            if matches!(self.at, RestorePoint::Time(time_ms) if moment.time_ms > time_ms) {
+            if matches!(self.point, RestorePoint::Time(time_ms) if moment.time_ms > time_ms) {
                 self.is_complete = true;
                 break;
             }
-            if !matches!(self.at, RestorePoint::Revision(revision) if moment.revision > revision) {
+            if !matches!(self.point, RestorePoint::Revision(revision) if moment.revision > revision)
+            {
                 self.moment = moment;
             }
         }
-        // Read a state up to its end marker, which holds the leases, users and roles.
+        // Even if the revision is reached, continue until a part has supplied the leases, users and
+        // roles. A full state has them only in its last object.
         self.is_complete |= self.unversioned_revision > 0
-            && matches!(self.at, RestorePoint::Revision(revision) if self.revision >= revision);
+            && matches!(self.point, RestorePoint::Revision(revision) if self.revision >= revision);
         Ok(())
     }
 
     /// Discards everything after the restore point, and returns the store's contents.
     #[must_use]
     pub fn finish(mut self) -> Rebuilt {
-        let last = match self.at {
+        let last_revision = match self.point {
             RestorePoint::Newest => self.revision,
             RestorePoint::Revision(revision) => revision.min(self.revision),
             RestorePoint::Time(_) => self.moment.revision,
         };
-        let end = self.rows.partition_point(|row| revision_of(row) <= last);
+        let end = self.rows.partition_point(|row| revision_of(row) <= last_revision);
         self.rows.truncate(end);
         let [before, mut unversioned] = self.unversioned;
-        if self.unversioned_revision > last {
+        if self.unversioned_revision > last_revision {
             // The restore point lies between the two versions, so keys may use leases of either.
             // Keep both sets: a surplus lease just expires.
             let leases = before.leases.into_iter().chain(unversioned.leases);
@@ -147,8 +150,8 @@ impl Rebuild {
             unversioned = Unversioned { leases: leases.into_values().collect(), auth: before.auth };
         }
         Rebuilt {
-            moment: Moment { revision: last, ..self.moment },
-            compact_revision: self.compact_revision.min(last),
+            moment: Moment { revision: last_revision, ..self.moment },
+            compact_revision: self.compact_revision.min(last_revision),
             rows: self.rows,
             unversioned,
         }
@@ -183,9 +186,9 @@ mod tests {
         }
     }
 
-    /// The last revision, the number of rows and the leases at a moment.
-    fn rebuild(at: RestorePoint) -> (i64, usize, Vec<i64>) {
-        let mut rebuild = Rebuild::new(at);
+    /// Restores a point, and returns its revision, the number of rows, and the lease ids.
+    fn rebuild(point: RestorePoint) -> (i64, usize, Vec<i64>) {
+        let mut rebuild = Rebuild::new(point);
         // The second and the third part overlap, as those of two leaders do.
         for part in [
             part(0, 5, &[(1000, 5)]),

@@ -1,4 +1,5 @@
-//! The retention policy, which decides when archived objects are deleted.
+//! The retention policy, which decides when archived objects are deleted. A *full state* is a copy
+//! of the whole store; it consists of pieces, and an end marker that is written last.
 
 use std::collections::BTreeSet;
 
@@ -22,9 +23,10 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 #[must_use]
 pub fn expired_objects(catalog: &Catalog, keep: &Retention, now_ms: u64) -> Vec<Name> {
     let cutoff_ms = now_ms.saturating_sub(keep.all_ms);
-    // Every moment after `cutoff_ms` can be restored from this state.
-    let base = catalog.states.iter().rposition(|(_, marker)| marker.time_ms <= cutoff_ms);
-    let Some(base) = base else { return Vec::new() };
+    // Find the newest state that is not after the cutoff. Every later revision can be restored from
+    // it, so it and all newer objects are kept.
+    let base_index = catalog.states.iter().rposition(|(_, marker)| marker.time_ms <= cutoff_ms);
+    let Some(base_index) = base_index else { return Vec::new() };
     let mut periods = BTreeSet::new();
     let mut is_kept = |time_ms: u64| {
         let age = now_ms.saturating_sub(time_ms);
@@ -33,10 +35,13 @@ pub fn expired_objects(catalog: &Catalog, keep: &Retention, now_ms: u64) -> Vec<
         daily || weekly
     };
     // The oldest state of each day or week is kept, so newer states never change the choice.
-    let deleted: Vec<_> =
-        catalog.states[..base].iter().filter(|(_, marker)| !is_kept(marker.time_ms)).collect();
-    let first = catalog.states[base].0;
-    // A state without an end marker may still be in progress, unless it is older than `first`.
+    let deleted: Vec<_> = catalog.states[..base_index]
+        .iter()
+        .filter(|(_, marker)| !is_kept(marker.time_ms))
+        .collect();
+    let first = catalog.states[base_index].0;
+    // Delete only pieces that are older than `first`: a newer state may lack its end marker because
+    // it is still being written.
     let kept = catalog.states.iter().filter(|state| !deleted.contains(state));
     let kept: BTreeSet<_> = kept.map(|(state, _)| *state).collect();
     let pieces = catalog.pieces.iter().filter(|(state, _)| *state < first && !kept.contains(state));
@@ -78,17 +83,18 @@ mod tests {
             names_of(&catalog).filter(|name| !deleted.contains(name)).collect();
 
         let first = remaining.changes[0].after as u64;
-        assert_eq!(first, hours - 48, "exactly 48 hours of changes are kept");
-        assert!(remaining.states.contains(&state(first)), "the state before these changes is kept");
+        assert_eq!(first, hours - 48, "exactly 48 hours of changes must be kept");
+        assert!(remaining.states.contains(&state(first)), "the preceding state must be kept");
         let older = remaining.states.iter().filter(|(name, _)| (name.revision as u64) < first);
-        // Days 23 to 27, the weeks that begin on days 14 and 21, and the week before from day 9.
+        // The remaining states: daily for days 23 to 27, and weekly for days 14 and 21. Day 9 has
+        // the oldest state within the 21 days, and so is kept for the week before.
         let days: Vec<i64> = older.map(|(name, _)| name.revision / 24).collect();
         assert_eq!(days, [9, 14, 21, 23, 24, 25, 26, 27]);
         for (state, _) in &remaining.states {
             assert_eq!(remaining.pieces_of(*state).count(), 1, "{state}");
         }
         assert_eq!(remaining.pieces.len(), remaining.states.len());
-        assert!(expired_objects(&remaining, &keep, now).is_empty(), "a second run deletes nothing");
+        assert!(expired_objects(&remaining, &keep, now).is_empty(), "a second run deleted objects");
     }
 
     fn names_of(catalog: &Catalog) -> impl Iterator<Item = Name> {

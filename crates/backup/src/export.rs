@@ -26,13 +26,12 @@ pub struct Export {
     revision: i64,
     leases: Vec<GrantedLease>,
     auth: StoredAuth,
-    /// The id of the last page; `None` during the first pass.
-    end: Option<u64>,
+    /// The id of the last page, which is the root; `None` during the first pass.
+    root_page: Option<u64>,
     file: File,
     hash: Sha256,
 }
 
-/// The file that the current pass writes.
 struct File {
     pages: Pages,
     keys: Tree,
@@ -53,7 +52,7 @@ impl Export {
             revision: 0,
             leases: Vec::new(),
             auth: StoredAuth::default(),
-            end: None,
+            root_page: None,
             file: File::new(0),
             hash: Sha256::new(),
         }
@@ -68,7 +67,7 @@ impl Export {
     /// The length of the file; `None` during the first pass.
     #[must_use]
     pub fn length(&self) -> Option<u64> {
-        self.end.map(|end| (end + 1) * crate::pages::PAGE as u64 + HASH_BYTES)
+        self.root_page.map(|root_page| (root_page + 1) * crate::pages::PAGE as u64 + HASH_BYTES)
     }
 
     /// Adds the member's response, and returns the next bytes of the file.
@@ -89,11 +88,11 @@ impl Export {
             return Ok(self.drain_output());
         }
         let file = std::mem::replace(&mut self.file, File::new(0));
-        let (end, bytes) =
-            file.finish(self.end, part.compact_revision, &self.leases, &self.auth)?;
-        if self.end.is_none() {
-            self.end = Some(end);
-            self.file = File::new(end);
+        let (root_page, bytes) =
+            file.finish(self.root_page, part.compact_revision, &self.leases, &self.auth)?;
+        if self.root_page.is_none() {
+            self.root_page = Some(root_page);
+            self.file = File::new(root_page);
             self.next = Some(HistoryPartRequest { revision: self.revision, ..<_>::default() });
             return Ok(Vec::new());
         }
@@ -103,7 +102,7 @@ impl Export {
 
     fn drain_output(&mut self) -> Vec<u8> {
         let bytes = std::mem::take(&mut self.file.pages.out);
-        if self.end.is_none() {
+        if self.root_page.is_none() {
             return Vec::new();
         }
         self.hash.update(&bytes);
@@ -115,17 +114,18 @@ impl Export {
 pub(crate) const HASH_BYTES: u64 = 32;
 
 impl File {
-    fn new(end: u64) -> Self {
+    fn new(root_page: u64) -> Self {
         let mut pages = Pages { next: 0, out: Vec::new() };
-        pages.write_meta(end);
-        pages.write_meta(end);
+        pages.write_meta(root_page);
+        pages.write_meta(root_page);
         Self { pages, keys: Tree::default() }
     }
 
-    /// Writes the remaining buckets, then the root page. Returns its id and the pending bytes.
+    /// Writes the remaining buckets, then the root page, at id `root_page` if that is known. Returns the
+    /// root's id and the bytes that were not output yet.
     fn finish(
         mut self,
-        end: Option<u64>,
+        root_page: Option<u64>,
         compact_revision: i64,
         leases: &[GrantedLease],
         stored: &StoredAuth,
@@ -138,18 +138,19 @@ impl File {
         }
         let lease = lease.finish(pages);
         let mut meta = Tree::default();
-        // etcd replaces this value and the term when it restores a backup.
+        // Write 0: etcd replaces this value and the term when it restores a backup.
         meta.add(pages, b"consistent_index", &[0; 8]);
         if compact_revision > 0 {
-            // The compaction is marked as scheduled but not finished, so etcd repeats it at its
-            // start. The backup may still contain some of the rows that it removes.
+            // Mark the compaction as scheduled but not finished, so that etcd repeats it at
+            // startup: the backup may still contain compacted rows.
             let revision = [&compact_revision.to_be_bytes()[..], b"_", &[0; 8]].concat();
             meta.add(pages, SCHEDULED_COMPACTION.as_bytes(), &revision);
         }
         meta.add(pages, b"storageVersion", ETCD_CLUSTER_VERSION.as_bytes());
         meta.add(pages, b"term", &[0; 8]);
         let meta = meta.finish(pages);
-        // The restored cluster sets its own `clusterVersion`; etcd 3.6 panics on a newer version.
+        // Leave out `clusterVersion`: etcd 3.6 panics on a newer version, and the restored cluster
+        // sets its own.
         let cluster = Tree::default().finish(pages);
         let mut auth = Tree::default();
         auth.add(pages, AUTH_ENABLED, &[u8::from(stored.enabled)]);
@@ -167,9 +168,9 @@ impl File {
         let roles = roles.finish(pages);
         let [alarm, members, removed] = [(); 3].map(|()| Tree::default().finish(pages));
 
-        if let Some(end) = end {
-            pages.skip_to(end);
-            if pages.next > end {
+        if let Some(root_page) = root_page {
+            pages.skip_to(root_page);
+            if pages.next > root_page {
                 let reason = "the member's history changed below the backup's revision";
                 return Err(Error::Damaged(reason.into()));
             }
@@ -189,7 +190,7 @@ impl File {
         ] {
             root.add_bucket(pages, name, bucket);
         }
-        let end = root.finish(pages);
-        Ok((end, self.pages.out))
+        let root_page = root.finish(pages);
+        Ok((root_page, self.pages.out))
     }
 }

@@ -1,4 +1,5 @@
-//! Reads a backup of Kvorum or etcd.
+//! Reads a backup of Kvorum or etcd. The file is a bbolt database: a B+tree of pages for each
+//! *bucket* (a named table).
 
 use std::collections::BTreeMap;
 
@@ -38,7 +39,6 @@ const MAX_DEPTH: usize = 32;
 pub struct Import {
     file: Bytes,
     page_size: usize,
-    /// The number of pages in the database.
     pages: u64,
     buckets: BTreeMap<Bytes, Bucket>,
 }
@@ -67,7 +67,7 @@ impl Import {
         if import.buckets.contains_key(KEY.as_bytes()) { Ok(import) } else { Err(Invalid::Foreign) }
     }
 
-    /// All rows, in the order of their revisions.
+    /// All rows (changes of keys), in revision order.
     pub fn rows(&self) -> impl Iterator<Item = Result<HistoryRow>> {
         self.key_values(KEY).map(|pair| pair.map(|(key, value)| HistoryRow { key, value }))
     }
@@ -104,8 +104,7 @@ impl Import {
         self.key_values(ALARM).map(|pair| alarm(pair?)).collect()
     }
 
-    /// The members of the cluster that the backup was taken from: their ids in hex, and each member
-    /// in etcd's JSON.
+    /// The members of the backed-up cluster, as pairs of the id in hex and etcd's JSON record.
     ///
     /// # Errors
     /// Fails if a page is damaged.
@@ -113,7 +112,6 @@ impl Import {
         self.key_values(MEMBERS).collect()
     }
 
-    /// Decodes the values of a bucket.
     fn messages<M: Message + Default>(&self, bucket: &str) -> Result<Vec<M>> {
         self.key_values(bucket).map(|pair| M::decode(pair?.1).or(Err(Invalid::Foreign))).collect()
     }
@@ -126,8 +124,8 @@ impl Import {
         })
     }
 
-    /// Whether a member has served clients from this database. A freshly restored database has only
-    /// applied the entries that add its members.
+    /// Whether a member has served clients from this database. A freshly restored database has
+    /// applied only one entry per member, so any higher applied index shows that it was used.
     ///
     /// # Errors
     /// Fails if a page is damaged.
@@ -214,7 +212,6 @@ pub(crate) struct Pairs {
     failed: Option<Invalid>,
 }
 
-/// A cursor over the elements of a page.
 struct PageCursor {
     id: u64,
     page: Bytes,
@@ -238,14 +235,14 @@ impl PageCursor {
     /// Reads the next element: `Ok` with a child's page id in a branch, `Err` with an item in a
     /// leaf, or `None` if the page is damaged.
     fn step(&mut self) -> Option<std::result::Result<u64, Item>> {
-        let at = HEADER + ELEMENT * self.next;
+        let offset = HEADER + ELEMENT * self.next;
         self.next += 1;
         if self.is_branch {
-            return u64_at(&self.page, at + 8).map(Ok);
+            return u64_at(&self.page, offset + 8).map(Ok);
         }
-        let number = |i: usize| u32_at(&self.page, at + 4 * i).map(|number| number as usize);
+        let number = |i: usize| u32_at(&self.page, offset + 4 * i).map(|number| number as usize);
         let (flags, key, value) = (number(0)?, number(2)?, number(3)?);
-        let begin = at.checked_add(number(1)?)?;
+        let begin = offset.checked_add(number(1)?)?;
         let middle = begin.checked_add(key)?;
         let end = middle.checked_add(value)?;
         if end > self.page.len() {
@@ -266,11 +263,11 @@ impl PageCursor {
 impl Pairs {
     fn page(&self, id: u64) -> Result<PageCursor> {
         let read = || {
-            let at = usize::try_from(id).ok()?.checked_mul(self.page_size)?;
-            let first = self.file.get(at..at.checked_add(self.page_size)?)?;
+            let offset = usize::try_from(id).ok()?.checked_mul(self.page_size)?;
+            let first = self.file.get(offset..offset.checked_add(self.page_size)?)?;
             let overflow = u32_at(first, 12)? as usize;
-            let end = at.checked_add(self.page_size.checked_mul(overflow.checked_add(1)?)?)?;
-            (end <= self.file.len()).then(|| self.file.slice(at..end))
+            let end = offset.checked_add(self.page_size.checked_mul(overflow.checked_add(1)?)?)?;
+            (end <= self.file.len()).then(|| self.file.slice(offset..end))
         };
         PageCursor::new(id, read().ok_or(Invalid::Page(id))?)
     }

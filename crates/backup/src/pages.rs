@@ -24,11 +24,12 @@ const PAGE_SIZES: std::ops::RangeInclusive<usize> = 1 << 10..=1 << 25;
 /// Bytes of a page's header, and of each of its elements.
 pub(crate) const HEADER: usize = 16;
 pub(crate) const ELEMENT: usize = 16;
-/// The flags for the content of a page.
+/// The page flags, which give a page's type.
 pub(crate) const BRANCH: u16 = 0x01;
 pub(crate) const LEAF: u16 = 0x02;
 const IS_META: u16 = 0x04;
-/// The flag of an element that is a bucket; its value is the page of its root and a sequence.
+/// The element flag for a bucket. The element's value is the bucket's root page id and bbolt's
+/// sequence counter.
 pub(crate) const BUCKET: u32 = 0x01;
 
 const MAGIC: u32 = 0xed0c_daed;
@@ -123,7 +124,7 @@ impl Pages {
         self.next += free;
     }
 
-    /// Writes a meta page of a file whose last page is the root.
+    /// Writes a meta page. `root` is the id of the root page, which must be the file's last page.
     pub(crate) fn write_meta(&mut self, root: u64) {
         let begin = self.out.len();
         self.header(IS_META, 0, 0);
@@ -145,7 +146,7 @@ impl Pages {
 #[derive(Default)]
 pub(crate) struct Tree {
     leaf: Page,
-    /// The branches, beginning with the lowest level.
+    /// The unfinished branch page at each level of the tree, lowest level first.
     branches: Vec<Page>,
 }
 
@@ -154,7 +155,7 @@ impl Tree {
         self.push(pages, 0, key, value);
     }
 
-    /// Adds a bucket whose root is this page.
+    /// Adds a nested bucket, given the id of its root page.
     pub(crate) fn add_bucket(&mut self, pages: &mut Pages, name: &str, root: u64) {
         let value = [root.to_le_bytes(), [0; 8]].concat();
         self.push(pages, BUCKET, name.as_bytes(), &value);
@@ -197,12 +198,10 @@ impl Tree {
     }
 }
 
-/// The contents of a meta page.
 pub(crate) struct Meta {
     pub(crate) page_size: usize,
-    /// The page of the root.
+    /// The id of the root page.
     pub(crate) root: u64,
-    /// How many pages the file has.
     pub(crate) pages: u64,
     pub(crate) transaction: u64,
 }
@@ -247,7 +246,6 @@ pub(crate) fn u64_at(bytes: &[u8], at: usize) -> Option<u64> {
     Some(u64::from_le_bytes(bytes.get(at..at + 8)?.try_into().ok()?))
 }
 
-/// The FNV-1a hash.
 fn fnv(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, &byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)

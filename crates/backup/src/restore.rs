@@ -1,4 +1,5 @@
-//! Writes the database of a new member, from a backup or from other rows.
+//! Writes the bbolt database for a new member, from a backup or from any other source of rows
+//! (changes of keys, in etcd's encoding).
 
 use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, HistoryRow, StoredAuth};
 use api::{Code, Error};
@@ -9,7 +10,7 @@ use crate::import::{Import, Invalid};
 /// The number of rows that are passed to the export at once.
 const ROWS_PER_PART: usize = 1000;
 
-/// The contents of a database other than its rows.
+/// The data of a database other than its rows.
 #[derive(Clone, Debug, Default)]
 pub struct Contents {
     /// The compact revision, or 0.
@@ -21,39 +22,41 @@ pub struct Contents {
 }
 
 /// Writes a database with the keys, leases, users and roles of a backup, but without its members.
-/// `compacted` overrides the compact revision, and the next write then gets the revision after it.
+/// `compact_revision` overrides the backup's compact revision. If it is above the newest row's
+/// revision, the restored store starts at it.
 ///
 /// # Errors
-/// Fails if a page of the backup is damaged, or `write` fails.
+/// Fails if a page of the backup is damaged, or `output` fails.
 pub fn restore(
     backup: &Import,
-    compacted: Option<i64>,
-    write: impl FnMut(&[u8]) -> Result<(), Error>,
+    compact_revision: Option<i64>,
+    output: impl FnMut(&[u8]) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    let contents = || {
+    let metadata = || {
         Ok(Contents {
-            compact_revision: compacted.map_or_else(|| backup.compact_revision(), Ok)?,
+            compact_revision: compact_revision.map_or_else(|| backup.compact_revision(), Ok)?,
             leases: backup.leases()?,
             auth: backup.auth()?,
         })
     };
-    self::write(&contents().map_err(damaged)?, || backup.rows(), false, write)
+    write(&metadata().map_err(damaged)?, || backup.rows(), false, output)
 }
 
 fn damaged(error: Invalid) -> Error {
     Error::Other(Code::DataLoss, error.to_string())
 }
 
-/// Writes a database with the given rows, which are read twice. With `has_hash`, appends the
-/// database's SHA-256, which makes the file a backup.
+/// Writes a database, and passes its bytes to `output` in order. `rows` is called twice, because
+/// [`Export`] needs two passes. With `append_hash`, the database is followed by its SHA-256, which
+/// makes the file a backup.
 ///
 /// # Errors
-/// Fails if a row cannot be read, or `write` fails.
+/// Fails if a row cannot be read, or `output` fails.
 pub fn write<R: Iterator<Item = Result<HistoryRow, Invalid>>>(
-    contents: &Contents,
+    metadata: &Contents,
     rows: impl Fn() -> R,
-    has_hash: bool,
-    mut write: impl FnMut(&[u8]) -> Result<(), Error>,
+    append_hash: bool,
+    mut output: impl FnMut(&[u8]) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let mut export = Export::new();
     while export.next().is_some() {
@@ -68,17 +71,18 @@ pub fn write<R: Iterator<Item = Result<HistoryRow, Invalid>>>(
             let mut part = HistoryPartResponse {
                 rows: part,
                 next: (!is_last).then(HistoryPartRequest::default),
-                compact_revision: contents.compact_revision,
-                leases: contents.leases.clone(),
-                auth: Some(contents.auth.clone()),
+                compact_revision: metadata.compact_revision,
+                leases: metadata.leases.clone(),
+                auth: Some(metadata.auth.clone()),
                 ..HistoryPartResponse::default()
             };
+            // The export takes revision 0 to mean "not started". Any other value will do.
             part.header.revision = 1;
             let mut bytes = export.take(part)?;
-            if export.next().is_none() && !has_hash {
+            if export.next().is_none() && !append_hash {
                 bytes.truncate(bytes.len() - HASH_BYTES as usize);
             }
-            write(&bytes)?;
+            output(&bytes)?;
             if is_last {
                 break;
             }

@@ -21,7 +21,7 @@ pub struct Status {
     pub keys: usize,
     /// The size of the database, without the hash at its end.
     pub size: u64,
-    /// The version of the storage; empty before etcd 3.6.
+    /// etcd's storage version; empty before etcd 3.6.
     pub version: String,
 }
 
@@ -42,7 +42,7 @@ pub struct KvHash {
 /// # Errors
 /// Fails if the hash does not match.
 pub fn check(file: &Bytes) -> Result<Option<Bytes>> {
-    // Without the hash, the length is a multiple of 512.
+    // The database's length is a multiple of 512, so the remainder shows whether a hash follows.
     if file.len() % 512 != HASH_BYTES as usize {
         return Ok(None);
     }
@@ -92,18 +92,19 @@ impl Import {
         })
     }
 
-    /// Hashes the rows up to a revision; 0 is the newest. `None` if the backup does not have that
-    /// revision.
+    /// Hashes the rows up to the `requested` revision, or all rows if it is 0. Returns `None` if
+    /// that revision is compacted or newer than the backup.
     ///
     /// # Errors
     /// Fails if a page is damaged.
     pub fn hash_kv(&self, requested: i64) -> Result<Option<KvHash>> {
-        let compacted = match self.compact_revision()? {
+        let compact_revision = match self.compact_revision()? {
             0 => -1,
             revision => revision,
         };
-        let mut newest = compacted.max(1);
-        // A row before the compact revision counts only if it is still current at that revision.
+        let mut newest = compact_revision.max(1);
+        // Find the current row of each key. As in etcd, rows up to the compact revision are hashed
+        // only if they are current at the requested revision.
         let mut live: BTreeMap<Bytes, Bytes> = BTreeMap::new();
         for row in self.rows() {
             let row = row?;
@@ -118,8 +119,8 @@ impl Import {
                 false => live.insert(pair.key, row.key),
             };
         }
-        let last = if requested > 0 { requested } else { newest };
-        if last > newest || last < compacted {
+        let last_revision = if requested > 0 { requested } else { newest };
+        if last_revision > newest || last_revision < compact_revision {
             return Ok(None);
         }
         let live: BTreeSet<Bytes> = live.into_values().collect();
@@ -127,11 +128,12 @@ impl Import {
         for row in self.rows() {
             let row = row?;
             let (main, is_deletion) = revision(&row.key)?;
-            let is_dropped = main <= compacted && !live.is_empty() && !live.contains(&row.key);
-            if main <= last && !is_dropped && !(main == compacted && is_deletion) {
+            let is_dropped =
+                main <= compact_revision && !live.is_empty() && !live.contains(&row.key);
+            if main <= last_revision && !is_dropped && !(main == compact_revision && is_deletion) {
                 hash = crc32c::crc32c_append(crc32c::crc32c_append(hash, &row.key), &row.value);
             }
         }
-        Ok(Some(KvHash { hash, revision: last, compact_revision: compacted }))
+        Ok(Some(KvHash { hash, revision: last_revision, compact_revision }))
     }
 }

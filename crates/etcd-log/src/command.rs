@@ -8,7 +8,7 @@ use crate::fields::{Fields, Value};
 /// The effect of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// No change of the store: a leader's first entry, a version, or a login.
+    /// No change of the store: a leader's first entry, a cluster version update, or a login.
     Nothing,
     /// A change of the store, of users or of alarms.
     Command(Command),
@@ -35,12 +35,13 @@ pub struct Command {
     pub auth_revision: u64,
 }
 
-/// The field of etcd's `InternalRaftRequest` whose message names the user.
+/// The number of the field in etcd's `InternalRaftRequest` that names the requesting user.
 const HEADER: u64 = 100;
-/// The field for a request of the v2 API. Since etcd 3.0, these only concern members and versions.
+/// The number of the field for a v2 API request. etcd 3 uses these only for member attributes and
+/// the cluster version.
 const V2: u64 = 2;
 
-/// The field number of each operation, and the name of the request that has the same message.
+/// The field number of each operation in `InternalRaftRequest`, and its variant of [`Request`].
 const CALLS: &[(u64, &str)] = &[
     (4, "Put"),
     (5, "DeleteRange"),
@@ -62,8 +63,9 @@ const CALLS: &[(u64, &str)] = &[
     (1204, "RoleRevokePermission"),
 ];
 
-/// Fields without an effect on the store: ids and reads; the remaining TTL of leases, which a new
-/// leader restarts; logins, which end with the process; versions and names of members.
+/// Fields that do not change the store: request ids, reads, lease checkpoints (a new leader
+/// restarts the TTLs), logins (tokens end with the process), cluster versions and member
+/// attributes.
 const IGNORED_FIELDS: &[u64] =
     &[1, 3, 11, HEADER, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302, 9900];
 
@@ -73,7 +75,8 @@ pub(crate) fn command(data: &Bytes) -> Option<Change> {
         return Some(Change::Nothing);
     }
     let fields = Fields::read(data)?;
-    // The entry may also be a bare v2 request, in which this field holds the name of the method.
+    // Ignore v2 requests. This also matches one that is not wrapped in an `InternalRaftRequest`,
+    // because its method name has the same field number.
     if !fields.bytes(V2).is_empty() {
         return Some(Change::Nothing);
     }

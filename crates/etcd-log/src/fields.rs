@@ -14,17 +14,17 @@ pub(crate) struct Fields(Vec<(u64, Value)>);
 impl Fields {
     /// Decodes a message; `None` if the bytes are invalid.
     pub(crate) fn read(message: &Bytes) -> Option<Self> {
-        let (mut fields, mut at) = (Vec::new(), 0);
-        while at < message.len() {
-            let key = varint(message, &mut at)?;
+        let (mut fields, mut offset) = (Vec::new(), 0);
+        while offset < message.len() {
+            let key = varint(message, &mut offset)?;
             let value = match key & 7 {
-                0 => Value::Number(varint(message, &mut at)?),
-                1 => Value::Bytes(bytes(message, &mut at, 8)?),
+                0 => Value::Number(varint(message, &mut offset)?),
+                1 => Value::Bytes(bytes(message, &mut offset, 8)?),
                 2 => {
-                    let len = varint(message, &mut at)?;
-                    Value::Bytes(bytes(message, &mut at, usize::try_from(len).ok()?)?)
+                    let len = varint(message, &mut offset)?;
+                    Value::Bytes(bytes(message, &mut offset, usize::try_from(len).ok()?)?)
                 }
-                5 => Value::Bytes(bytes(message, &mut at, 4)?),
+                5 => Value::Bytes(bytes(message, &mut offset, 4)?),
                 _ => return None,
             };
             fields.push((key >> 3, value));
@@ -57,11 +57,11 @@ impl Fields {
     }
 }
 
-fn varint(message: &[u8], at: &mut usize) -> Option<u64> {
+fn varint(message: &[u8], offset: &mut usize) -> Option<u64> {
     let mut number = 0;
     for shift in (0..64).step_by(7) {
-        let byte = *message.get(*at)?;
-        *at += 1;
+        let byte = *message.get(*offset)?;
+        *offset += 1;
         number |= u64::from(byte & 0x7f) << shift;
         if byte < 0x80 {
             return Some(number);
@@ -70,9 +70,9 @@ fn varint(message: &[u8], at: &mut usize) -> Option<u64> {
     None
 }
 
-fn bytes(message: &Bytes, at: &mut usize, len: usize) -> Option<Bytes> {
-    let end = at.checked_add(len).filter(|end| *end <= message.len())?;
-    let value = message.slice(*at..end);
-    *at = end;
+fn bytes(message: &Bytes, offset: &mut usize, len: usize) -> Option<Bytes> {
+    let end = offset.checked_add(len).filter(|end| *end <= message.len())?;
+    let value = message.slice(*offset..end);
+    *offset = end;
     Some(value)
 }

@@ -1,4 +1,4 @@
-//! Selects the log files that are needed.
+//! Selects the files of etcd's log that hold the entries which its database has not applied yet.
 
 use crate::Invalid;
 
@@ -14,7 +14,8 @@ pub fn files(
     let mut files: Vec<_> =
         names.into_iter().filter_map(|name| Some((parse_name(&name)?, name))).collect();
     files.sort_unstable();
-    let first = files.iter().rposition(|((_, entry), _)| *entry <= applied).unwrap_or(0);
+    let first =
+        files.iter().rposition(|((_, first_index), _)| *first_index <= applied).unwrap_or(0);
     let needed = files.split_off(first);
     if let Some(pair) = needed.windows(2).find(|pair| pair[0].0.0 + 1 != pair[1].0.0) {
         return Err(Invalid::Gap(pair[0].1.clone(), pair[1].1.clone()));
@@ -24,17 +25,17 @@ pub fn files(
 
 /// Parses a file name into its sequence number and first index.
 fn parse_name(name: &str) -> Option<(u64, u64)> {
-    let (number, entry) = name.strip_suffix(".wal")?.split_once('-')?;
+    let (number, first_index) = name.strip_suffix(".wal")?.split_once('-')?;
     let hex = |text| u64::from_str_radix(text, 16).ok();
-    Some((hex(number)?, hex(entry)?))
+    Some((hex(number)?, hex(first_index)?))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn name(number: u64, entry: u64) -> String {
-        format!("{number:016x}-{entry:016x}.wal")
+    fn name(number: u64, first_index: u64) -> String {
+        format!("{number:016x}-{first_index:016x}.wal")
     }
 
     #[test]

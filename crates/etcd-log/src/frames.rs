@@ -39,8 +39,7 @@ pub(crate) enum End {
 /// The records of one file.
 pub(crate) struct Frames {
     file: Bytes,
-    /// The position of the next record.
-    pub(crate) at: usize,
+    pub(crate) offset: usize,
     /// The checksum so far; 0 before the first file.
     pub(crate) checksum: u32,
 }
@@ -48,13 +47,13 @@ pub(crate) struct Frames {
 impl Frames {
     /// Starts to read a file, with the checksum at the end of the previous file.
     pub(crate) fn new(file: Bytes, checksum: u32) -> Self {
-        Self { file, at: 0, checksum }
+        Self { file, offset: 0, checksum }
     }
 
     /// The type and the data of the next record. Records with only a checksum are skipped.
     pub(crate) fn next(&mut self) -> Result<(u64, Bytes), End> {
         loop {
-            let rest = self.file.slice(self.at..);
+            let rest = self.file.slice(self.offset..);
             let Some(length) = rest.first_chunk().map(|length| u64::from_le_bytes(*length)) else {
                 return Err(if rest.is_empty() { End::Clean } else { End::Torn });
             };
@@ -72,7 +71,7 @@ impl Frames {
                 let is_torn = self.has_empty_sector(end);
                 return Err(if is_torn { End::Torn } else { End::Damaged });
             };
-            self.at += end;
+            self.offset += end;
             if kind != CHECKSUM {
                 return Ok((kind, data));
             }
@@ -84,7 +83,8 @@ impl Frames {
         let record = Fields::read(record)?;
         let (kind, data) = (record.number(1), record.bytes(3));
         let stored = u32::try_from(record.number(2)).ok()?;
-        // In the first file that is read, the stored checksum initializes the running checksum.
+        // Reading may start at a later file, whose preceding checksum is unknown. So accept the
+        // first stored checksum unverified, and continue from it.
         let is_first = kind == CHECKSUM && self.checksum == 0;
         let checksum = crc32c::crc32c_append(self.checksum, &data);
         if checksum != stored && !is_first {
@@ -94,10 +94,10 @@ impl Frames {
         Some((kind, data))
     }
 
-    /// Whether a sector of the next record was not written. The record ends at `end`, relative to
-    /// its beginning.
+    /// Whether the next record has a sector of zeros, which indicates a torn write. `end` is the
+    /// offset of the record's end from its start.
     fn has_empty_sector(&self, end: usize) -> bool {
-        let (mut from, end) = (self.at + HEADER_BYTES, self.at + end);
+        let (mut from, end) = (self.offset + HEADER_BYTES, self.offset + end);
         while from < end {
             let to = (from / SECTOR * SECTOR + SECTOR).min(end);
             if self.file[from..to].iter().all(|byte| *byte == 0) {

@@ -1,4 +1,4 @@
-//! The log, recovered from the records in its files.
+//! etcd's raft log, recovered from the records in its WAL files.
 
 use api::Bytes;
 
@@ -42,7 +42,7 @@ pub struct Log {
     pub cluster: u64,
     /// raft's term.
     pub term: u64,
-    /// The stored commit index. Later entries may be committed too, because etcd does not sync it.
+    /// The stored commit index. It may be too low, because etcd does not sync each update.
     pub commit: u64,
     /// The positions of the snapshots that this member made or received from a leader.
     snapshots: Vec<Position>,
@@ -60,7 +60,7 @@ impl Log {
     pub fn read(&mut self, name: &str, file: Bytes, is_last: bool) -> Result<(), Invalid> {
         let mut frames = Frames::new(file, self.checksum);
         loop {
-            let at = frames.at;
+            let at = frames.offset;
             let damaged = || Invalid::Damaged { file: name.to_owned(), at };
             match frames.next() {
                 Ok((kind, data)) => self.add_record(kind, &data).ok_or_else(damaged)?,

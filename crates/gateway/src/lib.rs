@@ -2,8 +2,8 @@
 //! answers to JSON.
 //!
 //! A table contains the path of each call and the fields of its messages. `tests/definitions.rs`
-//! generates it from etcd's definitions, so no code is specific to a message type. The
-//! host sends and receives the bytes:
+//! generates it from etcd's `.proto` files, so no code is specific to a message type. This crate
+//! does no I/O; its caller sends and receives the bytes:
 //!
 //! ```text
 //!  POST /v3/kv/put {"key":"Zm9v"} ─► call ─► /etcdserverpb.KV/Put

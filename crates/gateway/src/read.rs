@@ -8,8 +8,8 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 
 use crate::table::{Field, Kind, Message};
 
-/// The maximum nesting of objects and arrays. It allows the deepest valid transaction, in which a
-/// message may need two levels, and keeps transactions within prost's limit of 100 nested messages.
+/// The maximum nesting of JSON objects and arrays. A nested transaction adds three JSON levels and
+/// two protobuf levels, so this keeps it within prost's limit of 100 nested messages.
 const MAX_DEPTH: u32 = 150;
 
 const OPTIONAL_PADDING: GeneralPurposeConfig =
@@ -31,7 +31,7 @@ impl Message {
     /// Fails if the JSON is not a valid message.
     pub fn protobuf(&self, json: &[u8]) -> Result<Vec<u8>> {
         let text = str::from_utf8(json).map_err(|_| Invalid("proto: invalid UTF-8".into()))?;
-        let mut reader = Reader { text, at: 0, depth: 0 };
+        let mut reader = Reader { text, offset: 0, depth: 0 };
         let mut out = Vec::new();
         if reader.peek().is_ok() {
             reader.message(self, &mut out)?;
@@ -42,8 +42,7 @@ impl Message {
 
 struct Reader<'a> {
     text: &'a str,
-    /// The byte offset in `text`.
-    at: usize,
+    offset: usize,
     depth: u32,
 }
 
@@ -60,7 +59,7 @@ impl<'a> Reader<'a> {
     fn message(&mut self, message: &Message, out: &mut Vec<u8>) -> Result<()> {
         let mut seen = 0_u32;
         self.list('{', '}', |reader| {
-            let start = reader.at;
+            let start = reader.offset;
             let name = reader.name()?;
             let Some(index) = message.fields.iter().position(|field| field.matches_name(&name))
             else {
@@ -86,7 +85,6 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Translates a value of a field.
     fn value(&mut self, field: &Field, out: &mut Vec<u8>) -> Result<()> {
         if let Kind::Message(message) = field.kind {
             varint(u64::from(field.number << 3 | 2), out);
@@ -98,10 +96,10 @@ impl<'a> Reader<'a> {
             return Ok(());
         }
         self.peek()?;
-        let start = self.at;
+        let start = self.offset;
         let token = self.token()?;
         let invalid_value = |reader: &Self| {
-            let (kind, raw) = (field.kind.name(), &reader.text[start..reader.at]);
+            let (kind, raw) = (field.kind.name(), &reader.text[start..reader.offset]);
             // The value may be very long, so the error quotes only a prefix.
             let raw = &raw[..raw.floor_char_boundary(100)];
             reader.error_at(start, &format!("invalid value for {kind} field {}: {raw}", field.name))
@@ -144,7 +142,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Reads items with commas between them, up to the closing bracket.
+    /// Reads an object or array, and calls `each` to read every comma-separated item.
     fn list(
         &mut self,
         open: char,
@@ -154,12 +152,12 @@ impl<'a> Reader<'a> {
         self.expect(open)?;
         self.depth += 1;
         if self.depth > MAX_DEPTH {
-            return Err(self.error_at(self.at, "exceeded max depth"));
+            return Err(self.error_at(self.offset, "exceeded max depth"));
         }
         if self.peek()? != close {
             each(self)?;
             while self.peek()? == ',' {
-                self.at += 1;
+                self.offset += 1;
                 each(self)?;
             }
         }
@@ -181,7 +179,7 @@ impl<'a> Reader<'a> {
     /// Reads a name in an object, and the colon after it.
     fn name(&mut self) -> Result<Cow<'a, str>> {
         self.peek()?;
-        let start = self.at;
+        let start = self.offset;
         let Token::String(name) = self.token()? else { return Err(self.unexpected(start)) };
         self.expect(':')?;
         Ok(name)
@@ -189,20 +187,20 @@ impl<'a> Reader<'a> {
 
     fn eat_null(&mut self) -> Result<bool> {
         self.peek()?;
-        let is_null = self.text[self.at..].starts_with("null");
-        self.at += if is_null { 4 } else { 0 };
+        let is_null = self.text[self.offset..].starts_with("null");
+        self.offset += if is_null { 4 } else { 0 };
         Ok(is_null)
     }
 
     fn token(&mut self) -> Result<Token<'a>> {
-        let (first, start) = (self.peek()?, self.at);
+        let (first, start) = (self.peek()?, self.offset);
         if first == '"' {
             return self.text().map(Token::String);
         }
         let rest = &self.text[start..];
         let is_literal_byte = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'+' | b'-' | b'.');
         let word = &rest[..rest.bytes().position(|b| !is_literal_byte(b)).unwrap_or(rest.len())];
-        self.at += word.len();
+        self.offset += word.len();
         match word {
             "" => Ok(Token::Punctuation),
             "true" | "false" | "null" => Ok(Token::Literal(word)),
@@ -213,10 +211,10 @@ impl<'a> Reader<'a> {
 
     /// Reads a string literal. It is borrowed, unless it contains escapes.
     fn text(&mut self) -> Result<Cow<'a, str>> {
-        self.at += 1;
+        self.offset += 1;
         let mut text = Cow::Borrowed("");
         loop {
-            let rest = &self.text[self.at..];
+            let rest = &self.text[self.offset..];
             let ends = |b| b == b'"' || b == b'\\' || b < b' ';
             let end = rest.bytes().position(ends).ok_or_else(unexpected_eof)?;
             if text.is_empty() {
@@ -224,8 +222,8 @@ impl<'a> Reader<'a> {
             } else {
                 text.to_mut().push_str(&rest[..end]);
             }
-            let start = self.at + end;
-            self.at = start + 1;
+            let start = self.offset + end;
+            self.offset = start + 1;
             match rest.as_bytes()[end] {
                 b'"' => return Ok(text),
                 b'\\' => text.to_mut().push(self.escaped(start)?),
@@ -234,10 +232,10 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads the character after a backslash, which is at `start`.
+    /// Decodes an escape sequence. `start` is the offset of its backslash, for error messages.
     fn escaped(&mut self, start: usize) -> Result<char> {
-        let escape = self.text[self.at..].chars().next().ok_or_else(unexpected_eof)?;
-        self.at += escape.len_utf8();
+        let escape = self.text[self.offset..].chars().next().ok_or_else(unexpected_eof)?;
+        self.offset += escape.len_utf8();
         Ok(match escape {
             '"' | '\\' | '/' => escape,
             'b' => '\u{8}',
@@ -249,8 +247,9 @@ impl<'a> Reader<'a> {
                 // Two surrogates form one character above U+FFFF.
                 let first = self.utf16_unit(start)?;
                 let mut units = vec![first];
-                if (0xd800..0xdc00).contains(&first) && self.text[self.at..].starts_with("\\u") {
-                    self.at += 2;
+                if (0xd800..0xdc00).contains(&first) && self.text[self.offset..].starts_with("\\u")
+                {
+                    self.offset += 2;
                     units.push(self.utf16_unit(start)?);
                 }
                 let character = char::decode_utf16(units).next().and_then(std::result::Result::ok);
@@ -261,44 +260,45 @@ impl<'a> Reader<'a> {
     }
 
     fn utf16_unit(&mut self, start: usize) -> Result<u16> {
-        let digits = self.text.get(self.at..self.at + 4);
+        let digits = self.text.get(self.offset..self.offset + 4);
         let digits = digits.filter(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit()));
         let digits = digits.ok_or_else(|| self.error_at(start, "invalid escape in string"))?;
-        self.at += 4;
+        self.offset += 4;
         Ok(u16::from_str_radix(digits, 16).expect("four hex digits fit in u16"))
     }
 
     /// The next character that is not white space, without consuming it.
     fn peek(&mut self) -> Result<char> {
         let is_space = |b| matches!(b, b' ' | b'\t' | b'\r' | b'\n');
-        self.at += self.text.as_bytes()[self.at..].iter().take_while(|b| is_space(**b)).count();
-        self.text[self.at..].chars().next().ok_or_else(unexpected_eof)
+        self.offset +=
+            self.text.as_bytes()[self.offset..].iter().take_while(|b| is_space(**b)).count();
+        self.text[self.offset..].chars().next().ok_or_else(unexpected_eof)
     }
 
     fn expect(&mut self, character: char) -> Result<()> {
         if self.peek()? != character {
-            return Err(self.unexpected(self.at));
+            return Err(self.unexpected(self.offset));
         }
-        self.at += 1;
+        self.offset += 1;
         Ok(())
     }
 
-    fn unexpected(&self, at: usize) -> Invalid {
-        let rest = &self.text[at..];
+    fn unexpected(&self, offset: usize) -> Invalid {
+        let rest = &self.text[offset..];
         let end = rest.find([' ', ',', ':', '\n', ']', '}']).unwrap_or(rest.len()).max(1);
         let token = &rest[..rest.floor_char_boundary(end.min(100))];
         Invalid(format!(
             "proto: syntax error {}: unexpected token {token}",
-            self.line_and_column(at)
+            self.line_and_column(offset)
         ))
     }
 
-    fn error_at(&self, at: usize, message: &str) -> Invalid {
-        Invalid(format!("proto: {}: {message}", self.line_and_column(at)))
+    fn error_at(&self, offset: usize, message: &str) -> Invalid {
+        Invalid(format!("proto: {}: {message}", self.line_and_column(offset)))
     }
 
-    fn line_and_column(&self, at: usize) -> String {
-        let before = &self.text[..at];
+    fn line_and_column(&self, offset: usize) -> String {
+        let before = &self.text[..offset];
         let line = before.rsplit('\n').next().unwrap_or_default();
         format!("(line {}:{})", before.split('\n').count(), line.chars().count() + 1)
     }

@@ -35,7 +35,6 @@ pub(crate) struct Field {
     pub(crate) conflicts: u32,
 }
 
-/// The type of a field.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Kind {
     Bool,
@@ -77,7 +76,6 @@ impl Field {
 }
 
 impl Kind {
-    /// The protobuf name of the type.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Bool => "bool",

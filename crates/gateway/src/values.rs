@@ -1,9 +1,9 @@
 //! Splits a byte stream into JSON values.
 
-/// The size limit of a value. The largest request fits, in base64 and with its other fields.
+/// The size limit of one JSON value. It allows for the largest request, encoded in base64.
 pub const VALUE_BYTES: usize = 16 * 1024 * 1024;
 
-/// Collects bytes, and returns each JSON value in them once it is complete.
+/// Buffers bytes, and returns each top-level JSON value once it is complete.
 #[derive(Debug, Default)]
 pub struct Values {
     bytes: Vec<u8>,

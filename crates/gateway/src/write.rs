@@ -47,14 +47,12 @@ impl Message {
     }
 }
 
-/// Closes the list of a field, if the field is a list.
 fn close_list(field: Option<&Field>, out: &mut String) {
     if field.is_some_and(|field| field.is_list) {
         out.push(']');
     }
 }
 
-/// The value of a field.
 enum Value<'a> {
     Number(u64),
     Bytes(&'a [u8]),
@@ -85,7 +83,7 @@ impl<'a> Value<'a> {
                 STANDARD.encode_string(bytes, out);
                 out.push('"');
             }
-            // The numbers in a list may be packed.
+            // A packed repeated field: the bytes are a sequence of varints.
             (_, Self::Bytes(mut bytes)) if field.is_list => {
                 Self::Number(varint(&mut bytes)?).write(field, out)?;
                 while !bytes.is_empty() {

@@ -1,5 +1,5 @@
-//! Generates the table of calls and messages from etcd's definitions, and compares it with the
-//! saved one.
+//! Generates the table of calls and messages from etcd's `.proto` files, and compares it with the
+//! checked-in table.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -71,7 +71,7 @@ const PATHS: &[(&str, &str)] = &[
 /// Calls without a path in etcd's gateway.
 const WITHOUT_PATH: &[&str] = &["etcdserverpb.KV/RangeStream"];
 
-/// The saved table. With it, building this crate needs no protobuf parser.
+/// The checked-in table, which spares the crate's build a protobuf parser.
 const TABLE: &str = "src/definitions.in";
 
 #[test]
@@ -91,7 +91,7 @@ fn the_table_matches_etcds_definitions() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// The messages and enumerations of calls, by name. Each becomes a `static`.
+/// The messages and enums that the calls use, by name. Each becomes a `static`.
 #[derive(Default)]
 struct Table {
     messages: BTreeMap<String, MessageDescriptor>,

@@ -1,4 +1,4 @@
-//! Compares translated messages with those of `api`.
+//! Checks the translation between JSON and protobuf against the message types of the crate `api`.
 
 use api::Message;
 use api::kv::{PutRequest, RangeResponse, RequestOp, TxnRequest};

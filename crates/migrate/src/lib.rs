@@ -1,4 +1,5 @@
-//! Converts a data directory of an early version, which used postcard, into the current format.
+//! Converts a data directory from an early version's format (serialized with postcard) into the
+//! current format.
 //!
 //! ```text
 //!  log-1 … log-N   in the old format            read, never written
@@ -97,16 +98,16 @@ where
     D::File: Send + Sync + 'static,
 {
     if let Some(generation) = node::generation(&new.recover(options)?)? {
-        convert_summary(directory, generation, cache_bytes, summary)?;
+        convert_summary(directory, generation, cache_bytes, upgrade_summary)?;
     }
     new.replace_old()?;
     Ok(true)
 }
 
-/// Converts the summary of a store; `None` if it already has the current format.
-fn summary(bytes: &[u8]) -> Result<Option<Summary>, FileError> {
-    // The formats cannot be confused: bytes that are valid in both would describe a store at
-    // revision 8 that is compacted at revision 16.
+/// Converts a store's summary (its revisions and saved state); `None` if it is already converted.
+fn upgrade_summary(bytes: &[u8]) -> Result<Option<Summary>, FileError> {
+    // Try the current format first. This is unambiguous: bytes that are valid in both formats would
+    // describe an impossible store, at revision 8 but compacted at revision 16.
     if Summary::read(bytes).is_ok_and(|summary| summary.write() == bytes) {
         return Ok(None);
     }
@@ -127,5 +128,4 @@ fn summary(bytes: &[u8]) -> Result<Option<Summary>, FileError> {
     }))
 }
 
-/// An entry with its index.
 type Indexed = (u64, Bytes);

@@ -9,7 +9,8 @@ use crate::old::OldLog;
 /// The files of a log are `log-00000001` and so on.
 const PREFIX: &str = "log-";
 
-/// The size at which a batch is written. One more entry cannot push it near the log's batch limit.
+/// A batch (records that are appended as one unit) is written once it has this size. That is low
+/// enough that its last entry cannot take it over the log's size limit for a batch.
 const BATCH_BYTES: usize = 16 * 1024;
 
 /// The new log, as a view of the directory: only the files after the gap, renumbered from 1.
@@ -63,7 +64,8 @@ impl<D: Directory + Clone> NewLog<D> {
         Ok(Self { directory: directory.clone(), gap })
     }
 
-    /// Writes and syncs the whole log. The slots come last, so the identity marks it as complete.
+    /// Writes and syncs the whole log. The slots (values other than entries) are written last, so a
+    /// log that has the slot with the member's identity is complete.
     pub(crate) fn write(&self, options: LogOptions, old: OldLog) -> Result<(), MigrateError> {
         let (mut log, recovered) = Log::open(self.clone(), options)?;
         let (mut number, mut bytes) = (recovered.next, 0);
@@ -83,18 +85,16 @@ impl<D: Directory + Clone> NewLog<D> {
         Ok(())
     }
 
-    /// Reads the new log.
     pub(crate) fn recover(&self, options: LogOptions) -> Result<Recovered, LogError> {
         Ok(Log::open(self.clone(), options)?.1)
     }
 
-    /// Whether the whole log was written.
     pub(crate) fn is_complete(&self, options: LogOptions) -> Result<bool, MigrateError> {
         Ok(node::owner(&self.recover(options)?)?.is_some())
     }
 
-    /// Removes the new log. The empty file is removed last, because it marks the new files as
-    /// incomplete.
+    /// Removes the new log. The empty file is removed last: without it, the remaining new files
+    /// would be taken for the directory's log.
     pub(crate) fn discard(&self) -> Result<(), FileError> {
         for number in numbers(&self.directory)?.into_iter().rev().filter(|n| *n >= self.gap) {
             self.directory.remove(&name_of(number))?;

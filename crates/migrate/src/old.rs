@@ -1,5 +1,5 @@
 //! The old format: postcard, which encodes the fields of a struct in order, without names or
-//! numbers.
+//! numbers. Besides entries, the log has numbered *slots*, each of which holds one value.
 
 use std::collections::BTreeMap;
 
@@ -37,20 +37,21 @@ struct OldFormation {
     members: Vec<(String, Incarnation)>,
 }
 
-/// Slot 2: the member's own boots.
+/// Slot 2: the member's own boots (runs on its data directory), each with a random nonce.
 #[derive(Default, Deserialize)]
 struct Boots {
     first: u64,
     nonces: Vec<u64>,
 }
 
-/// Slot 4: the known boots, by the names of peers.
+/// Slot 4: for each peer's name, its last known boot and the index that it acknowledged.
 type Peers = BTreeMap<String, (Boot, u64)>;
 
-/// Slot 5: the generation, and index and term of the last entry before the log.
+/// Slot 5: the number of the store's file (its *generation*), and the index and term of the last
+/// entry that the store includes.
 type Stored = (u64, (u64, u64));
 
-/// The store's summary.
+/// The store's summary: its revisions, and the state that is saved with them.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Summary {
     pub(crate) revision: u64,
@@ -84,7 +85,8 @@ impl OldLog {
         let is_current = node::owner(&recovered).is_ok();
         let slots = recovered.slots;
         let Some(identity) = slots.get(&IDENTITY).filter(|_| !is_current) else { return Ok(None) };
-        // The log has neither format. The caller reports that.
+        // If the identity is in neither format, convert nothing and let the caller report the
+        // error.
         let Ok(identity) = read::<OldIdentity>(identity) else { return Ok(None) };
         let slot = |number: u8| slots.get(&number);
         let boots: Boots = slot(BOOTS).map_or_else(|| Ok(Boots::default()), |s| read(s))?;

@@ -21,7 +21,6 @@ const LOG: LogOptions =
     LogOptions { log_id: 7, preallocate: 4096, reserve: 0, segment_bytes: 40_000 };
 const CACHE_BYTES: usize = 1024 * 1024;
 
-/// The contents of an opened directory.
 #[derive(Debug, PartialEq)]
 struct Contents {
     slots: Vec<(u8, Bytes)>,
@@ -40,7 +39,7 @@ fn old_files() -> BTreeMap<String, Vec<u8>> {
         let file = file.expect("read a directory entry");
         let mut bytes = fs::read(file.path()).expect("read the file");
         if file.file_name().to_str().is_some_and(|name| name.starts_with("log-")) {
-            // The rest of the file is preallocated.
+            // Drop the preallocated zeros after the last record, to keep the file small.
             let end = bytes.iter().rposition(|byte| *byte != 0).expect("the log is not empty");
             bytes.truncate((end + 1).next_multiple_of(8));
         }
@@ -78,7 +77,7 @@ fn urls(name: &str) -> Vec<String> {
     vec![format!("http://{name}:2380")]
 }
 
-/// Opens the directory as a host does.
+/// Starts as a server does: opens the directory, and converts it if that fails.
 fn start(directory: &MemDirectory) -> Contents {
     open(directory).unwrap_or_else(|error| {
         let converted = migrate(directory, LOG, CACHE_BYTES, urls);
@@ -104,7 +103,7 @@ fn a_conversion_survives_a_crash_at_any_point() {
             drop(faulty);
             memory.crash(crash);
             assert_eq!(start(&memory), expected, "call {call}, {crash:?}");
-            // The start has removed the old files, but a crash may bring them back.
+            // Crash again: the start has removed the old files, but a crash may undo that.
             memory.crash(crash);
             assert_eq!(start(&memory), expected, "call {call}, {crash:?} twice");
         }
@@ -140,7 +139,7 @@ fn a_directory_in_the_current_format_is_left_alone() {
     assert!(!migrate(&MemDirectory::new(), LOG, CACHE_BYTES, urls).expect("migrate"));
 }
 
-/// A member whose log still had all entries, and whose cluster had not formed yet.
+/// The member has no store file yet, so only its log is converted.
 #[test]
 fn a_member_without_a_store_is_converted() {
     let (_, old) = Log::open(MemDirectory::with_files(old_files()), LOG).expect("open the old log");

@@ -115,7 +115,7 @@ impl<M: Member> Observer<M> {
                 let (kind, kv) = (event.kind(), event.kv);
                 match &self.leader {
                     None if kind == EventType::Put => self.read_leader().await?,
-                    // Skip events that `read_leader` has already seen.
+                    // Handle only changes of the leader's key that `read_leader` has not seen.
                     Some(leader)
                         if leader.key == kv.key && leader.mod_revision < kv.mod_revision =>
                     {

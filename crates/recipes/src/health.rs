@@ -8,8 +8,8 @@ use api::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Error};
 
 use crate::{Member, mismatch};
 
-/// The answer of `/version`, in JSON: the versions of etcd whose API this is. The fields have
-/// etcd's order, because some scripts do not parse the JSON.
+/// The JSON response of `/version`: the etcd versions whose API Kvorum implements. The fields are
+/// in etcd's order, because some scripts match the text instead of parsing it.
 #[must_use]
 pub fn version() -> String {
     let cluster = ETCD_CLUSTER_VERSION;
@@ -31,7 +31,7 @@ pub fn version() -> String {
 pub async fn health(member: &impl Member, query: &str) -> Result<(), String> {
     let is_serializable = has_pair(query, "serializable", "true");
     let failed = |error| format!("RANGE ERROR:{error}");
-    // Listing the alarms needs a proposal, as in etcd, but the status contains them as well.
+    // Take the alarms from the status. Listing them would need a raft proposal, as in etcd.
     let status = status(member).await.map_err(failed)?;
     for name in ["NOSPACE", "CORRUPT"] {
         if !has_pair(query, "exclude", name) && has_alarm(&status, name) {
@@ -44,7 +44,8 @@ pub async fn health(member: &impl Member, query: &str) -> Result<(), String> {
     read(member, is_serializable).await.map_err(failed)
 }
 
-/// The member's status. If authentication denies the call, returns a placeholder with a leader.
+/// The member's status. If authentication denies the call, returns a placeholder that names a
+/// leader and no alarms, so that the health checks pass.
 ///
 /// # Errors
 /// Fails if the member does not return its status.
@@ -83,7 +84,7 @@ pub fn has_pair(query: &str, name: &str, value: &str) -> bool {
     query.split('&').any(|pair| pair.split_once('=') == Some((name, value)))
 }
 
-/// Whether a call was refused because of a missing login or permission. The member is then healthy.
+/// Whether a call was refused for a missing login or permission, which is no sign of ill health.
 fn is_auth_error(error: &Error) -> bool {
     matches!(error, Error::UserEmpty | Error::PermissionDenied)
 }

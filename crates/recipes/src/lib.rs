@@ -1,5 +1,5 @@
 //! etcd's Lock and Election services, and health checks, built on a member's KV, lease and watch
-//! requests. Every host uses them: the native server, Node and Durable Objects.
+//! requests. The native server, Node and Durable Objects share this code.
 //!
 //! ```text
 //!  lock(&member, request) ─► member.call(Txn) ─► member.call(Range) ─► member.watch(…) ─► answer

@@ -97,7 +97,7 @@ impl<'a, M: Member> Queue<'a, M> {
             let Some(next_older) = older.kvs.first() else { break };
             self.wait_until_gone(&next_older.key, older.header.revision).await?;
         }
-        // The lease may have expired meanwhile.
+        // Check that our own key still exists: its lease may have expired during the wait.
         let ours = RangeRequest { key: queued.key.clone(), ..RangeRequest::default() };
         let ours: RangeResponse = call_typed(self.member, ours.into()).await?;
         guard.0 = None;

@@ -1,5 +1,6 @@
-//! The sidecar runs beside a node and does the work that needs other systems: it follows another
-//! cluster, and writes the archive. The native server and the JavaScript hosts share this code.
+//! The sidecar runs in the same process as a node (a running member), and does the work that needs
+//! other systems: it follows another cluster, and writes the archive. The native server and the
+//! JavaScript runtimes share this code.
 //!
 //! ```text
 //!                                      ┌─► follow ──── Upstream ──► the followed cluster
@@ -7,7 +8,8 @@
 //!                                      └─► archive ─── Storage ───► a bucket or a directory
 //! ```
 //!
-//! A host passes the messages between node and sidecar, and implements the two traits.
+//! The *host* (the code that runs the node) passes the messages between node and sidecar, and
+//! implements `Upstream` and `Storage`.
 
 pub mod archive;
 mod duration;
@@ -40,7 +42,7 @@ pub trait Host: Send + Sync {
     /// Sets the metric for the replica's lag in revisions; `None` if the lag is unknown.
     fn set_follow_lag(&self, _revisions: Option<i64>) {}
 
-    /// Sets the metric of the Unix time before which every change is archived.
+    /// Sets the metric for the archive's progress: all changes before this Unix time are archived.
     fn set_archived_until(&self, _seconds: u64) {}
 }
 
@@ -52,8 +54,8 @@ pub struct Sidecar {
 }
 
 impl Sidecar {
-    /// Starts the sidecar's tasks. The host must send the node the
-    /// [`SidecarTasks`](api::sidecar::SidecarTasks) before this, and before any client request.
+    /// Starts the sidecar's tasks. The host must send [`SidecarTasks`](api::sidecar::SidecarTasks)
+    /// to the node before this call, and before any client request.
     pub fn start(
         host: impl Host + 'static,
         follow: Option<follow::Source>,

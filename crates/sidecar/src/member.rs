@@ -1,4 +1,5 @@
-//! The sidecar's handle to its member: makes calls to the node, tracks its state, and runs tasks.
+//! The handle through which background tasks (following and archiving) use the local member. It
+//! makes calls to the member, tracks its state, and spawns the tasks.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -28,7 +29,7 @@ impl Member {
         Self { host, state, last_call_id, calls, lines, has_ended }
     }
 
-    /// Calls the local node as root. The call is never routed to the followed cluster.
+    /// Calls the local member as root. The call is never routed to the followed cluster.
     pub(crate) async fn call<A: TryFrom<Response>>(
         &self,
         request: impl Into<Request>,
@@ -46,15 +47,14 @@ impl Member {
         self.call::<Response>(MemberListRequest { linearizable: true }).await.map(drop)
     }
 
-    /// Completes a pending call with the node's answer.
+    /// Completes a pending call with the member's answer.
     pub(crate) fn handle_answer(&self, Answer { id, result }: Answer) {
         if let Some(reply) = lock(&self.calls).remove(&id) {
-            // The caller may have stopped waiting.
+            // Ignore the error: the caller may have stopped waiting.
             let _ = reply.send(result);
         }
     }
 
-    /// Answers a call of a client.
     pub(crate) fn reply(&self, session: u64, id: u64, result: Result<Response>) {
         self.host.send(SessionAnswer { session, answer: Answer { id, result } }.into());
     }
@@ -67,7 +67,6 @@ impl Member {
         self.state.send_replace(state);
     }
 
-    /// Waits until the member's state meets a condition.
     pub(crate) async fn until(&self, condition: impl FnMut(&MemberState) -> bool) {
         // This cannot fail, because `self` owns the sender.
         let _ = self.state.subscribe().wait_for(condition).await;

@@ -68,7 +68,7 @@ mod platform {
     impl Drop for Timer {
         fn drop(&mut self) {
             clear_timeout(&self.0);
-            // The callbacks of a promise are freed only once it is resolved.
+            // Resolve the promise, because its callbacks are not freed before that.
             let _ = self.1.call0(&JsValue::UNDEFINED);
         }
     }

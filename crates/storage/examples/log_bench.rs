@@ -19,7 +19,7 @@ type Outcome<T> = Result<T, Box<dyn Error>>;
 const PAYLOAD_BYTES: usize = 256;
 const ROUNDS: usize = 4000;
 const GROUP: u64 = 64;
-/// The reserve of a member.
+/// The space that a member's log keeps preallocated for when the disk is full.
 const RESERVE: u64 = 4 * 1024 * 1024;
 
 fn main() -> Outcome<()> {
@@ -51,21 +51,21 @@ fn measure(directory: &Path) -> Outcome<()> {
     let bytes = vec![7; frame];
     let (mut raw_times, mut log_times) = (Vec::new(), Vec::new());
     for round in 0..ROUNDS {
-        let begin = Instant::now();
+        let started = Instant::now();
         raw.write_all_at(&bytes, (round * frame) as u64)?;
         raw.sync_data()?;
-        raw_times.push(begin.elapsed());
+        raw_times.push(started.elapsed());
 
         let batch = batch(log.next());
-        let begin = Instant::now();
+        let started = Instant::now();
         log.append(&batch)?;
         log.sync()?;
-        log_times.push(begin.elapsed());
+        log_times.push(started.elapsed());
     }
     report("raw write + fdatasync", &mut raw_times);
     report("log append + sync", &mut log_times);
 
-    let begin = Instant::now();
+    let started = Instant::now();
     let groups = ROUNDS as u64 / GROUP;
     for _ in 0..groups {
         for _ in 0..GROUP {
@@ -73,7 +73,7 @@ fn measure(directory: &Path) -> Outcome<()> {
         }
         log.sync()?;
     }
-    let per_second = (groups * GROUP) as f64 / begin.elapsed().as_secs_f64();
+    let per_second = (groups * GROUP) as f64 / started.elapsed().as_secs_f64();
     println!("{GROUP} batches a sync: {per_second:.0} batches a second");
 
     for _ in 0..1_000_000 - log.durable() {
@@ -82,9 +82,9 @@ fn measure(directory: &Path) -> Outcome<()> {
     log.sync()?;
     let segments = log.usage().segments;
     drop(log);
-    let begin = Instant::now();
+    let started = Instant::now();
     let (_, recovered) = Log::open(StdDirectory::open(&path)?, LogOptions::new(1, RESERVE))?;
-    let (entries, elapsed) = (recovered.entries.len(), begin.elapsed());
+    let (entries, elapsed) = (recovered.entries.len(), started.elapsed());
     println!("recovery of {entries} batches in {segments} segments: {elapsed:.2?}");
     Ok(())
 }

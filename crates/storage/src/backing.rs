@@ -1,4 +1,4 @@
-//! The file of a generation, as a storage backend of redb.
+//! A storage backend for redb (an embedded B-tree database) on one store file, or *generation*.
 //!
 //! redb never overwrites data in use, except for its header in the first page, and a crash can tear
 //! that write. So the file has two copies of the header, each with a checksum, and a write never
@@ -27,7 +27,7 @@ use crate::file::{self, File, FileError, FileErrorKind};
 
 const PAGE: usize = 4096;
 const MAGIC: [u8; 8] = *b"KVRMSTO\n";
-/// The format of a generation that this program writes, and the newest that it reads.
+/// The file format version that this program writes, and the newest that it reads.
 const FORMAT: u32 = 1;
 const FORMAT_AT: usize = PAGE + MAGIC.len();
 const COUNT_AT: usize = FORMAT_AT + 4;
@@ -35,7 +35,7 @@ const CHECKSUM_AT: usize = COUNT_AT + 8;
 const COPY_BYTES: usize = CHECKSUM_AT + 4;
 /// The distance in bytes from one copy of the header to the next, and from the second to page 1.
 const STRIDE: u64 = 2 * PAGE as u64;
-/// The distance in bytes between a page's offset in redb's view and in the file.
+/// A page's offset in the file, minus the offset at which redb addresses it.
 const SHIFT: u64 = 2 * STRIDE - PAGE as u64;
 
 /// State of a generation's file that redb does not report.
@@ -48,18 +48,17 @@ pub(crate) struct FileState {
     length: AtomicU64,
     /// Bytes of the file that are kept in reserve for a full disk.
     reserved: AtomicU64,
-    /// The last error of the file.
     error: Mutex<Option<FileError>>,
 }
 
 impl FileState {
-    /// Whether the disk was full since the last call.
+    /// Whether the disk was full since the last call. Clears the flag.
     pub(crate) fn take_full(&self) -> bool {
         self.full.swap(false, Ordering::Relaxed)
     }
 
-    /// Fails once the disk is full. Pages that do not fit into redb's cache are written before the
-    /// commit, and would be written beyond the real end of the file.
+    /// Fails once the disk is full, to stop the transaction early. Otherwise redb could evict pages
+    /// from its cache before the commit, and write them beyond the real end of the file.
     pub(crate) fn check(&self) -> Result<(), Damage> {
         match self.full.load(Ordering::Relaxed) {
             true => Err(Damage("the disk is full".into())),
@@ -83,8 +82,8 @@ impl FileState {
         self.error.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Records an I/O error, after which redb fails all calls. Even a lack of space counts as fatal
-    /// here, because the space was already allocated.
+    /// Records an I/O error, after which redb fails all calls. Even a lack of space is recorded as
+    /// fatal: `set_len` had already allocated the space, so a retry cannot help.
     fn fail(&self, error: FileError) -> io::Error {
         let text = error.to_string();
         let error = FileError { kind: FileErrorKind::Other, ..error };
@@ -107,7 +106,6 @@ pub(crate) struct Backing<F> {
 /// redb's header, and the state of its two copies.
 struct Header {
     page: Vec<u8>,
-    /// Format version of the file.
     format: u32,
     /// The number of times that the header was written.
     count: u64,
@@ -124,12 +122,13 @@ impl<F: File> Backing<F> {
         let page = vec![0; PAGE];
         let mut header = Header { page, format: FORMAT, count: 0, synced_copy: 1, written: false };
         if length > 0 {
-            // The newest header may be only in the OS cache. Sync it before the other is replaced.
+            // Sync first: the newest header copy may be only in the OS cache, and the next write
+            // overwrites the other copy.
             file.sync()?;
             header = read_header(&file)?;
         }
         let file_state = Arc::<FileState>::default();
-        // A crash may have left a part of a page at the end. It contains no data in use.
+        // Round down to whole pages: a crash may have left an unused partial page at the end.
         let pages = length.saturating_sub(SHIFT) / PAGE as u64;
         file_state.length.store(pages * PAGE as u64, Ordering::Relaxed);
         Ok(Self { file, file_state, header: Mutex::new(header) })

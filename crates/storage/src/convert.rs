@@ -1,4 +1,4 @@
-//! Converts the summary of a store in an older format.
+//! Rewrites a store's summary (its revisions and the state saved with them) in a newer format.
 
 use mvcc::base::Summary;
 
@@ -7,8 +7,8 @@ use crate::file::FileError;
 use crate::generation::Generation;
 use crate::store_worker::KIND;
 
-/// Replaces the summary of a generation in one commit, if `convert` returns a new one for its
-/// bytes. Rows and index stay unchanged.
+/// Passes the encoded summary of store file number `generation` to `convert`. If that returns a new
+/// summary, stores it in one commit. Rows and index stay unchanged.
 ///
 /// # Errors
 /// Fails on an I/O error, if the file is not a complete store, or if `convert` fails.

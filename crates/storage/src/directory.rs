@@ -1,4 +1,4 @@
-//! The directory interface, which a host implements.
+//! The directory interface. Each host (the native server, a browser, Node) implements it.
 
 use crate::file::{File, FileError};
 
@@ -16,14 +16,14 @@ pub trait Directory {
     /// Opens the file with this name, and creates it if it is missing. Once this returns a file,
     /// its name is durable. A file cannot be open twice.
     ///
-    /// Returns `None` if the host opens files asynchronously and has only begun to open this one.
-    /// Try again later. A file that existed when the host was started is returned at once.
+    /// Returns `None` if the host opens files asynchronously and is still opening the file; the
+    /// caller should retry later. A file that existed at startup is always returned at once.
     ///
     /// # Errors
     /// Fails if the file cannot be opened or created.
     fn open(&self, name: &str) -> Result<Option<Self::File>, FileError>;
 
-    /// Removes a file. A crash may restore it with its old contents.
+    /// Removes a file. The removal is not durable: after a crash the file may exist again.
     ///
     /// # Errors
     /// Fails if the file cannot be removed.

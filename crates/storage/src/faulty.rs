@@ -14,7 +14,7 @@ pub enum Fault {
     Fail,
     /// A write stores only this many bytes, then fails. Any other call just fails.
     Torn(usize),
-    /// The call returns success and does nothing. So a sync may lose data.
+    /// The call returns success but does nothing, as on a disk that silently loses writes.
     Ignore,
     /// A write flips one of its bits, chosen by this number. Any other call succeeds.
     Flip(u64),
@@ -34,10 +34,10 @@ pub struct Faults {
 }
 
 impl Faults {
-    /// Random faults from a seed, for about one in `one_in` of the first `calls` calls. With
-    /// `lies`, they include silent faults: [`Fault::Ignore`] and [`Fault::Flip`].
+    /// Random faults from a seed. Each of the first `calls` calls gets a fault with probability
+    /// 1/`one_in`. `with_silent` adds the silent faults [`Fault::Ignore`] and [`Fault::Flip`].
     #[must_use]
-    pub fn random(seed: u64, calls: u64, one_in: u64, lies: bool) -> Self {
+    pub fn random(seed: u64, calls: u64, one_in: u64, with_silent: bool) -> Self {
         let mut random = Random(seed);
         let mut faults = Self::default();
         for call in 0..calls {
@@ -45,7 +45,7 @@ impl Faults {
                 continue;
             }
             let size = random.next();
-            let fault = match random.next() % if lies { 5 } else { 3 } {
+            let fault = match random.next() % if with_silent { 5 } else { 3 } {
                 0 => Fault::Fail,
                 1 => Fault::Torn((size % 4096) as usize),
                 2 => Fault::NoSpace,
@@ -73,18 +73,15 @@ pub struct Faulty<F> {
     disk: Disk,
 }
 
-/// The state that all files on a disk share.
 #[derive(Clone, Debug, Default)]
 struct Disk(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
     faults: Faults,
-    /// The number of calls so far.
     calls: u64,
     /// Whether the process that has the files open has ended.
-    ended: bool,
-    /// The files' lengths.
+    has_ended: bool,
     lengths: BTreeMap<String, u64>,
 }
 
@@ -122,10 +119,10 @@ impl<D: Directory> FaultyDirectory<D> {
 
     /// Simulates the exit of the process: its later reads, writes and syncs fail without effect.
     pub fn end(&self) {
-        self.disk.state().ended = true;
+        self.disk.state().has_ended = true;
     }
 
-    /// The number of calls so far in which a fault could have happened.
+    /// The number of writes, resizes and syncs so far.
     #[must_use]
     pub fn calls(&self) -> u64 {
         self.disk.state().calls
@@ -183,7 +180,7 @@ impl Disk {
 
 impl State {
     fn check_running(&self) -> Result<(), FileError> {
-        match self.ended {
+        match self.has_ended {
             true => Err(FileError::other("the process has ended (injected)")),
             false => Ok(()),
         }

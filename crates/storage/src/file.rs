@@ -1,4 +1,4 @@
-//! The file interface, which a host implements.
+//! The file interface. Each host (the native server, a browser, Node) implements it.
 
 use std::fmt;
 
@@ -126,10 +126,8 @@ pub(crate) fn read_exact(file: &impl File, at: u64, into: &mut [u8]) -> Result<(
     Ok(())
 }
 
-/// The number of zeros that are written at once.
 const ZEROS_BYTES: u64 = 64 * 1024;
 
-/// Writes zeros from `from` to `to`.
 pub(crate) fn write_zeros(file: &impl File, from: u64, to: u64) -> Result<(), FileError> {
     let zeros = vec![0; to.saturating_sub(from).min(ZEROS_BYTES) as usize];
     let mut at = from;

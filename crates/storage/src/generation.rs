@@ -1,6 +1,7 @@
-//! A generation: one redb file with the on-disk part of the store. It is read as a [`Base`], and
-//! changed as a [`BaseWriter`]. The file can also hold a *reserve*: a table of zeros that is
-//! deleted to make room when the disk is full.
+//! A generation: one redb file that holds the *base*, the on-disk part of the store. It is read as
+//! a [`Base`], and changed as a [`BaseWriter`]. Its *summary* (the revisions and the state saved
+//! with them) is written last, and marks it as complete. The file can also hold a *reserve*: a
+//! table of zeros that is deleted to free space when the disk is full.
 
 use std::fmt;
 use std::ops::Bound;
@@ -48,7 +49,7 @@ impl Generation {
         let backing = Backing::new(file)?;
         let file_state = backing.file_state.clone();
         let opened = Builder::new().set_cache_size(cache_bytes).create_with_backend(backing);
-        // redb writes to a new file at once, and this fails on a full disk.
+        // Check for a full disk already here, because redb writes to a new file on opening it.
         if file_state.take_full() {
             return Err(FileError::no_space("there is no space for the store's file"));
         }
@@ -66,7 +67,8 @@ impl Generation {
     fn find_reserve(&self) -> Result<(), redb::Error> {
         match self.database.begin_read()?.open_table(RESERVE) {
             Ok(table) => {
-                // An earlier run of the host may have used another size.
+                // Measure the stored rows, because an earlier run may have had another size
+                // setting.
                 let row = table.get(&[0][..])?.map_or(0, |row| row.value().len() as u64);
                 let page = row + RESERVE_PAGE_HEAD_BYTES;
                 self.file_state.set_reserved(page * table.len()?);
@@ -81,7 +83,6 @@ impl Generation {
         self.non_durable_commits.load(Ordering::Relaxed)
     }
 
-    /// The size of the file.
     pub(crate) fn length(&self) -> u64 {
         self.file_state.length()
     }
@@ -183,9 +184,8 @@ impl Generation {
         summary.transpose().map_err(|damage| FileError::other(damage.0))
     }
 
-    /// Begins a change of the generation.
     pub(crate) fn change(&self) -> Result<Change, FileError> {
-        // There should be no other writer. If there were, `begin_write` would deadlock.
+        // Fail if another transaction is open, which is a bug: `begin_write` would deadlock.
         let transaction = self.database.try_begin_write();
         let transaction =
             transaction.map_err(|error| to_file_error(&self.file_state, &error.to_string()))?;
@@ -262,11 +262,11 @@ impl Change {
                 let insert = metadata.insert(SUMMARY_KEY, sealed.as_slice());
                 insert.map_err(|error| other(error.into()))?;
             }
-            // redb records used and free pages during its commit, which is too late to handle a
-            // full disk. Insert and remove a ballast value, to preallocate space for these records.
+            // redb writes its page bookkeeping during the commit, when a full disk can no longer be
+            // handled. So grow the file for it now, by inserting and removing a dummy value.
             let pages = file_state.length() as usize / PAGE_BYTES;
             let ballast = BALLAST_BYTES + pages / 2 + 64 * self.changes;
-            let ballast = vec![0; ballast + self.unrecorded_bytes(pages, durable)];
+            let ballast = vec![0; ballast + self.bookkeeping_bytes(pages, durable)];
             let insert = metadata.insert(BALLAST_KEY, ballast.as_slice());
             insert.map_err(|error| other(error.into()))?;
             metadata.remove(BALLAST_KEY).map_err(|error| other(error.into()))?;
@@ -289,7 +289,7 @@ impl Change {
 
     /// The space for redb's deferred bookkeeping of non-durable commits. Each commit preallocates
     /// it, because the next durable commit may happen on a full disk.
-    fn unrecorded_bytes(&self, pages: usize, durable: bool) -> usize {
+    fn bookkeeping_bytes(&self, pages: usize, durable: bool) -> usize {
         match self.non_durable_commits.load(Ordering::Relaxed) + usize::from(!durable) {
             0 => 0,
             commits => 8 * pages + PAGE_BYTES * commits.min(COUNTED_COMMITS_MAX),
@@ -306,9 +306,8 @@ impl Change {
 
 /// The bytes that the smallest commit needs in the file, besides its changes.
 const BALLAST_BYTES: usize = 64 * 1024;
-/// The size of a page of redb.
 const PAGE_BYTES: usize = 4096;
-/// The most commits that `unrecorded_bytes` counts, which bounds the space reserved for them.
+/// Caps the commit count in `bookkeeping_bytes`, and so the space that is preallocated.
 const COUNTED_COMMITS_MAX: usize = 1024;
 
 /// The tables of a generation, open for a change.
@@ -387,8 +386,8 @@ impl BaseWriter for ChangeWriter<'_> {
 /// A revision below those of all changes.
 const FIRST: Revision = Revision { main: 0, sub: 0 };
 
-/// The number of versions of a key that a search reads one by one. Most keys have fewer. If there
-/// are more, the wanted version is looked up directly.
+/// The maximum number of a key's versions that a range read scans in sequence. For the few keys
+/// with more, it looks up the wanted version directly.
 const SCANNED_VERSIONS_MAX: usize = 8;
 
 /// Rows below this size are copied, which costs less than keeping their page in memory.
@@ -414,8 +413,8 @@ struct View {
     versions: ReadOnlyTable<Key, &'static [u8]>,
     attached: Option<ReadOnlyTable<Key, &'static [u8]>>,
     file_state: Arc<FileState>,
-    /// Keeps the database open until its last reader is dropped. Invariant: dropped after the
-    /// tables.
+    /// Keeps the database open until its last reader is dropped. It must be the last field, so that
+    /// it is dropped after the tables.
     _database: Arc<Database>,
 }
 
@@ -434,7 +433,7 @@ fn last_version(mut versions: Versions<'_>) -> Result<Option<KeyVersion>, Damage
 }
 
 impl View {
-    /// The last revision that this view shows. The file may already contain later ones from an
+    /// The last revision that this view shows. The file may already contain later revisions from an
     /// incomplete flush.
     fn last(&self) -> Revision {
         Revision::last(self.summary.revision)

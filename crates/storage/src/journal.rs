@@ -1,4 +1,5 @@
-//! The log with a queue. Batches wait there for the next sync, or until the disk has space.
+//! The write-ahead log with a queue in front of it. Batches (records that are written as one unit)
+//! wait in the queue for the next sync, or until the disk has space.
 
 use std::collections::VecDeque;
 
@@ -7,8 +8,8 @@ use wal::Batch;
 use crate::directory::Directory;
 use crate::log::{Log, LogError};
 
-/// A log and a queue of unwritten batches. The host reports a batch as durable only after its sync,
-/// so no message that depends on a queued batch is sent.
+/// A log and a queue of unwritten batches. Queueing is safe because raft sends no message that
+/// depends on a batch until the batch is synced.
 #[derive(Debug)]
 pub struct Journal<D: Directory> {
     log: Log<D>,
@@ -45,8 +46,8 @@ impl<D: Directory> Journal<D> {
         self.write()
     }
 
-    /// Adds a batch that the next [`Self::sync`] writes. Hosts with a single thread use this, so
-    /// that they can send the same entries to peers before they write the file.
+    /// Queues a batch for the next [`Self::sync`]. A single-threaded caller uses this to send the
+    /// same entries to its peers before it blocks on the write.
     pub fn push(&mut self, batch: Batch) {
         self.pending.push_back(batch);
     }
@@ -73,8 +74,8 @@ impl<D: Directory> Journal<D> {
         self.log.sync()
     }
 
-    /// Whether the disk is low on space, so that the host must retry [`Self::sync`] periodically
-    /// even without new batches. Otherwise a node that stopped appending for lack of space would
+    /// Whether the disk is low on space, so that the caller must retry [`Self::sync`] periodically
+    /// even without new batches. Otherwise a member that stopped appending for lack of space would
     /// never learn that space is available again.
     #[must_use]
     pub fn needs_retry(&self) -> bool {

@@ -1,5 +1,9 @@
 //! The write-ahead log on a directory: appends batches to segment files, syncs them, recovers them
 //! at startup, and removes obsolete segments. The crate `wal` defines the bytes.
+//!
+//! A *batch* is a group of records that is written as one unit. A record appends a raft entry, sets
+//! a *slot* (a numbered value, such as raft's hard state), *cuts* off the entries below an index,
+//! or *resets* the log by removing all entries.
 
 use std::collections::VecDeque;
 
@@ -14,8 +18,8 @@ use crate::file::{self, File, FileError, FileErrorKind};
 /// The log's files are `log-00000001` and so on.
 const KIND: &str = "log";
 
-/// The first file of a new directory. A host that opens files asynchronously, such as a browser,
-/// opens this one before it starts a member.
+/// The first file of a new directory. Where files are opened asynchronously, as in a browser, this
+/// file must be opened before the member starts.
 pub const FIRST_FILE: &str = "log-00000001";
 
 /// The name of the log in early versions, before the first release.
@@ -40,7 +44,7 @@ pub struct LogOptions {
 }
 
 impl LogOptions {
-    /// The default options, with a random id from the host.
+    /// The default options. `log_id` must be random.
     #[must_use]
     pub fn new(log_id: u64, reserve: u64) -> Self {
         Self { log_id, preallocate: 1024 * 1024, reserve, segment_bytes: 16 * 1024 * 1024 }
@@ -100,9 +104,8 @@ struct Segment {
 ///    cut off: removed
 /// ```
 ///
-/// The first batch of each later segment repeats the newest value of every slot, and the index
-/// below which entries were removed (the cut). So a segment is no longer needed once all of its
-/// entries are cut off.
+/// The first batch of each later segment repeats the newest value of every slot, and the newest
+/// cut. So a segment is no longer needed once all of its entries are cut off.
 ///
 /// Invariant: `durable <= tail.next() - 1`, `tail.position() <= reserved`; the last file holds
 /// zeros from `tail.position()` to `reserved`.
@@ -125,7 +128,7 @@ pub struct Log<D: Directory> {
     spare: Option<D::File>,
     /// The newest value of each slot.
     slots: LiteMap<u8, Bytes>,
-    /// The number of the batch with the newest cut or reset. Its index is `tail.first_index()`.
+    /// The number of the batch that holds the newest cut or reset.
     last_cut_batch: u64,
     /// The reused buffer for encoding a batch.
     buffer: Vec<u8>,
@@ -160,8 +163,8 @@ impl<D: Directory> Log<D> {
         });
         let segments: VecDeque<Segment> = segments.collect();
         if let Some(torn) = recovered.torn.filter(|torn| torn.segment < used) {
-            // The zeros are written before any new batch. Otherwise a part of the interrupted write
-            // could later look like the next batch.
+            // Zero the torn write before any new batch is appended. Otherwise a part of it could
+            // later look like the next batch.
             let file = &files[torn.segment];
             file::write_zeros(file, torn.at, torn.at + torn.bytes).map_err(LogError::File)?;
             file.sync().map_err(LogError::File)?;
@@ -169,7 +172,7 @@ impl<D: Directory> Log<D> {
         let number = numbers.first().copied().unwrap_or(1);
         let (file, tail) = match (files.pop(), tail) {
             (Some(file), Some(tail)) => (file, tail),
-            (file, _) => return Ok((Self::begin(directory, options, number, file)?, recovered)),
+            (file, _) => return Ok((Self::create(directory, options, number, file)?, recovered)),
         };
         let mut log = Self {
             reserved: file.len().map_err(LogError::File)?,
@@ -191,7 +194,7 @@ impl<D: Directory> Log<D> {
         Ok((log, recovered))
     }
 
-    fn begin(
+    fn create(
         directory: D,
         options: LogOptions,
         number: u64,
@@ -202,7 +205,7 @@ impl<D: Directory> Log<D> {
             Some(file) => file,
             None => open_now(&directory, number).map_err(LogError::File)?,
         };
-        // The file holds at most a part of a header.
+        // Start from an empty file: a crash may have left a part of a header in it.
         file.set_len(0).map_err(LogError::File)?;
         let (header, tail) = Tail::begin(options.log_id);
         let mut log = Self {
@@ -364,9 +367,9 @@ impl<D: Directory> Log<D> {
         }
     }
 
-    /// Fills the file with zeros up to `end` and for the reserve after it. The zeros are really
-    /// written, because a larger length alone would not allocate space. So a full disk is noticed
-    /// before any byte of the batch is written, and appends overwrite allocated blocks.
+    /// Preallocates the file up to `end` plus the reserve. It writes zeros, because a larger length
+    /// alone would not allocate space. So a full disk is noticed before any byte of the batch is
+    /// written, and appends overwrite allocated blocks.
     fn reserve(&mut self, end: u64) -> Result<(), LogError> {
         let wanted = end + self.options.reserve;
         if wanted <= self.reserved {
@@ -387,7 +390,7 @@ impl<D: Directory> Log<D> {
         }
     }
 
-    /// Opens the file of the next segment ahead of time, because some hosts open files slowly.
+    /// Opens the file of the next segment ahead of time, because opening may be asynchronous.
     fn open_ahead(&mut self) {
         let due = self.tail.position() >= self.options.segment_bytes / 2;
         if due && self.spare.is_none() && !self.low {
@@ -399,7 +402,7 @@ impl<D: Directory> Log<D> {
     /// Continues in the next file, if it is open and the disk has space.
     fn next_segment(&mut self) -> Result<(), LogError> {
         let Some(file) = self.spare.take().filter(|_| !self.low) else { return Ok(()) };
-        // The new header states that all earlier batches are synced.
+        // Sync first, because the new segment's header states that all earlier batches are synced.
         self.sync_file()?;
         let (header, tail) = self.tail.next_segment();
         let (number, first) = (self.number() + 1, tail.next());
@@ -419,11 +422,11 @@ impl<D: Directory> Log<D> {
                 Ok(())
             }
             Err(LogError::NoSpace(_)) => {
-                // No part of the header may remain, because the log does not continue there.
+                // Erase any partial header from the new file, and continue in the old file.
                 self.file.set_len(0).map_err(|error| self.fail(error))?;
                 self.spare = Some(std::mem::replace(&mut self.file, old));
-                // The old file still has its reserve. Once a batch needs a part of it, the log is
-                // low on space, and each batch checks whether the disk has space again.
+                // The log is not low on space yet, because the old file still has its reserve.
+                // `reserve` sets the flag once a batch needs a part of that.
                 (self.reserved, self.low) = (old_reserved, false);
                 Ok(())
             }
@@ -431,7 +434,6 @@ impl<D: Directory> Log<D> {
         }
     }
 
-    /// The number of the last segment.
     fn number(&self) -> u64 {
         self.segments.back().map_or(0, |segment| segment.number)
     }
@@ -467,7 +469,6 @@ pub struct LogUsage {
     pub reserved: u64,
 }
 
-/// The log files of a directory.
 struct LogFiles<F> {
     /// The numbers of files that are no longer needed.
     stale: Vec<u64>,
@@ -504,9 +505,9 @@ fn find<D: Directory>(directory: &D) -> Result<LogFiles<D::File>, LogError> {
     Ok(LogFiles { stale, numbers, files, recovered, tail })
 }
 
-/// Separates the numbers of removed files from those in use. A crash may restore some removed
-/// files, so there may be gaps, and only the files after the last gap are in use. If a needed file
-/// were missing, its entries would be missing too, and recovery would refuse the log.
+/// Splits the file numbers into stale and live. A crash may bring back some removed files, so only
+/// the files after the last gap are live. A gap left by a lost live file is still detected: its
+/// entries are then missing, and recovery refuses the log.
 fn split_stale(mut numbers: Vec<u64>) -> (Vec<u64>, Vec<u64>) {
     let gap = numbers.windows(2).rposition(|pair| pair[0] + 1 != pair[1]);
     let kept = numbers.split_off(gap.map_or(0, |gap| gap + 1));

@@ -90,7 +90,7 @@ impl Directory for MemDirectory {
         if let Some(file) = entries.files.get(name) {
             return Ok(Some(file.clone()));
         }
-        // The name of a new file is durable, and so are all earlier changes of names.
+        // Creating a file syncs the directory, which also makes earlier removals durable.
         entries.removed.clear();
         Ok(Some(entries.files.entry(name.into()).or_default().clone()))
     }
@@ -146,8 +146,8 @@ pub enum Crash {
     Keep,
     /// This many bytes survive, in the order of the writes. The last such write may be torn.
     KeepBytes(u64),
-    /// A random choice for each sector of each write, drawn from this seed: written, not written,
-    /// zeros, or garbage. Disks write in any order.
+    /// Each sector of each write is randomly written, skipped, zeroed or garbled, because disks
+    /// write in any order. The number is the seed.
     Scatter(u64),
 }
 
@@ -347,7 +347,6 @@ impl File for MemFile {
     }
 }
 
-/// Converts an offset to the index of a vector, if possible.
 fn offset(at: u64, count: usize) -> Result<usize, FileError> {
     usize::try_from(at)
         .ok()

@@ -1,4 +1,5 @@
-//! Opens a member's directory: first the log, then the store generation that the log refers to.
+//! Opens a member's directory: first the log, then the store file (*generation*) that the log
+//! names.
 
 use mvcc::base::SharedBase;
 use thiserror::Error;
@@ -14,7 +15,7 @@ use crate::store_worker::{StoreWorker, StoreWorkerOptions};
 pub struct Opened<D: Directory> {
     /// The log, with a queue of batches to write.
     pub journal: Journal<D>,
-    /// The worker that runs the jobs of the store.
+    /// The worker that writes the store's files.
     pub store_worker: StoreWorker<D>,
     /// The contents of the log.
     pub recovered: Recovered,
@@ -41,7 +42,7 @@ where
     D: Directory + Clone,
     D::File: Send + Sync + 'static,
 {
-    /// Opens a directory, which may be empty. `generation_of` extracts the store's current
+    /// Opens a directory, which may be empty. `generation_of` extracts the number of the current
     /// generation from the recovered log.
     ///
     /// # Errors

@@ -15,7 +15,8 @@ use crate::store_worker::Progress;
 /// Bytes of rows that one job writes.
 const PIECE_BYTES: usize = 1024 * 1024;
 
-/// The size at which a new batch begins. One more record cannot push a batch near the log's limit.
+/// The size at which a new log batch (records that are appended as one unit) begins. It is low
+/// enough that one more record cannot take a batch over the log's size limit.
 const BATCH_BYTES: usize = 1024 * 1024;
 
 /// The contents of a backup.
@@ -48,11 +49,11 @@ pub enum RestoreError {
     NoSpace,
 }
 
-/// Writes a backup to the first generation of a new directory, and then the initial log.
+/// Writes a backup to the first generation (store file) of a new directory, then the initial log.
 ///
-/// `records` receives a digest of the backup and returns the log's records. Those after the last
-/// entry must refer to the generation, because the next start removes unreferenced generations.
-/// `applied_state` is the node's state, which is saved in the store's summary.
+/// `log_records` receives a digest of the backup and returns the log's records. The records after
+/// the last entry must name the generation, because the next start removes any other store file.
+/// `applied_state` is the member's encoded state, which is saved with the store.
 ///
 /// # Errors
 /// Fails on an I/O error, a full disk, or an invalid backup.
@@ -60,7 +61,7 @@ pub fn restore<D, R, E>(
     opened: Opened<D>,
     backup: History<R>,
     applied_state: Bytes,
-    records: impl FnOnce(u64) -> Vec<Record>,
+    log_records: impl FnOnce(u64) -> Vec<Record>,
 ) -> Result<(), RestoreError>
 where
     D: Directory,
@@ -77,7 +78,7 @@ where
                 Progress::Done(Done::NoSpace { .. }) => return Err(RestoreError::NoSpace),
                 Progress::Done(_) => return Ok(()),
                 Progress::More => {}
-                // The host cannot open the file while this loop runs.
+                // Fail instead of waiting: an asynchronous open cannot finish during this loop.
                 Progress::Waiting => return Err(RestoreError::NotOpen),
             }
         }
@@ -104,13 +105,13 @@ where
     (summary.bytes, summary.applied_state) = (bytes, applied_state);
     run(Job::Finish { summary: Some(summary) })?;
     let digest = u64::from(checksum) << 32 | bytes & u64::from(u32::MAX);
-    let mut last = recovered.next;
-    for (number, records) in (recovered.next..).zip(batches(records(digest))) {
+    let mut last_batch = recovered.next;
+    for (number, records) in (recovered.next..).zip(batches(log_records(digest))) {
         journal.append(Batch { number, records })?;
-        last = number;
+        last_batch = number;
     }
-    // Batches that do not fit on the disk wait in the journal, without an error.
-    match journal.sync()? < last {
+    // Check that the last batch is durable: on a full disk the journal queues it without an error.
+    match journal.sync()? < last_batch {
         true => Err(RestoreError::NoSpace),
         false => Ok(()),
     }

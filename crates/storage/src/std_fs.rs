@@ -45,7 +45,7 @@ impl Directory for StdDirectory {
         let failed = |error: io::Error| to_file_error(&self.path, "cannot be listed", &error);
         let mut names = Vec::new();
         for entry in fs::read_dir(&self.path).map_err(failed)? {
-            // Names that are not valid Unicode do not belong to this program.
+            // Skip names that are not valid Unicode: this program creates none.
             names.extend(entry.map_err(failed)?.file_name().into_string().ok());
         }
         names.retain(|name| name != LOCK);

@@ -1,4 +1,6 @@
-//! Runs the jobs of a member's store in steps: see [`mvcc::job`].
+//! Runs the jobs that change a store on disk, such as flushing a *layer* (changes frozen in
+//! memory), in small steps: see [`mvcc::job`]. A *generation* is one store file, a *base* is a
+//! reader of it, and its *summary* records its revisions and size.
 //!
 //! ```text
 //!  DIR/store-00000003     the current generation
@@ -7,8 +9,8 @@
 //!                         the current generation is large, the reserve moves into its file
 //! ```
 //!
-//! A host with threads runs the worker in a thread of its own, with large steps. A host with a
-//! single thread runs a small step whenever it has nothing else to do.
+//! A native server runs the worker in a thread of its own, with large steps. A single-threaded
+//! host, such as a browser, runs a small step whenever it is idle.
 
 use mvcc::Revision;
 use mvcc::base::{SharedBase, Summary};
@@ -24,12 +26,12 @@ use crate::generation::{Change, Generation};
 pub(crate) const KIND: &str = "store";
 
 /// A flush's transaction may be this many times larger than that of other jobs. Most layers then
-/// fit in one transaction, which is fastest. Very large layers take several, because redb writes a
-/// whole transaction at its end.
+/// fit in one transaction, which is fastest. Very large layers are still split, because redb writes
+/// a whole transaction in its commit, which is a single step.
 const FLUSH_FACTOR: usize = 4;
 
-/// The number of a snapshot's pieces after which a commit is made durable. Otherwise all pieces
-/// would have to be synced at the end.
+/// While a snapshot is received in pieces, a commit is made durable after this many pieces.
+/// Otherwise all pieces would have to be synced at the end.
 const UNSYNCED_PIECES_MAX: usize = 64;
 
 /// The estimated growth of the file for each byte of rows: redb rounds page sizes up to powers of
@@ -48,9 +50,9 @@ pub struct StoreWorkerOptions {
     pub step_rows: usize,
     /// The number of steps in one transaction of a job.
     pub job_steps: usize,
-    /// The disk space that is allocated in advance, and released for the first job that finds the
-    /// disk full. It has room for the changes in memory, and for the deletions and compactions that
-    /// free space. 0 allocates none.
+    /// The size of the *reserve*: disk space that is allocated in advance, and released for the
+    /// first job that finds the disk full. It must hold the unflushed changes, and the deletions
+    /// and compactions that free space. 0 allocates none.
     pub reserve_bytes: u64,
 }
 
@@ -72,19 +74,17 @@ pub struct StoreWorker<D: Directory> {
     current: Option<Store>,
     next: Option<Next>,
     work: Option<Work>,
-    /// A flush whose first transactions are committed to the current generation. If the disk is
-    /// full, the flush continues from here, however often that happens.
+    /// The progress of a flush that has committed some of its transactions. After a full disk, a
+    /// retry of the flush resumes from here.
     partial_flush: Option<Flush>,
-    /// The open file [`RESERVE`].
     reserve: Option<D::File>,
     /// Whether the reserve was released because a job has found the disk full.
     reserve_released: bool,
-    /// Whether redb needs an empty commit to free pages after the disk was full: the pages of the
-    /// released reserve, or of a reader that was dropped.
-    pages_pending: bool,
+    /// Whether redb needs an empty commit after a full disk, to free the pages that the released
+    /// reserve or a dropped reader held.
+    needs_empty_commit: bool,
 }
 
-/// An open generation, with its number and its summary.
 struct Store {
     number: u64,
     generation: Generation,
@@ -98,7 +98,6 @@ struct Next {
     copy: Option<(SharedBase, Option<Revision>)>,
 }
 
-/// The job in progress.
 enum Work {
     Job(Job),
     /// A layer is flushed to the current generation, then to the next one if that is a copy.
@@ -123,7 +122,6 @@ enum Work {
 }
 
 impl Work {
-    /// Whether the job writes to the next generation.
     fn fills_next(&self) -> bool {
         match self {
             Self::Job(job) => {
@@ -161,7 +159,7 @@ where
             partial_flush: None,
             reserve: None,
             reserve_released: false,
-            pages_pending: false,
+            needs_empty_commit: false,
         };
         let mut base = None;
         if let Some(number) = current {
@@ -208,7 +206,7 @@ where
     /// Fails on an I/O error. The contents of the disk are then unknown, and the member must stop.
     pub fn step(&mut self) -> Outcome<Progress> {
         let Some(work) = self.work.take() else { return Ok(Progress::Waiting) };
-        let fills = work.fills_next();
+        let fills_next = work.fills_next();
         let stepped = match work {
             Work::Job(job) => self.start(job),
             Work::Flush { flush, change, to_next } => self.flush_some(flush, change, to_next),
@@ -219,10 +217,10 @@ where
         match stepped {
             Err(error) if error.kind == FileErrorKind::NoSpace => {
                 self.work = None;
-                // Removing the next generation frees all of its space, so the reserve can stay.
-                let base = if fills { None } else { self.release_reserve()? };
-                if let Some(next) = self.next.take_if(|_| fills) {
-                    // The rows of the next generation no longer match its summary.
+                // Keep the reserve if the job wrote the next generation: removing that frees space.
+                let base = if fills_next { None } else { self.release_reserve()? };
+                if let Some(next) = self.next.take_if(|_| fills_next) {
+                    // Remove it, because after the rollback its rows no longer match its summary.
                     self.remove(Some(next.store))?;
                 }
                 Ok(Progress::Done(Done::NoSpace { why: error.text, base }))
@@ -250,7 +248,7 @@ where
                 self.free_unused_pages()?;
                 let store = self.current()?;
                 if !store.summary.needs_purge() {
-                    return self.base();
+                    return self.done_with_base();
                 }
                 let (summary, change) = (store.summary.clone(), store.generation.change()?);
                 Ok(self.continue_with(Work::Purge { summary, change, steps: 0 }))
@@ -273,7 +271,7 @@ where
             Job::Switch => {
                 let next = self.next.take().ok_or_else(no_next)?;
                 let old = self.current.replace(next.store);
-                // A partial flush is lost with the old generation.
+                // Restart any partial flush: its rows were written only to the old generation.
                 self.partial_flush = None;
                 let removed = self.remove(old)?;
                 self.refill_reserve()?;
@@ -288,9 +286,9 @@ where
 
     /// After a full disk, makes redb free the unused pages of the current generation.
     fn free_unused_pages(&mut self) -> Outcome<()> {
-        if self.pages_pending {
+        if self.needs_empty_commit {
             self.current()?.generation.free_unused_pages()?;
-            self.pages_pending = false;
+            self.needs_empty_commit = false;
         }
         Ok(())
     }
@@ -349,7 +347,8 @@ where
         }
         let store = self.target(to_next)?;
         let summary = flush.layer().summary(&store.summary);
-        // The summary covers only complete layers, so readers do not see a half-flushed one.
+        // Store the summary only with a layer's last transaction, so that readers never see a
+        // half-flushed layer. A copy gets its summary in `finish`.
         let is_last = done && !to_next;
         let committed = change.commit(Some(&summary).filter(|_| is_last), is_last);
         if to_next && committed.is_err() {
@@ -363,7 +362,7 @@ where
         store.summary = summary;
         self.partial_flush = None;
         match to_next || self.next.as_ref().is_none_or(|next| next.copy.is_none()) {
-            true => self.base(),
+            true => self.done_with_base(),
             false => self.flush_layer(Flush::new(flush.layer().clone()), true),
         }
     }
@@ -375,10 +374,10 @@ where
             Err(error) if error.kind == FileErrorKind::NoSpace => {
                 let next = self.next.take();
                 self.remove(next.map(|next| next.store))?;
-                self.base()
+                self.done_with_base()
             }
             Err(error) => Err(error),
-            Ok(()) => self.base(),
+            Ok(()) => self.done_with_base(),
         }
     }
 
@@ -395,7 +394,7 @@ where
         }
         change.commit(Some(&summary), true)?;
         self.current()?.summary = summary;
-        self.base()
+        self.done_with_base()
     }
 
     fn fill_some(&mut self, mut rows: Rows, mut change: Change) -> Outcome<Progress> {
@@ -403,12 +402,11 @@ where
         let summary = &mut self.next()?.store.summary;
         if rows.len() > 0 {
             let slice: Vec<_> = rows.by_ref().take(count).collect();
-            // This fails if the peer has sent an invalid row, or if the file fails.
             change.writer(|writer| base_writer::fill(writer, summary, slice))?;
             return Ok(self.continue_with(Work::Fill { rows, change }));
         }
-        // Most pieces need not be durable at once, because the leader keeps its log until it has
-        // sent the whole snapshot.
+        // Sync only occasionally. A crash loses nothing, because the leader keeps its log until it
+        // has sent the whole snapshot.
         let durable = self.next()?.store.generation.non_durable_commits() >= UNSYNCED_PIECES_MAX;
         change.commit(None, durable)?;
         Ok(Progress::Done(Done::Ready))
@@ -475,22 +473,23 @@ where
 
     /// Prepares the reserve before a layer is flushed.
     ///
-    /// redb doubles its file when that is full. While the file is small, the reserve file covers
-    /// this growth. Before the file gets large, the reserve must be moved into it. On a full disk
-    /// that would be too late, and no deletion could be stored.
+    /// redb grows its file by doubling it. While the file is small, releasing the reserve file
+    /// frees enough space for that. A larger file needs the reserve inside it, and the move must
+    /// happen in advance: on a full disk it would fail, and then not even a deletion could be
+    /// stored.
     fn reserve_ahead(&mut self, layer: &FrozenLayer) -> Outcome<()> {
         if self.reserve_released {
             return Ok(());
         }
         let store = self.current()?;
-        let rows = layer.summary(&store.summary).bytes - store.summary.bytes;
-        let length = store.generation.length() + FILE_BYTES_PER_ROW_BYTE * rows;
-        self.reserve_inside(length)
+        let row_bytes = layer.summary(&store.summary).bytes - store.summary.bytes;
+        let length = store.generation.length() + FILE_BYTES_PER_ROW_BYTE * row_bytes;
+        self.move_reserve_inside(length)
     }
 
-    /// Allocates the reserve inside the current generation's file, if that file gets too large for
-    /// the reserve file.
-    fn reserve_inside(&mut self, length: u64) -> Outcome<()> {
+    /// Moves the reserve into the current generation's file, if that file's `length` exceeds the
+    /// reserve's size.
+    fn move_reserve_inside(&mut self, length: u64) -> Outcome<()> {
         let wanted = self.options.reserve_bytes;
         let generation = &self.current()?.generation;
         if wanted == 0 || length <= wanted || generation.has_reserve() {
@@ -504,11 +503,11 @@ where
     /// Allocates the reserve again after a job, if there is space left.
     fn refill_reserve(&mut self) -> Outcome<()> {
         let (wanted, length) = (self.options.reserve_bytes, self.current()?.generation.length());
-        match self.reserve_inside(length) {
+        match self.move_reserve_inside(length) {
             Err(error) if error.kind != FileErrorKind::NoSpace => return Err(error),
             Ok(()) | Err(_) => {}
         }
-        // The reserve file would be useless for a large generation.
+        // Do not refill the reserve file if releasing it would not let the store's file double.
         if length > wanted {
             return Ok(());
         }
@@ -530,7 +529,7 @@ where
     /// a new reader to replace the old reader, which still pins the reserve's pages.
     fn release_reserve(&mut self) -> Outcome<Option<SharedBase>> {
         self.empty_reserve()?;
-        (self.reserve_released, self.pages_pending) = (true, true);
+        (self.reserve_released, self.needs_empty_commit) = (true, true);
         let Some(store) = &self.current else { return Ok(None) };
         match store.generation.release_reserve() {
             Ok(true) => store.generation.base(),
@@ -540,8 +539,8 @@ where
         }
     }
 
-    /// The file [`RESERVE`], if it is needed and the host has opened it. An existing file is used
-    /// again after a restart, because the first job may already find the disk full.
+    /// Opens the file [`RESERVE`]; `None` if no reserve is configured or the file is not available.
+    /// A file from an earlier run is reused, because the first job may already find the disk full.
     fn reserve(&mut self) -> Outcome<Option<&D::File>> {
         if self.reserve.is_none() && self.options.reserve_bytes > 0 {
             self.reserve = match self.directory.open(RESERVE) {
@@ -553,7 +552,7 @@ where
         Ok(self.reserve.as_ref())
     }
 
-    fn base(&mut self) -> Outcome<Progress> {
+    fn done_with_base(&mut self) -> Outcome<Progress> {
         self.refill_reserve()?;
         let base = self.current()?.generation.base()?;
         let base = base.ok_or_else(|| FileError::other("the store's file lost its summary"))?;

@@ -1,4 +1,4 @@
-//! The tables of a generation in redb: four with data, and one that only reserves space.
+//! The redb tables in a store file (a *generation*): four with data, and one that reserves space.
 //!
 //! ```text
 //!  rows     main revision, sub revision    →  row, encoded as in etcd │ CRC-32C
@@ -12,7 +12,8 @@
 //!           1 byte
 //! ```
 //!
-//! `rows` is the history, `marks` indexes it by key, and `attached` indexes it by lease.
+//! `rows` is the history, `marks` indexes it by key, and `attached` indexes it by lease. The
+//! summary holds the store's revisions and the state that is saved with them.
 //!
 //! redb verifies its own checksums only if a file was not closed properly. So each value has a
 //! checksum of its own, which is verified when the value is read.
@@ -35,10 +36,10 @@ pub(crate) const METADATA: Definition = TableDefinition::new("about");
 pub(crate) const RESERVE: Definition = TableDefinition::new("reserve");
 
 pub(crate) const SUMMARY_KEY: &[u8] = b"summary";
-/// The key of a value that every change inserts and removes again, so that its commit has space.
+/// The key of a dummy value that each commit inserts and removes, to preallocate file space.
 pub(crate) const BALLAST_KEY: &[u8] = b"ballast";
 
-/// The most bytes that a row of the reserve takes in the file.
+/// The maximum size of one row of the table `reserve` in the file.
 pub(crate) const RESERVE_PAGE_BYTES: u64 = 1024 * 1024;
 /// The part of [`RESERVE_PAGE_BYTES`] for the row's key and redb's own fields.
 pub(crate) const RESERVE_PAGE_HEAD_BYTES: u64 = 1024;
@@ -46,8 +47,8 @@ pub(crate) const RESERVE_PAGE_HEAD_BYTES: u64 = 1024;
 const REVISION_BYTES: usize = 12;
 const CHECKSUM_BYTES: usize = 4;
 
-/// The type of the tables' keys: a key of the store, which may be empty, and a revision. They are
-/// sorted by key, then by revision.
+/// The key type of all tables: a store key, which may be empty, followed by a revision. The order
+/// is by store key, then by revision.
 #[derive(Debug)]
 pub(crate) struct Key;
 
@@ -89,7 +90,7 @@ impl redb::Key for Key {
 /// Encodes a revision, so that the bytes sort as the revisions do.
 pub(crate) fn row_key(at: Revision) -> [u8; REVISION_BYTES] {
     let mut key = [0; REVISION_BYTES];
-    // Only the ends of ranges can be negative. They become the lowest revision.
+    // Clamp a negative revision, which occurs only as a range bound, so that it sorts first.
     key[..8].copy_from_slice(&at.main.max(0).to_be_bytes());
     key[8..].copy_from_slice(&at.sub.to_be_bytes());
     key
@@ -115,7 +116,6 @@ pub(crate) fn revision_of(key: &[u8]) -> Result<(&[u8], Revision), Damage> {
     Ok((key, at))
 }
 
-/// Appends the checksum to a value.
 pub(crate) fn seal(key: &[u8], mut value: Vec<u8>) -> Vec<u8> {
     let checksum = checksum(key, &value);
     value.extend(checksum);

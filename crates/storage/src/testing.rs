@@ -1,4 +1,4 @@
-//! Golden scripts: commands for a log in a directory in memory, with crashes and faults.
+//! Runs golden scripts: commands for a write-ahead log in memory, with crashes and disk faults.
 //!
 //! * `open [id=N] [chunk=N] [reserve=N] [segment=N]` opens the log (again), `close` closes it.
 //!   `append RECORD…` and its records are as in [`wal::testing`]; `sync`; `status`; `files`.
@@ -8,7 +8,7 @@
 //!   `capacity N|none` sets the size of the disk.
 //! * `flip at=N [bit=N] [file=NAME]` flips a bit in the last file, or in the named file.
 //!   `set_len N` resizes the last file. `make NAME` creates a file, and `lose NAME` removes it.
-//! * `look` allocates the reserve again if there is space, as a host does periodically.
+//! * `look` preallocates the log's spare space again, as a member does periodically on a full disk.
 
 use std::error::Error;
 use std::fmt::Write as _;
@@ -24,7 +24,8 @@ use crate::{
 
 type Outcome<T> = Result<T, Box<dyn Error>>;
 
-/// All scripts by name, with their expected output, for a runner without files.
+/// All scripts by name, with their expected output. They are embedded for tests without file
+/// access.
 pub const SCRIPTS: &[(&str, &str)] = &[
     ("corrupt", include_str!("../tests/scripts/corrupt")),
     ("create", include_str!("../tests/scripts/create")),
@@ -37,7 +38,7 @@ pub const SCRIPTS: &[(&str, &str)] = &[
     ("segments", include_str!("../tests/scripts/segments")),
 ];
 
-/// A sample entry of each table in a generation: the table's name, and the encoded key and value.
+/// A sample entry of each table in a store file: the table's name, and the encoded key and value.
 #[must_use]
 pub fn entries() -> [(&'static str, Vec<u8>); 4] {
     let at = Revision { main: 1, sub: 2 };

@@ -76,7 +76,7 @@ struct Run {
     log: Option<Log<TestDirectory>>,
     model: Model,
     synced_batches: usize,
-    /// Whether the log was open once, so that its header is synced.
+    /// Whether the log has been opened successfully, which syncs its header.
     has_header: bool,
 }
 
@@ -98,8 +98,12 @@ impl Run {
         match Log::open(self.directory.clone(), self.options) {
             Ok((log, recovered)) => {
                 let count = self.model.prefix(&recovered);
-                assert!(count >= self.synced_batches, "lost: {count} of {}", self.synced_batches);
-                // Opening the log has synced its contents.
+                assert!(
+                    count >= self.synced_batches,
+                    "recovered only {count} of {} synced batches",
+                    self.synced_batches
+                );
+                // Opening has synced the recovered batches, so they must not be lost from now on.
                 self.model.batches.truncate(count);
                 self.synced_batches = count;
                 self.has_header = true;
@@ -110,8 +114,8 @@ impl Run {
         }
     }
 
-    /// Crashes the machine. Until the header is synced, the crash leaves no garbage, because the
-    /// log rightly rejects a file with a garbage header.
+    /// Crashes the machine. Before the header is synced, a plain torn write replaces random
+    /// garbage, because the log rightly rejects a file with a garbage header.
     fn crash(&mut self, crash: Crash) {
         let crash = match crash {
             Crash::Scatter(seed) if !self.has_header => Crash::KeepBytes(seed % 700),
@@ -130,7 +134,7 @@ impl Run {
                     Ok(()) => self.model.batches.push(batch),
                     Err(LogError::NoSpace(_)) => assert_eq!(log.failure(), None),
                     Err(LogError::File(_)) => {
-                        // Any part of the batch may be written.
+                        // Add the batch to the model: it may have been written despite the error.
                         self.model.batches.push(batch);
                         self.log = None;
                     }
@@ -242,10 +246,10 @@ fn a_write_may_be_torn_at_every_byte() {
         let file = run.directory.inner().file(FIRST_FILE).expect("the log's file");
         let before = file.unsynced_bytes();
         run.step(&Step::Crash(Crash::KeepBytes(kept)));
-        // A batch has 64 bytes, of which the last two are padding, and therefore zeros.
+        // A batch has 64 bytes. It survives without its last two, which are zero padding.
         let complete = ((kept + 2) / 64).min(before / 64) as usize;
         assert_eq!(run.synced_batches, 1 + complete, "{kept} of {before} bytes kept");
-        // Batches with the same numbers and other contents. The old ones must not reappear.
+        // Reuse a lost batch's number with other contents. The lost batches must not reappear.
         run.step(&Step::Append(draft(9)));
         run.step(&Step::Sync);
         run.step(&Step::Crash(Crash::Lose));

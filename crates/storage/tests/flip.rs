@@ -37,7 +37,7 @@ fn open_flipped(image: &Image, file: &str, at: usize, bit: u8) -> Option<Recover
     }
 }
 
-/// The batches after which the log is synced. Each later batch records that they were synced.
+/// The batches after which the log is synced. Each batch records the last sync before it.
 const SYNC_AFTER: [usize; 4] = [1, 2, 5, 7];
 
 #[test]
@@ -58,9 +58,9 @@ fn every_flipped_bit_is_detected_or_harmless() {
         }
     }
     let image = directory.image();
-    // Batch 7 was written when 5 was the last batch known to be synced.
+    // Batch 7 records that batch 5 was synced, so damage up to there cannot be a torn write.
     let proven = 5;
-    let mut cut = 0;
+    let mut truncations = 0;
     for at in 0..image[FIRST_FILE].len() {
         for bit in 0..8 {
             let Some(recovered) = open_flipped(&image, FIRST_FILE, at, bit) else {
@@ -72,15 +72,15 @@ fn every_flipped_bit_is_detected_or_harmless() {
             if count < 7 {
                 assert!(recovered.torn.is_some(), "bit {bit} of byte {at} is not reported");
                 assert!(ends[count] <= at as u64 && (at as u64) < ends[count + 1]);
-                cut += 1;
+                truncations += 1;
             } else {
                 assert!(at as u64 >= ends[7], "bit {bit} of byte {at} went undetected");
             }
         }
     }
-    // Exactly the two batches of the last sync are lost, because no later batch proves that they
+    // Only a flip in batch 6 or 7 truncates the log, because no later batch proves that these two
     // were synced.
-    assert_eq!(cut, (ends[7] - ends[5]) * 8);
+    assert_eq!(truncations, (ends[7] - ends[5]) * 8);
 }
 
 /// Every segment but the last was fully synced, so only flips in its trailing zeros go undetected.

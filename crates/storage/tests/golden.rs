@@ -12,7 +12,7 @@ fn scripts() {
     let mut names: Vec<_> =
         names.map(|entry| entry.expect("read a directory entry").file_name()).collect();
     names.sort();
-    assert!(names.iter().eq(SCRIPTS.iter().map(|(name, _)| name)), "SCRIPTS lists every file");
+    assert!(names.iter().eq(SCRIPTS.iter().map(|(name, _)| name)), "SCRIPTS must list every file");
     for (name, _) in SCRIPTS {
         let path = directory.join(name);
         let script = fs::read_to_string(&path).expect("read the script");

@@ -1,5 +1,5 @@
-//! On a full disk, the changes in memory and the operator's deletions must still reach the store's
-//! file.
+//! Tests the *reserve*: preallocated space that is released on a full disk, so that the changes in
+//! memory and the operator's deletions can still reach the store's file.
 
 use api::Bytes;
 use api::kv::{DeleteRangeRequest, PutRequest};
@@ -49,7 +49,7 @@ fn install_base(store: &mut Store, done: Done) {
     store.replace_base(base);
 }
 
-/// Runs a job and installs its base. Retries once if the job finds the disk full.
+/// Runs a job, and makes the store read from its result. Retries once if the disk is full.
 fn run_with_retry(store: &mut Store, store_worker: &mut TestWorker, job: &Job) {
     match run(store_worker, job.clone()) {
         Done::NoSpace { base, .. } => {
@@ -124,7 +124,7 @@ fn the_reserve_allows_deletions_on_a_full_disk() {
         });
         let (job, more) = full.expect("the disk fills up");
         if restarts {
-            // The next run starts with the files of this one.
+            // Restart on the full disk.
             drop(store_worker);
             let opened = StoreWorker::open(directory.clone(), OPTIONS, Some(1)).expect("reopen");
             store.replace_base(opened.1.expect("a base"));

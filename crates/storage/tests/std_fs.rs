@@ -8,7 +8,6 @@ use storage::std_fs::{StdDirectory, StdFile};
 use storage::{Directory as _, FIRST_FILE, File as _, FileErrorKind, Log, LogOptions};
 use wal::{Batch, Record};
 
-/// A directory that is removed after the test.
 struct Temporary(PathBuf);
 
 impl Temporary {
@@ -21,7 +20,7 @@ impl Temporary {
 
 impl Drop for Temporary {
     fn drop(&mut self) {
-        // A leftover directory is harmless.
+        // Ignore errors: a leftover directory is harmless.
         let _ = fs::remove_dir_all(&self.0);
     }
 }

@@ -1,5 +1,5 @@
-//! Compares a store on a [`StoreWorker`] with the same store in memory. Jobs and crashes must not
-//! change any answer.
+//! Compares a store on a [`StoreWorker`] with its twin in memory. Jobs and crashes must not change
+//! any answer. A *generation* is one store file, and a *base* is the on-disk part of the store.
 
 use api::Bytes;
 use api::kv::{DeleteRangeRequest, PutRequest, RangeRequest};
@@ -54,7 +54,6 @@ enum Action {
     Write(Write),
     /// Begins one of the jobs that are possible now. The number chooses which.
     Begin(u8),
-    /// Runs this number of steps of the job.
     Steps(usize),
     /// Limits the free space of the disk to this number of bytes.
     Full(u64),
@@ -85,7 +84,7 @@ fn actions() -> impl Strategy<Value = Vec<Action>> {
         2 => (0..1_500_000_u64).prop_map(Action::Full),
         1 => Just(Action::Unlimited),
         1 => any::<bool>().prop_map(Action::Close),
-        1 => (crash, any::<bool>()).prop_map(|(crash, newer)| Action::Crash(crash, newer)),
+        1 => (crash, any::<bool>()).prop_map(|(crash, opens_copy)| Action::Crash(crash, opens_copy)),
     ];
     prop::collection::vec(action, 1..60)
 }
@@ -109,7 +108,7 @@ fn write(store: &mut Store, op: &Write) {
             store.delete_range(&delete).expect("write");
         }
         Write::Compact { back } => {
-            // A compaction that the store refuses is also refused by its twin.
+            // Ignore errors: the store and its twin reject the same compactions.
             let _ = store.compact(store.revision() - back);
         }
     }
@@ -201,19 +200,18 @@ impl World {
                 self.directory.set_capacity(Some(used + free_space));
             }
             Action::Unlimited => self.directory.set_capacity(None),
-            Action::Close(newer) => {
-                // No reader is left, so the file is closed.
+            Action::Close(opens_copy) => {
+                // Drop the store and the worker, which closes the file.
                 self.store = Store::new();
                 self.store_worker = Self::new().store_worker;
                 self.one_header_is_enough()?;
-                self.crash(Crash::Keep, *newer)?;
+                self.crash(Crash::Keep, *opens_copy)?;
             }
-            Action::Crash(crash, newer) => self.crash(*crash, *newer)?,
+            Action::Crash(crash, opens_copy) => self.crash(*crash, *opens_copy)?,
         }
         Ok(())
     }
 
-    /// A job that is possible now.
     fn job(&mut self, choice: u8) -> Option<Job> {
         // A complete copy replaces the current generation before any other job.
         if let Some(Next::Finished(_)) = self.next {
@@ -223,7 +221,7 @@ impl World {
             (0, Some(current), None) => {
                 Some(Job::Begin { generation: current + 1, from: Source::Local })
             }
-            // Nothing is purged while there is a copy.
+            // A purge is allowed only while no copy is in progress.
             (1, Some(_), None) => Some(Job::Purge),
             (0, _, Some(_)) if choice > 200 => Some(Job::Abandon),
             (0 | 1, _, Some(_)) => Some(Job::Copy),
@@ -238,7 +236,7 @@ impl World {
     fn begin(&mut self, job: Job) {
         match (&job, self.next) {
             (Job::Begin { generation, .. }, _) => self.next = Some(Next::Filling(*generation)),
-            // The log names the new generation before the switch.
+            // From here on, a restart opens the new generation: the log would already name it.
             (Job::Switch, Some(Next::Finished(next))) => self.next = Some(Next::Switching(next)),
             _ => {}
         }
@@ -282,7 +280,7 @@ impl World {
                 match job {
                     Some(job @ Job::Flush { .. }) => self.retry = Some(job),
                     Some(Job::Purge) | None => {}
-                    // The generation that was being filled is removed.
+                    // The worker has removed the generation that was being filled.
                     Some(_) => self.next = None,
                 }
             }
@@ -292,7 +290,7 @@ impl World {
         Ok(())
     }
 
-    /// After a crash during a write of the header, the previous copy of the header is valid.
+    /// Checks that no durable write is lost if either of the file's two header copies is damaged.
     fn one_header_is_enough(&self) -> Result<(), TestCaseError> {
         let Some(generation) = self.generation else { return Ok(()) };
         let name = format!("store-{generation:08}");
@@ -307,7 +305,7 @@ impl World {
             let count = opened.ok().and_then(Result::ok).flatten();
             prop_assert!(
                 count >= Some(self.durable_writes),
-                "{:?} of {}",
+                "only {:?} of {} durable writes survived",
                 count,
                 self.durable_writes
             );
@@ -316,11 +314,11 @@ impl World {
     }
 
     /// Crashes and restarts the machine. If a copy is complete, the log may name either generation;
-    /// `newer` chooses the copy.
-    fn crash(&mut self, crash: Crash, newer: bool) -> Result<(), TestCaseError> {
+    /// `opens_copy` chooses the copy.
+    fn crash(&mut self, crash: Crash, opens_copy: bool) -> Result<(), TestCaseError> {
         if let Some(Next::Switching(next)) = self.next {
             self.generation = Some(next);
-        } else if let Some(Next::Finished(next)) = self.next.filter(|_| newer) {
+        } else if let Some(Next::Finished(next)) = self.next.filter(|_| opens_copy) {
             self.generation = Some(next);
         }
         self.directory.end();
@@ -339,11 +337,11 @@ impl World {
         }
         prop_assert!(
             flushed >= self.durable_writes,
-            "{} of {} are left",
+            "only {} of {} durable writes survived",
             flushed,
             self.durable_writes
         );
-        // The log restores the later writes.
+        // Replay the later writes, as a member would from its log.
         for op in &self.writes[flushed..] {
             write(&mut self.store, op);
         }
@@ -435,22 +433,22 @@ fn a_flush_without_disk_space_continues_in_its_generation() {
     // The worker releases the reserve and continues up to the large value. Later attempts fail
     // there at once.
     let tries = [0; 4].map(|_| world.complete(4));
-    assert!(world.retry.is_some(), "there is no room for the large value");
-    assert_eq!(world.durable_writes, 2, "none of the layer is visible");
+    assert!(world.retry.is_some(), "the large value must not fit");
+    assert_eq!(world.durable_writes, 2, "none of the layer may be visible");
     let longest = tries.into_iter().max().expect("four attempts");
     assert!(tries[3] == tries[2] && tries[2] < longest, "the flush restarted: {tries:?}");
 
-    // A copy of the flushed part replaces the generation. Then there is space, and the whole layer
-    // must be flushed there.
+    // Free the disk, and replace the generation with a copy. The copy lacks the partly flushed
+    // layer, so the flush must start over.
     world.apply(&Action::Unlimited).expect("lift the limit");
     world.complete(0);
     while world.next == Some(Next::Filling(2)) {
         world.complete(0);
     }
     world.complete(0);
-    assert_eq!(world.generation, Some(2), "the copy has taken over");
-    assert!(world.complete(4) > longest, "the flush restarts, as the copy has none of it");
-    assert_eq!(world.durable_writes, 4, "all writes are durable");
+    assert_eq!(world.generation, Some(2), "the copy must be current");
+    assert!(world.complete(4) > longest, "the flush must restart in the copy");
+    assert_eq!(world.durable_writes, 4, "all writes must be durable");
     assert_same(&world.store, &world.twin).expect("the stores match");
     world.apply(&Action::Crash(Crash::Lose, true)).expect("the stores match after a crash");
 }
@@ -467,8 +465,8 @@ fn a_flipped_bit_is_never_read_as_other_data() {
     assert_eq!(world.durable_writes, 6);
     let (image, expected) = (world.directory.inner().image(), world.twin.range(&all(0)));
     let name = "store-00000001";
-    let mut noticed = 0;
-    // Tests one bit of every 97th byte, because most of the file is unused.
+    let mut detected = 0;
+    // Flip one bit in every 97th byte only, to save time: most of the file is unused.
     for at in (0..image[name].len()).step_by(97) {
         let directory = MemDirectory::with_files(image.clone());
         directory.file(name).expect("the file exists").flip(at as u64, (at % 8) as u8);
@@ -481,8 +479,8 @@ fn a_flipped_bit_is_never_read_as_other_data() {
         });
         match read {
             Ok(Some(found)) => assert_eq!(Ok(found), expected, "byte {at}"),
-            Ok(None) | Err(_) => noticed += 1,
+            Ok(None) | Err(_) => detected += 1,
         }
     }
-    assert!(noticed > 3, "only {noticed} flips were detected");
+    assert!(detected > 3, "only {detected} flips were detected");
 }

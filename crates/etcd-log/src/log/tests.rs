@@ -20,7 +20,6 @@ impl Writer {
         Self::default().next_file()
     }
 
-    /// Begins the next file.
     fn next_file(self) -> Self {
         let mut next = Self { file: Vec::new(), checksum: self.checksum };
         next.record(CHECKSUM, &[]);
@@ -51,7 +50,6 @@ impl Writer {
     }
 }
 
-/// A field's value.
 trait Field {
     fn write(&self, number: u64, message: &mut Vec<u8>);
 }
@@ -97,13 +95,13 @@ fn put(value: &str) -> Vec<u8> {
 
 fn read(files: &[&Writer]) -> Result<Log, Invalid> {
     let mut log = Log::default();
-    for (at, file) in files.iter().enumerate() {
-        log.read(&at.to_string(), file.file.clone().into(), at + 1 == files.len())?;
+    for (index, file) in files.iter().enumerate() {
+        log.read(&index.to_string(), file.file.clone().into(), index + 1 == files.len())?;
     }
     Ok(log)
 }
 
-/// The indexes, terms and values of the puts after an entry.
+/// The index, term and value of each put after `index`.
 fn puts(log: &Log, index: u64) -> Vec<(u64, u64, String)> {
     let entries = log.entries_after(index).expect("decode the entries").into_iter();
     let put = |entry: Entry| {
@@ -162,7 +160,7 @@ fn the_log_continues_after_a_leaders_snapshot() {
     file.put((51, 3), "new");
     file.commit(3, 51);
     let log = read(&[&file]).expect("read the log");
-    assert_eq!(log.snapshot(), Position { index: 50, term: 3 }, "snapshot 90 is not committed");
+    assert_eq!(log.snapshot(), Position { index: 50, term: 3 }, "uncommitted 90 must be ignored");
     assert_eq!(log.term_of(50), Some(3));
     assert_eq!(puts(&log, 50), [(51, 3, "new".into())]);
 }
@@ -178,8 +176,8 @@ fn a_partly_written_record_ends_the_log() {
         let mut torn = Writer { file: file.file[..written].to_vec(), checksum: 0 };
         let log = read(&[&torn]).expect("ignore the torn record");
         assert_eq!(puts(&log, 0), [(1, 1, "a".into())], "{written}");
-        assert!(read(&[&torn, &file]).is_err(), "{written}: torn, but not the last file");
-        // etcd allocates a file before it writes to it.
+        assert!(read(&[&torn, &file]).is_err(), "{written}: only the last file may be torn");
+        // Append zeros, as in the files that etcd preallocates.
         torn.file.resize(end + 4096, 0);
         if written < end - SECTOR {
             let log = read(&[&torn]).expect("ignore the torn record");

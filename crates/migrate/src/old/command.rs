@@ -16,7 +16,7 @@ enum Op {
     Put(Put),
     DeleteRange(DeleteRange),
     Txn(Txn),
-    /// The revision, and whether to answer only after the purge.
+    /// The revision, and etcd's `physical` flag.
     Compact(i64, bool),
     /// The action, the member, and the kind of alarm.
     Alarm(u32, u64, Option<u32>),
@@ -88,7 +88,6 @@ enum Target {
     Lease(i64),
 }
 
-/// Decodes an entry.
 pub(super) fn read(data: &[u8]) -> Result<IdentifiedRequest, String> {
     let ((member, nonce, sequence), op): ((RaftId, u64, u64), Op) = super::read(data)?;
     let request: Request = match op {
@@ -108,7 +107,6 @@ pub(super) fn alarm_type(kind: Option<u32>) -> i32 {
     kind.map_or(0, |kind| number(kind).saturating_add(1))
 }
 
-/// Converts the index of an enum's variant.
 fn number(variant: u32) -> i32 {
     i32::try_from(variant).unwrap_or(i32::MAX)
 }
@@ -240,13 +238,13 @@ mod tests {
         let guard = (1u32, (0u32, 4i64), "a", "");
         let success = (2u8, (0u32, range), (3u32, inner));
         let Request::Txn(txn) = request(2, (vec![guard], success, vec![(2u32, delete)])) else {
-            panic!("a transaction")
+            panic!("expected a transaction")
         };
         let compare = Compare::new("a", CompareResult::Greater, TargetUnion::Version(4));
         assert_eq!(compare.target(), CompareTarget::Version);
         assert_eq!(txn.compare, [compare]);
         let [RequestOp::Range(range), RequestOp::Txn(inner)] = &txn.success[..] else {
-            panic!("a read and a transaction: {txn:?}")
+            panic!("expected a read and a transaction: {txn:?}")
         };
         assert_eq!((range.sort_target(), range.max_create_revision), (SortTarget::Value, 6));
         assert_eq!(inner.success, [expected.into()]);

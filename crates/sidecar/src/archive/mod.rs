@@ -1,4 +1,5 @@
-//! Archiving: uploads changes to object storage every few seconds, and occasionally a full state.
+//! Archiving: uploads changes to object storage every few seconds, and occasionally a full state (a
+//! copy of the whole store).
 //!
 //! ```text
 //!  node ◄─ HistoryPart ─ upload, series ──► objects ──► rebuild ──► a new cluster, or a backup

@@ -1,4 +1,5 @@
-//! Reads, writes and lists the objects of an archive.
+//! Reads, writes and lists the objects of an archive. Each cluster has a directory with *full
+//! states* (copies of the whole store) and the changes between them.
 
 use std::sync::Arc;
 
@@ -58,13 +59,13 @@ impl Archive {
         Ok(names)
     }
 
-    /// The most recently written cluster among those whose history reaches back to `at`.
-    pub(super) async fn newest_cluster(&self, at: RestorePoint) -> Result<Option<String>> {
+    /// The most recently written cluster among those whose history reaches back to `point`.
+    pub(super) async fn newest_cluster(&self, point: RestorePoint) -> Result<Option<String>> {
         let mut newest = None;
         for cluster in self.clusters().await? {
             let catalog = self.catalog(&cluster, RestorePoint::Newest).await?;
             let Some((state, marker)) =
-                at.state(&catalog).and(RestorePoint::Newest.state(&catalog))
+                point.state(&catalog).and(RestorePoint::Newest.state(&catalog))
             else {
                 continue;
             };
@@ -88,7 +89,7 @@ impl Archive {
             _ => None,
         };
         match names.iter().filter_map(changes).max() {
-            // The archive may end with a full state.
+            // There are no later changes, but a full state may have a later revision.
             None => {
                 let states = self.storage.list(&format!("{cluster}/states"), "").await?;
                 let catalog: Catalog =
@@ -136,16 +137,17 @@ impl Archive {
         archive::open(&name, &bytes, self.key.as_ref()).with_context(context)
     }
 
-    /// Lists a cluster's full states, and the changes that are needed to restore `at`.
-    pub async fn catalog(&self, cluster: &str, at: RestorePoint) -> Result<Catalog> {
+    /// Lists a cluster's full states, and the changes that are needed to restore `point`.
+    pub async fn catalog(&self, cluster: &str, point: RestorePoint) -> Result<Catalog> {
         let context = || format!("cannot list {}", self.url);
         let parse = |name: &String| name_in(cluster, name);
         let states = self.storage.list(&format!("{cluster}/states"), "").await;
         let states = states.with_context(context)?;
         let catalog: Catalog = states.iter().filter_map(parse).collect();
-        let state = at.state(&catalog);
+        let state = point.state(&catalog);
         let earlier = catalog.states.iter().take_while(|&&other| Some(other) != state);
-        // A changes object may straddle one state but not two, so list from the previous state.
+        // List from the previous state on. A changes object may begin before the chosen state and
+        // end after it, but it never spans two states.
         let start_after = match (state, earlier.last()) {
             (Some(_), Some((before, _))) => format!("{cluster}/changes/{:019}", before.revision),
             _ => String::new(),

@@ -1,5 +1,5 @@
 //! Serves `ArchiveRange` requests: paged reads of the keys at a past revision or time, rebuilt from
-//! the archive. The web page uses them to open old data as a branch.
+//! the archive. The web page uses them to open old data as a branch (an editable local copy).
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -19,9 +19,8 @@ use crate::runtime::sleep;
 
 /// How long rebuilt keys stay cached for requests that read further pages.
 const CACHE_TIME: Duration = Duration::from_secs(60);
-/// The maximum number of cache entries.
 const CACHED_MAX: usize = 2;
-/// The limit on the history for one rebuild, which shares memory with a running member.
+/// The limit on the history that one rebuild loads, to leave memory for the running member.
 const HISTORY_BYTES: u64 = 512 * 1024 * 1024;
 
 pub(crate) struct Reader {
@@ -77,6 +76,7 @@ impl Reader {
         for row in rebuilt.rows {
             // Decoding from a slice copies the pair, so that the rest of the history can be freed.
             let pair = KeyValue::decode(&*row.value)?;
+            // Version 0 marks a deletion.
             if pair.version == 0 {
                 pairs.remove(&pair.key);
             } else {

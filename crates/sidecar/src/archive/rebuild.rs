@@ -12,26 +12,27 @@ use super::objects::{Archive, MAX_CONCURRENT};
 impl Archive {
     /// Chooses the archived cluster that a member without data restores; `None` to start empty.
     ///
-    /// A restore happens only if the user gives a restore point. Without one, a member that
-    /// `is_alone` in its cluster fails to start if the archive has data, so that a lost data
+    /// A restore happens only if the user gives a restore point. Without one, the call fails if the
+    /// archive has data and this is the cluster's only member (`is_alone`), so that a lost data
     /// directory is not mistaken for an empty store.
     pub async fn to_restore(
         &self,
-        at: Option<RestorePoint>,
+        point: Option<RestorePoint>,
         is_alone: bool,
     ) -> Result<Option<String>> {
-        match self.newest_cluster(at.unwrap_or(RestorePoint::Newest)).await {
-            Ok(None) if at.is_some_and(|at| at != RestorePoint::Newest) => {
+        match self.newest_cluster(point.unwrap_or(RestorePoint::Newest)).await {
+            Ok(None) if point.is_some_and(|point| point != RestorePoint::Newest) => {
                 bail!("{} does not reach back that far", self.url)
             }
-            newest if at.is_some() => newest,
+            newest if point.is_some() => newest,
             Ok(Some(cluster)) if is_alone => bail!(
                 "this member has no data, but {} holds the data of cluster {cluster}. Add \
                  --archive-restore to restore its latest revision, or set --archive to another \
                  directory or prefix to start empty",
                 self.url
             ),
-            // An empty member has nothing to lose. The archive is checked again before any upload.
+            // Start empty, even if the archive is unreachable. This cannot harm the archive,
+            // because it is checked again before any upload.
             Ok(_) | Err(_) => Ok(None),
         }
     }
@@ -56,23 +57,23 @@ impl Archive {
     }
 
     /// Rebuilds the store at a restore point.
-    pub async fn rebuild(&self, cluster: &str, at: RestorePoint) -> Result<Rebuilt> {
-        self.rebuild_prefix(cluster, at, &[]).await
+    pub async fn rebuild(&self, cluster: &str, point: RestorePoint) -> Result<Rebuilt> {
+        self.rebuild_prefix(cluster, point, &[]).await
     }
 
     /// Like [`rebuild`](Self::rebuild), but keeps only the keys that begin with `prefix`.
     pub(super) async fn rebuild_prefix(
         &self,
         cluster: &str,
-        at: RestorePoint,
+        point: RestorePoint,
         prefix: &[u8],
     ) -> Result<Rebuilt> {
-        let catalog = self.catalog(cluster, at).await?;
-        let Some((state, marker)) = at.state(&catalog) else {
+        let catalog = self.catalog(cluster, point).await?;
+        let Some((state, marker)) = point.state(&catalog) else {
             bail!("{} does not reach back that far: see `kvorum ctl archive list`", self.url)
         };
-        let (mut rebuild, mut bytes) = (Rebuild::new(at), 0);
-        // An object has up to 16 MiB, and a small host cannot hold many of them.
+        let (mut rebuild, mut bytes) = (Rebuild::new(point), 0);
+        // Limit concurrent downloads to what fits in memory, at 16 MiB per object.
         let concurrency = usize::try_from(self.memory_bytes >> 24)
             .unwrap_or(MAX_CONCURRENT)
             .clamp(2, MAX_CONCURRENT);
@@ -99,7 +100,7 @@ impl Archive {
             })?;
         }
         let rebuilt = rebuild.finish();
-        if let RestorePoint::Revision(revision) = at {
+        if let RestorePoint::Revision(revision) = point {
             let last = rebuilt.moment.revision;
             ensure!(last >= revision, "{} ends at revision {last}", self.url);
         }
@@ -107,7 +108,7 @@ impl Archive {
     }
 }
 
-/// The objects of a full state, followed by the changes after it.
+/// The objects of a full state (a copy of the whole store), followed by the changes after it.
 fn objects_to_restore(catalog: &Catalog, state: StateName, marker: EndMarker) -> Vec<Name> {
     let changes =
         catalog.changes_after(state.revision).iter().map(|&changes| Name::Changes(changes));

@@ -1,5 +1,6 @@
-//! The series of objects that a leader appends to its cluster's archive. After an election, the new
-//! leader resumes at the end of the archive.
+//! The series of objects that a leader appends to its cluster's archive: changes, and occasionally
+//! a *full state* (a copy of the whole store). After an election, the new leader resumes at the end
+//! of the archive.
 //!
 //! ```text
 //!  resume ──► upload, every few seconds ──► …
@@ -30,7 +31,6 @@ use crate::runtime::{now_ms, random};
 const STATE_BYTES: u64 = 64 * 1024 * 1024;
 /// A new full state is due after this time, if anything has changed.
 const STATE_INTERVAL_MS: u64 = 24 * 60 * 60 * 1000;
-/// The delay before a failed full state is retried.
 const STATE_RETRY_MS: u64 = 60 * 60 * 1000;
 
 /// The leader's position in its cluster's archive.
@@ -45,11 +45,10 @@ pub(super) struct Series {
     unversioned: Option<Unversioned>,
     /// Samples of the revision that are not archived yet.
     moments: Vec<Moment>,
-    /// The last applied index when changes were last archived.
+    /// The raft applied index at the time of the last upload.
     applied: u64,
     /// Every change that was acknowledged before this time is in the archive.
     pub(super) archived_until_ms: u64,
-    /// The time of the last full state.
     state_ms: u64,
     /// The size of the changes archived since the last full state.
     changed_bytes: u64,
@@ -85,7 +84,7 @@ impl Series {
             let origin_in_token = || format!("{:016x}", member.state().restored_from);
             let origin = settings.origin.clone().unwrap_or_else(origin_in_token);
             ensure!(
-                // A first state of this cluster may have been interrupted.
+                // Accept this cluster's own directory too: an interrupted first state leaves it.
                 others.is_empty() || others.contains(&origin) || others.contains(&series.cluster),
                 "{} holds the history of another cluster, {}. Set --archive to another directory \
                  or prefix. To continue with that cluster's data instead, start all members with \
@@ -146,7 +145,7 @@ impl Series {
         let Some(last) = last else { return Ok(true) };
         let at = read_key(&last.key).map_err(|damage| anyhow!("{}", damage.0))?;
         if at.main <= self.member.state().purged {
-            // The row may have been compacted, so it cannot be compared.
+            // Assume a match: the row may have been compacted, so it cannot be compared.
             return Ok(true);
         }
         let request = HistoryPartRequest { main: at.main, sub: at.sub, ..<_>::default() };
@@ -187,7 +186,8 @@ impl Series {
         self.renew_state(&status).await
     }
 
-    /// Uploads the new changes. Returns false if a gap or another leader's object cut that short.
+    /// Uploads the new changes. Returns false if it stopped early: because some changes were
+    /// already compacted, or because another leader had written the next object.
     async fn upload(&mut self) -> Result<bool> {
         let (mut splitter, mut read_ms) = (PartSplitter::new(self.next.after), None);
         while let Some(request) = splitter.next_request() {
@@ -223,14 +223,14 @@ impl Series {
     async fn add(&mut self, mut part: Part) -> Result<bool> {
         part.unversioned.take_if(|new| self.unversioned.as_ref() == Some(new));
         let is_new = !part.rows.is_empty() || part.unversioned.is_some();
-        let mut was_first = true;
+        let mut is_own_object = true;
         if is_new {
             let name = Name::Changes(self.next);
             let (created, bytes) = self.archive.create(&self.cluster, name, &part).await?;
             if !created {
-                // The other leader's object is valid: it also holds only committed changes.
+                // Continue after the other leader's object: it too holds only committed changes.
                 part = self.archive.read(&self.cluster, name).await?;
-                (was_first, self.unversioned) = (false, None);
+                (is_own_object, self.unversioned) = (false, None);
             }
             self.next = self.next.following(&part);
             self.changed_bytes += bytes;
@@ -241,7 +241,7 @@ impl Series {
         if part.unversioned.is_some() {
             self.unversioned = part.unversioned;
         }
-        Ok(was_first)
+        Ok(is_own_object)
     }
 
     /// Collects the result of the background task that writes a full state, and starts one if due.

@@ -1,4 +1,5 @@
-//! The task that archives while its member leads, and reports how recent the archive is.
+//! The task that uploads to the archive while its member is the leader. On every member, it also
+//! reports how up to date the archive is.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,14 +27,12 @@ const FINISH_TIMEOUT: Duration = Duration::from_secs(2);
 /// Errors are reported only after this many failures in a row: a new leader may need to catch up.
 const FAILURE_THRESHOLD: u32 = 3;
 
-/// A handle to the task.
 pub(crate) struct Archiving {
     stop: watch::Sender<()>,
     reader: Arc<Reader>,
 }
 
 impl Archiving {
-    /// Spawns the task.
     pub(crate) fn start(settings: Settings, member: &Arc<Member>) -> Self {
         let (stop, stopped) = watch::channel(());
         let reader = Arc::new(Reader::new(settings.archive.clone(), member.clone()));
@@ -48,7 +47,7 @@ impl Archiving {
         self.reader.clone()
     }
 
-    /// Archives the remaining changes and stops. On a timeout they stay in the data directory only.
+    /// Archives the remaining changes and stops. After a timeout, they are left unarchived.
     pub(crate) async fn finish(&self) {
         self.stop.send_replace(());
         timeout(FINISH_TIMEOUT, self.stop.closed()).await;
@@ -60,11 +59,11 @@ struct Archiver {
     member: Arc<Member>,
     /// The archive's end, while this member leads.
     series: Option<Series>,
-    /// All changes up to this revision, and all before this time, are known to be in the archive.
+    /// The archive is known to hold all changes up to this revision and before this time.
     archived: Moment,
-    /// On a non-leader: a sample of its revision that the archive has not reached yet.
+    /// On a non-leader: a (time, revision) sample that the archive has not reached yet. Once it
+    /// has, `archived.time_ms` advances to that time.
     awaited: Option<Moment>,
-    /// The number of consecutive failures.
     failures: u32,
 }
 
@@ -128,7 +127,7 @@ impl Archiver {
             return Ok(());
         }
         let (time_ms, status) = (now_ms(), status(&self.member).await?);
-        // Without a leader, this member does not know the newest revision.
+        // Take a sample only if there is a leader: otherwise this revision may be stale.
         let revision = status.header.revision;
         let now = (status.leader != 0).then_some(Moment { time_ms, revision });
         if self.archived.revision < revision {

@@ -18,11 +18,10 @@ pub(super) struct Batcher {
     bytes: usize,
     /// The revision of the last change that was added.
     last: Revision,
-    /// The last revision that batches took changes from, and how many they took from it.
+    /// The last revision that was put into a batch, and how many of its changes are in batches.
     taken: (i64, u32),
 }
 
-/// The changes for a request.
 pub(super) struct ChangeBatch {
     pub(super) rows: Vec<HistoryRow>,
     /// Whether the last revision continues in the next batch.
@@ -48,13 +47,13 @@ impl Batcher {
         }
     }
 
-    /// Whether the buffer holds a full batch.
     pub(super) fn is_full(&self) -> bool {
         self.bytes >= BATCH_BYTES || self.rows.len() >= BATCH_ROWS
     }
 
-    /// Removes the next batch. If the last revision may be incomplete, returns `None` until the
-    /// buffer is full, and holds one change back so that [`ChangeBatch::more`] is known.
+    /// Removes the next batch. Unless `is_revision_complete`, more changes of the newest revision
+    /// may follow. Then this returns `None` until the buffer is full, and holds one change back so
+    /// that [`ChangeBatch::more`] is known.
     pub(super) fn next_batch(&mut self, is_revision_complete: bool) -> Option<ChangeBatch> {
         if self.rows.is_empty() || !is_revision_complete && !self.is_full() {
             return None;
@@ -92,7 +91,7 @@ mod tests {
     fn a_revision_is_divided_only_if_it_is_large() {
         let mut batcher = Batcher::default();
         batcher.add_events(events(2, 2));
-        assert!(batcher.next_batch(false).is_none(), "the buffer is not full");
+        assert!(batcher.next_batch(false).is_none(), "got a batch before the buffer was full");
         batcher.add_events(events(3, BATCH_ROWS));
         let batch = batcher.next_batch(false).expect("a full batch");
         assert_eq!((batch.rows.len(), batch.more, batch.before), (BATCH_ROWS, true, 0));

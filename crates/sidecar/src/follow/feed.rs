@@ -1,5 +1,5 @@
-//! The feed: the leader watches the followed cluster, and proposes each change to this cluster's
-//! log.
+//! The feed of a read replica: this cluster's leader watches the cluster that it follows, and
+//! proposes each change to its own raft log.
 
 use std::convert::Infallible;
 use std::pin::pin;
@@ -17,7 +17,6 @@ use super::replica::Replica;
 use super::source::{Answers, Settings};
 use crate::runtime::sleep;
 
-/// The delay before a retry.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The additional delay before a retry if this cluster ran out of space.
 const NO_SPACE_DELAY: Duration = Duration::from_secs(5 * 60);
@@ -53,7 +52,7 @@ impl Replica {
             }
             logged = failure;
             if error == Error::NoSpace {
-                // Loading the backup again would fail again.
+                // Wait longer: an immediate retry would load the whole backup and fail again.
                 tracing::warn!("the data needs a higher --quota-backend-bytes, or more disk");
                 sleep(NO_SPACE_DELAY).await;
             }
@@ -73,7 +72,7 @@ impl Replica {
         }
         self.propose(FollowRequest { cluster, incomplete: !is_imported, ..<_>::default() }).await?;
         loop {
-            // Open the watch before the backup is made, so that no compaction can come in between.
+            // Open the watch before taking the backup, so that its start cannot be compacted first.
             let watch = self.watch(if is_imported { self.reached() } else { newest } + 1);
             if !is_imported {
                 self.import_backup(cluster).await?;
@@ -142,7 +141,7 @@ impl Replica {
     /// Replicates the events of a watch, until it fails or falls behind a compaction.
     async fn replicate_events(&self, cluster: u64, mut watch: Watch) -> Result<Gap, Error> {
         let mut batcher = Batcher::default();
-        // The watch has reported all changes up to this revision.
+        // The revision up to which the watch has reported all changes.
         let mut revision = 0;
         let mut next = self.next_response(&mut watch).await;
         loop {

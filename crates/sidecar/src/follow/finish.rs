@@ -63,7 +63,8 @@ impl Replica {
         Ok(FinishResponse { header, cluster })
     }
 
-    /// Loads users, roles and passwords, which needs a backup; `None` if they were never set up.
+    /// Loads users, roles and passwords from a backup of the followed cluster, because no other
+    /// call returns them all. Returns `None` if they were never set up.
     async fn users(&self) -> Result<Option<StoredAuth>, Error> {
         let status = self.source.auth_status().await?;
         if status.is_some_and(|status| !status.enabled && status.auth_revision <= 1) {

@@ -30,11 +30,10 @@ const FIRST_TOMBSTONE_SUB: u32 = 1 << 30;
 impl Replica {
     /// Brings this cluster to the state of a backup.
     pub(super) async fn import_backup(&self, cluster: u64) -> Result<()> {
-        let Loaded { rows, compact_revision: compacted, leases: granted, auth } =
-            self.source.load().await?;
+        let Loaded { rows, compact_revision, leases: granted, auth } = self.source.load().await?;
         let Local { revision, leases, .. } = self.local().await?;
-        let mut tombstones = match compacted > revision {
-            true => self.missing_tombstones(&rows, compacted).await?,
+        let mut tombstones = match compact_revision > revision {
+            true => self.missing_tombstones(&rows, compact_revision).await?,
             false => Vec::new(),
         };
         tracing::info!(target: USER_LOG, "importing the data of cluster {cluster:x}");
@@ -43,7 +42,7 @@ impl Replica {
             rows,
             more,
             before,
-            compact_revision: compacted,
+            compact_revision,
             incomplete: true,
             ..<_>::default()
         };
@@ -53,7 +52,7 @@ impl Replica {
                 .map_err(|error| Error::Invalid(format!("kvorum: {}", error.0)))?;
             newest = at.main.max(newest);
             if at.main > revision + 1 {
-                // The tombstones belong to the first revision that the replica lacks.
+                // Add the tombstones before any later row: their revision is `revision + 1`.
                 tombstones.drain(..).for_each(|(at, row)| batcher.add(at, row));
             }
             if at.main > revision && self.is_followed(&row) {
@@ -69,11 +68,11 @@ impl Replica {
         }
         let live: BTreeSet<i64> = granted.iter().map(|lease| lease.id).collect();
         let ended = leases.iter().map(|lease| lease.id).filter(|id| !live.contains(id)).collect();
-        let revision = newest.max(compacted);
+        let revision = newest.max(compact_revision);
         self.propose(FollowRequest {
             cluster,
             revision,
-            compact_revision: compacted,
+            compact_revision,
             granted,
             ended,
             auth: Some(auth),
@@ -84,7 +83,6 @@ impl Replica {
         Ok(())
     }
 
-    /// Whether a row's key has the followed prefix.
     fn is_followed(&self, row: &HistoryRow) -> bool {
         let prefix = &self.source.settings.prefix;
         let key = || KeyValue::decode(row.value.clone()).unwrap_or_default().key;
@@ -95,11 +93,11 @@ impl Replica {
     async fn missing_tombstones(
         &self,
         rows: &[HistoryRow],
-        compacted: i64,
+        compact_revision: i64,
     ) -> Result<Vec<(Revision, HistoryRow)>> {
         let (mut keys, revision) = self.keys().await?;
         for row in rows {
-            if read_key(&row.key).is_ok_and(|at| at.main > compacted) {
+            if read_key(&row.key).is_ok_and(|at| at.main > compact_revision) {
                 break;
             }
             if let Ok(pair) = KeyValue::decode(row.value.clone()) {

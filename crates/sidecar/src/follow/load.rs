@@ -13,12 +13,10 @@ use super::source::Source;
 use super::unversioned::with_auth_enabled;
 use crate::runtime::timeout;
 
-/// The number of keys per range request.
 const PAGE_KEYS: i64 = 200;
 /// The longest wait for the next part of a backup.
 const PART_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
-/// The data of the followed cluster.
 pub(super) struct Loaded {
     /// The changes, in the order of their revisions.
     pub(super) rows: Vec<HistoryRow>,
@@ -28,8 +26,8 @@ pub(super) struct Loaded {
 }
 
 impl Source {
-    /// Loads a backup. If that is too large for this host, loads the keys of the prefix without
-    /// their history.
+    /// Loads a backup. If that does not fit in memory and only a prefix is followed, loads the
+    /// current keys with that prefix instead, without their history.
     pub(super) async fn load(&self) -> Result<Loaded> {
         let bytes = u64::try_from(self.status().await?.db_size).unwrap_or(0);
         match self.check_size(bytes) {
@@ -60,7 +58,8 @@ impl Source {
         while let Some(Some(part)) = timeout(PART_TIMEOUT, stream.next()).await {
             let part = part?;
             if remaining == u64::MAX {
-                // The file ends with a SHA-256 checksum, which `remaining_bytes` does not count.
+                // On the first part, allocate the whole file. `remaining_bytes` does not count its
+                // trailing SHA-256.
                 let rest = usize::try_from(part.remaining_bytes).unwrap_or(0);
                 file.reserve_exact(part.blob.len() + rest + 32);
             }
@@ -93,7 +92,7 @@ impl Source {
             .map(|(sub, pair)| history_row(Revision { main: pair.mod_revision, sub }, pair))
             .collect();
         let auth = with_auth_enabled(StoredAuth::default(), self.fetch_auth_enabled().await?);
-        // The next poll fetches the leases.
+        // Leave the leases empty: the replica polls for them periodically.
         Ok(Loaded { rows, compact_revision: range.revision, leases: Vec::new(), auth })
     }
 }

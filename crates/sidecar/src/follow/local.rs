@@ -1,4 +1,4 @@
-//! Reads the data that the replica has so far.
+//! Reads the local store of a read replica: the data that it has copied from the followed cluster.
 
 use std::collections::BTreeSet;
 

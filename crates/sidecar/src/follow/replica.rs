@@ -1,4 +1,4 @@
-//! The state of a replica, and how far it is behind the followed cluster.
+//! The state of a read replica, and how far it is behind the cluster that it follows.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -17,26 +17,27 @@ use crate::runtime::{sleep, timeout};
 
 /// How long a request waits for this member's state, for example to reach a revision.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(7);
-/// The limit on the total size of the requests that are being routed.
+/// The limit on the total size of the client requests that are being routed (forwarded to the
+/// followed cluster, or held until this member can serve them).
 const ROUTED_BYTES: u64 = 64 * 1024 * 1024;
-/// How often the lag is measured.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A member whose cluster follows another one.
 pub(crate) struct Replica {
     pub(super) source: Source,
     pub(super) member: Arc<Member>,
-    /// How many requests for the followed cluster's revision have been started.
+    /// The number of requests for the followed cluster's revision that have been started.
     revision_requests: AtomicU64,
-    /// The sequence number and result of the last such request that finished.
+    /// The sequence number and result of the last revision request that finished.
     newest: tokio::sync::Mutex<(u64, Result<i64>)>,
     /// The permission cache: when the followed cluster last allowed a token to read a key range.
     pub(super) permissions: Mutex<BTreeMap<(String, Bytes, Bytes), u64>>,
-    /// A permit for each byte of the requests that are routed.
+    /// Enforces `ROUTED_BYTES`, with one permit per byte.
     pub(super) permits: Arc<Semaphore>,
-    /// For each session, a channel that closes once its latest watch request is routed.
+    /// For each client session, a channel that closes once its latest watch request is routed.
     pub(super) last_watch: Mutex<BTreeMap<u64, oneshot::Receiver<()>>>,
-    /// Wakes the feed when a request is waiting for a revision.
+    /// Makes the feed (the task that watches the followed cluster) send a progress request, because
+    /// a client is waiting for a revision.
     pub(super) progress_wanted: Notify,
     /// The lag as text, for error messages.
     lag: Mutex<String>,
@@ -58,7 +59,7 @@ impl Replica {
         }
     }
 
-    /// Writes a part of the followed cluster's history to the log of this one.
+    /// Proposes changes of the followed cluster to this cluster's raft log.
     pub(super) async fn propose(&self, request: FollowRequest) -> Result<FollowResponse> {
         self.member.call(request).await
     }
@@ -75,7 +76,6 @@ impl Replica {
         state.has_auth || self.source.auth_enabled().unwrap_or(state.reached == 0)
     }
 
-    /// Waits until this member has replicated `revision`.
     pub(super) async fn wait_for_revision(&self, revision: i64) -> Result<()> {
         if self.reached() < revision {
             self.progress_wanted.notify_one();

@@ -1,4 +1,4 @@
-//! Routes each client request of a replica: to the followed cluster, or to this member.
+//! Routes each client request on a read replica: to the followed cluster, or to this member.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,6 @@ use crate::runtime::{elapsed_since, now_ms};
 
 /// How long a permission is cached. A user can still read for this long after it is revoked.
 const PERMISSION_TTL: Duration = Duration::from_secs(2);
-/// The maximum number of cached permissions.
 const MAX_PERMISSIONS: usize = 10_000;
 /// The memory overhead of the task that routes a request.
 const TASK_BYTES: usize = 3000;
@@ -44,10 +43,11 @@ impl Replica {
         let Ok(permit) = self.permits.clone().try_acquire_many_owned(bytes) else {
             return self.member.reply(session, id, Err(Error::TooManyRequests));
         };
-        // Watch requests must stay in order, because clients match responses to them by order.
-        let (done, is_done) = oneshot::channel();
+        // Route a session's watch requests in order, because clients match responses by order. Each
+        // request waits until the previous one has dropped its `done`.
+        let (done, done_receiver) = oneshot::channel();
         let is_watch = id == SessionAnswer::WATCH;
-        let previous = if is_watch { self.enqueue_watch(session, is_done) } else { None };
+        let previous = if is_watch { self.enqueue_watch(session, done_receiver) } else { None };
         let replica = self.clone();
         self.member.spawn(async move {
             let _held = (permit, done);
@@ -71,17 +71,17 @@ impl Replica {
     fn enqueue_watch(
         &self,
         session: u64,
-        is_done: oneshot::Receiver<()>,
+        done_receiver: oneshot::Receiver<()>,
     ) -> Option<oneshot::Receiver<()>> {
         let mut latest = lock(&self.last_watch);
         if latest.len().is_power_of_two() {
-            latest.retain(|_, is_done| is_done.try_recv() == Err(TryRecvError::Empty));
+            latest.retain(|_, done_receiver| done_receiver.try_recv() == Err(TryRecvError::Empty));
         }
-        latest.insert(session, is_done)
+        latest.insert(session, done_receiver)
     }
 
     async fn decide(&self, message: &ClientMessage) -> Result<Route> {
-        // Until following has begun, this cluster would wrongly appear empty.
+        // Wait until following has begun: before that, this cluster would wrongly appear empty.
         self.wait_for(|state| state.follows.is_some()).await?;
         if self.member.state().follows == Some(false) {
             return Ok(Route::Independent);
@@ -103,7 +103,8 @@ impl Replica {
         let has_auth = self.has_auth();
         let covers = |range: &RangeRequest| source.covers(&range.key, &range.range_end);
         let is_linearizable = match request {
-            // With authentication, a linearizable read would take two round trips: forward it.
+            // With authentication, a linearizable read is forwarded instead: serving it here would
+            // take two round trips, for the permission and for the revision.
             Request::Range(range) if covers(range) && (range.serializable || !has_auth) => {
                 self.authorize_read(token, &range.key, &range.range_end).await?;
                 !range.serializable
@@ -152,7 +153,7 @@ impl Replica {
             return Ok(());
         }
         let read = RangeRequest {
-            // In a watch, an empty key stands for the smallest key.
+            // An empty key means the smallest key in a watch, but is invalid in a range request.
             key: if key.is_empty() { Bytes::from_static(&[0]) } else { key.clone() },
             range_end: range_end.clone(),
             limit: 1,
@@ -173,15 +174,17 @@ impl Replica {
     async fn forward(&self, request: &Request, token: &str) -> Result<Route> {
         match self.source.send(request.clone(), token).await {
             Ok(answer) => {
-                // Do not wait during an import, or for a keep-alive: leases could expire meanwhile.
+                // Wait for replication, except during an import or for a keep-alive: the delay
+                // could let leases expire.
                 if self.reached() > 0 && !matches!(request, Request::LeaseKeepAlive(_)) {
-                    // The write has taken effect, even if it does not arrive here in time.
+                    // Ignore a timeout: the write has already taken effect in the followed cluster.
                     let _ = self.wait_for_revision(answer.header().revision).await;
                 }
                 Ok(Route::Answered(Box::new(answer)))
             }
             Err(Error::Corrupt) => {
                 // `kvorum ctl follow finish` raises this alarm just before this cluster takes over.
+                // Wait for the takeover, then serve the request here.
                 let finished = self.wait_for(|state| state.follows == Some(false)).await;
                 finished.map(|()| Route::Independent).map_err(|_| Error::Corrupt)
             }

@@ -1,4 +1,4 @@
-//! The connection to the followed cluster.
+//! A read replica's connection to the cluster that it follows.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -45,7 +45,7 @@ pub trait Answers<T>: Send {
     fn request_progress(&mut self) {}
 }
 
-/// The cluster and keys to follow, and the capabilities of the host.
+/// The cluster and keys to follow, and what the transport and the process can do.
 pub struct Settings {
     /// The addresses of the followed cluster, for messages.
     pub urls: String,
@@ -53,10 +53,10 @@ pub struct Settings {
     pub prefix: Bytes,
     /// A user who has the role root, as `NAME:PASSWORD`.
     pub user: Option<String>,
-    /// Whether the host presents a client certificate, which may authenticate it as a user.
+    /// Whether the transport presents a client certificate, which may authenticate it as a user.
     pub has_certificate: bool,
-    /// Whether the transport can send progress requests. Otherwise all keys are watched, because
-    /// only their events show which revision the followed cluster has reached.
+    /// Whether the transport can send progress requests. If not, the watch covers all keys instead
+    /// of the prefix, because only events then show the followed cluster's revision.
     pub has_progress_requests: bool,
     /// The limit on the followed cluster's data that an import may hold in memory.
     pub memory_bytes: u64,
@@ -142,7 +142,7 @@ impl Source {
             && self.settings.has_certificate
             && self.auth_enabled() != Some(false)
         {
-            // Otherwise the client would have the rights of this server's certificate.
+            // Reject an anonymous client, which would otherwise act as the certificate's user.
             return Err(Error::UserEmpty);
         }
         self.call_with_timeout(request, token).await
@@ -153,7 +153,7 @@ impl Source {
         Ok(self.call::<RangeResponse>(smallest_key()).await?.header.revision)
     }
 
-    /// The cached result of [`fetch_auth_enabled`](Self::ask_auth_enabled).
+    /// The cached result of [`fetch_auth_enabled`](Self::fetch_auth_enabled).
     pub(super) fn auth_enabled(&self) -> Option<bool> {
         *lock(&self.auth_enabled)
     }
@@ -166,7 +166,6 @@ impl Source {
         }
     }
 
-    /// Checks whether authentication is enabled in the followed cluster.
     pub(super) async fn fetch_auth_enabled(&self) -> Result<bool> {
         let enabled = match self.settings.has_certificate {
             true => match self.auth_status().await? {
@@ -179,7 +178,8 @@ impl Source {
                     }
                 }
             },
-            // A cheaper probe: an anonymous read fails exactly if authentication is enabled.
+            // Without a certificate, an anonymous read is a cheaper probe: it is denied exactly if
+            // authentication is enabled.
             false => {
                 let read = RangeRequest { serializable: true, ..smallest_key() };
                 match self.call_with_timeout(read.into(), "").await {

@@ -25,9 +25,9 @@ impl Replica {
     pub(super) async fn poll_unversioned(&self, cluster: u64) -> Result<FollowRequest, Error> {
         let local = self.local().await?;
         let mut request = FollowRequest { cluster, ..<_>::default() };
-        let compacted = self.compacted().await?;
-        if compacted > local.compact_revision && compacted <= local.revision {
-            request.compact_revision = compacted;
+        let compact_revision = self.source_compact_revision().await?;
+        if compact_revision > local.compact_revision && compact_revision <= local.revision {
+            request.compact_revision = compact_revision;
         }
         let theirs = self.source.call::<LeaseLeasesResponse>(LeaseLeasesRequest {}).await?;
         let theirs: BTreeSet<i64> = theirs.leases.iter().map(|lease| lease.id).collect();
@@ -52,8 +52,8 @@ impl Replica {
 
     /// The compact revision of the followed cluster; 0 if there was no compaction. etcd reports it
     /// only when it cancels a watch of compacted history.
-    async fn compacted(&self) -> Result<i64, Error> {
-        // An empty key stands for the smallest key.
+    async fn source_compact_revision(&self) -> Result<i64, Error> {
+        // Watch only the smallest key (the default), because no events are needed.
         let create = WatchCreateRequest { start_revision: 1, ..<_>::default() };
         let mut watch = self.source.watch(create);
         while let Some(Some(answer)) = timeout(COMPACTED_TIMEOUT, watch.next()).await {

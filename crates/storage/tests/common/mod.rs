@@ -1,11 +1,12 @@
-//! A model of a log, which replays any number of its batches.
+//! A model of the write-ahead log, which computes the state after any number of appended batches.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use wal::{Batch, Record, Recovered};
 
-/// The values of slots, and the entries with their indexes.
+/// The values of the slots (numbered values beside the entries), and the entries with their
+/// indexes.
 pub(crate) type State = (BTreeMap<u8, Bytes>, Vec<(u64, Bytes)>);
 
 /// A record whose index is given relative to the end of the log. The model computes the absolute
@@ -26,7 +27,7 @@ pub(crate) enum Draft {
     Cut {
         keep: u64,
     },
-    /// Resets the log to an index below or above its end.
+    /// Removes all entries. The next index moves down by `back` and up by `beyond`.
     Reset {
         back: u64,
         beyond: u64,
