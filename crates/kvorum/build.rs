@@ -1,4 +1,4 @@
-//! Embeds the page's files in the program.
+//! Embeds the site (the built files of the web page) in the program.
 //!
 //! ```text
 //! KVORUM_EMBED_SITE=DIR    the site in this directory
@@ -16,10 +16,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The variable that names an existing site.
+/// The environment variable with the directory of a prebuilt site.
 const SITE_VAR: &str = "KVORUM_EMBED_SITE";
 
-/// The suffix of compressed files.
 const BROTLI_SUFFIX: &str = ".br";
 
 /// The sources of the site. It is rebuilt only if one of them changes.
@@ -37,7 +36,7 @@ const OUTER_VARS: [&str; 8] = [
     "TARGET",
     "CARGO_PRIMARY_PACKAGE",
 ];
-/// Prefixes of such variables.
+/// The name prefixes of further variables that the outer cargo sets.
 const OUTER_PREFIXES: [&str; 4] = ["CARGO_CFG_", "CARGO_FEATURE_", "CARGO_MANIFEST_", "CARGO_PKG_"];
 
 fn main() {
@@ -88,7 +87,8 @@ fn build_site(out: &Path) -> PathBuf {
     site
 }
 
-/// The files as a Rust table: name, size if the file is compressed, and bytes.
+/// Generates a Rust slice with a row for each file: its name, its original size if it is embedded
+/// compressed, and its bytes.
 fn table(site: Option<&Path>) -> String {
     let mut files = BTreeMap::new();
     if let Some(site) = site {

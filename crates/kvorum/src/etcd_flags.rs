@@ -26,7 +26,7 @@ use crate::args::Args;
 
 /// The prefix of environment variables that set flags.
 const ENV_PREFIX: &str = "ETCD_";
-/// The flag that names a configuration file. All other flags are then ignored.
+/// The flag that names a configuration file. If it is given, all other flags are ignored.
 const CONFIG_FILE: &str = "config-file";
 
 /// Commands of etcd that do not run a member.
@@ -119,11 +119,11 @@ pub(crate) fn read(
     let program = args.first().map(Path::new).and_then(Path::file_name);
     let is_etcd = program.is_some_and(|program| program == "etcd");
     let subcommand = args.iter().skip(1).position(|arg| command.find_subcommand(arg).is_some());
-    let (mut line, rest) = match subcommand.map(|at| at + 1) {
+    let (mut line, rest) = match subcommand.map(|index| index + 1) {
         _ if is_etcd && args.get(1).is_none_or(|arg| !OTHER_COMMANDS.contains(&&**arg)) => {
             (vec![args[0].clone(), "server".into()], &args[1..])
         }
-        Some(at) if args[at] == "server" => (args[..=at].to_vec(), &args[at + 1..]),
+        Some(index) if args[index] == "server" => (args[..=index].to_vec(), &args[index + 1..]),
         found => {
             let mut args = if found.is_none() { insert_open(args) } else { args };
             if let Some(command) = args.iter().find_map(|arg| command.find_subcommand(arg)) {
@@ -161,7 +161,7 @@ pub(crate) fn read(
     if is_etcd {
         let name = flag_values.get("name").map_or("default", String::as_str);
         let data = format!("{name}.etcd");
-        // Users who start `etcd` do not expect a web page at its address.
+        // Use etcd's defaults, and serve no page: users who start `etcd` do not expect one.
         let defaults =
             [("data-dir", &*data), ("log-format", "json"), ("log-level", "info"), ("site", "none")];
         for (name, value) in defaults {
@@ -205,16 +205,17 @@ fn insert_open(mut args: Vec<String>) -> Vec<String> {
     args
 }
 
-/// Removes spaces and empty items from the lists in a command line that has no flags of etcd.
+/// Removes spaces and empty items from comma-separated flag values, for commands other than
+/// `server`.
 fn normalize_lists(command: &Command, args: &mut [String]) {
-    for at in 0..args.len() {
-        let Some(flag) = args[at].strip_prefix("--") else { continue };
+    for index in 0..args.len() {
+        let Some(flag) = args[index].strip_prefix("--") else { continue };
         let name = flag.split_once('=').map_or(flag, |(name, _)| name);
         let mut lists = command.get_arguments().filter(|arg| arg.get_value_delimiter().is_some());
         let Some(list) = lists.find(|arg| arg.get_long() == Some(name)) else { continue };
         let (value, start) = match flag.split_once('=') {
-            Some((name, value)) => (value, (at, format!("--{name}="))),
-            None => (args.get(at + 1).map_or("", String::as_str), (at + 1, String::new())),
+            Some((name, value)) => (value, (index, format!("--{name}="))),
+            None => (args.get(index + 1).map_or("", String::as_str), (index + 1, String::new())),
         };
         if let Some(value) = normalize(list, value) {
             args[start.0] = start.1 + &value;
@@ -239,9 +240,9 @@ impl Flags<'_> {
         let unsupported = Unsupported::find(name).map(Unsupported::is_switch);
         let is_in = |lists: [&[&str]; 2]| lists.iter().any(|list| list.contains(&name));
         let unused = (name == CONFIG_FILE || is_in([UNUSED, older::UNUSED])).then_some(false);
-        let switch = name == DEBUG || is_in([UNUSED_SWITCHES, older::UNUSED_SWITCHES]);
-        let switch = switch.then_some(true);
-        unsupported.or(unused).or(switch)
+        let is_bool = name == DEBUG || is_in([UNUSED_SWITCHES, older::UNUSED_SWITCHES]);
+        let is_bool = is_bool.then_some(true);
+        unsupported.or(unused).or(is_bool)
     }
 
     /// The current name of a flag, and whether it is boolean.
@@ -270,17 +271,17 @@ impl Flags<'_> {
             if name == "version" {
                 return Err(EarlyExit::new(0, version()));
             }
-            let Some((name, switch)) = self.find(name) else {
+            let Some((name, is_bool)) = self.find(name) else {
                 return Err(EarlyExit::new(2, format!("flag provided but not defined: -{name}")));
             };
             let value = match value {
                 Some(value) => value,
-                None if switch => "true",
+                None if is_bool => "true",
                 None => args
                     .next()
                     .ok_or_else(|| EarlyExit::new(2, format!("flag needs an argument: -{name}")))?,
             };
-            flag_values.insert(name.into(), normalize_go_bool(switch, value));
+            flag_values.insert(name.into(), normalize_go_bool(is_bool, value));
         }
         Ok(flag_values)
     }
@@ -294,8 +295,8 @@ impl Flags<'_> {
         for (variable, value) in env {
             let Some(name) = variable.strip_prefix(ENV_PREFIX) else { continue };
             match self.find(&name.to_lowercase().replace('_', "-")) {
-                Some((name, switch)) if !value.is_empty() => {
-                    flag_values.insert(name.into(), normalize_go_bool(switch, &value));
+                Some((name, is_bool)) if !value.is_empty() => {
+                    flag_values.insert(name.into(), normalize_go_bool(is_bool, &value));
                 }
                 Some(_) => {}
                 None => warnings.push(format!("{variable} is not an etcd environment variable")),
@@ -311,7 +312,7 @@ impl Flags<'_> {
         })?;
         let (mut flag_values, mut unknown) = (FlagValues::new(), Vec::new());
         for (key, value) in settings {
-            let Some((name, switch)) = self.find(&key) else {
+            let Some((name, is_bool)) = self.find(&key) else {
                 unknown.push(key);
                 continue;
             };
@@ -327,14 +328,14 @@ impl Flags<'_> {
             // In Go, a number without a unit is a duration in nanoseconds.
             let is_number = value.parse::<f64>().is_ok();
             let value = if is_number && is_duration() { format!("{value}ns") } else { value };
-            // etcd ignores empty values.
+            // Skip empty values, as etcd does.
             if !value.is_empty() {
-                let value = if switch { normalize_yaml_bool(&value) } else { value };
-                flag_values.insert(name.into(), normalize_go_bool(switch, &value));
+                let value = if is_bool { normalize_yaml_bool(&value) } else { value };
+                flag_values.insert(name.into(), normalize_go_bool(is_bool, &value));
             }
         }
         if !unknown.is_empty() {
-            // etcd ignores these without a warning.
+            // Warn but do not fail, because etcd accepts unknown settings.
             warnings.push(format!("{path} has unknown settings: {}", unknown.join(", ")));
         }
         Ok(flag_values)
@@ -357,8 +358,8 @@ fn normalize(arg: &Arg, value: &str) -> Option<String> {
     (!items.is_empty()).then_some(items)
 }
 
-/// Converts a YAML value to the text of a flag. Templates may write large numbers as
-/// `8.589934592e+09`.
+/// Converts a YAML value to the text of a flag. Whole floats become integers, because templating
+/// tools may write large numbers as `8.589934592e+09`.
 fn flag_text(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
@@ -380,10 +381,10 @@ fn normalize_yaml_bool(value: &str) -> String {
 }
 
 /// Translates Go's spellings of booleans.
-fn normalize_go_bool(switch: bool, value: &str) -> String {
+fn normalize_go_bool(is_bool: bool, value: &str) -> String {
     let value = match value {
-        "1" | "t" | "T" | "TRUE" | "True" if switch => "true",
-        "0" | "f" | "F" | "FALSE" | "False" if switch => "false",
+        "1" | "t" | "T" | "TRUE" | "True" if is_bool => "true",
+        "0" | "f" | "F" | "FALSE" | "False" if is_bool => "false",
         value => value,
     };
     value.into()

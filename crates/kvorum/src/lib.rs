@@ -28,8 +28,8 @@ use crate::etcd_flags::{CommandLine, EarlyExit};
 use crate::grpc_proxy::ProxyCommand;
 use crate::tcp_gateway::GatewayCommand;
 
-/// Runs the command line. `open` opens the data directory of a member. Tests pass a directory that
-/// loses unsynced data.
+/// Runs the command line. `open` opens the data directory of a member. It is a parameter so that
+/// tests can simulate the loss of unsynced data.
 pub fn run<D>(open: impl FnOnce(&Path) -> Result<D, FileError>) -> ExitCode
 where
     D: Directory + Clone + Send + 'static,

@@ -55,7 +55,7 @@ enum Format {
 pub(crate) fn start(filter: &str, args: Option<&LogArgs>) -> Result<()> {
     let level = args.and_then(|args| args.log_level);
     let filter = match level {
-        // Libraries log only warnings, unless --log names them.
+        // Keep libraries at `warn`. `news` is the target of messages for the user, `USER_LOG`.
         Some(Level::Debug) => "warn,kvorum=debug,sidecar=debug,news=info",
         Some(Level::Info) => "warn,kvorum=info,sidecar=info,news=info",
         Some(Level::Warn) => "warn",
@@ -77,7 +77,7 @@ pub(crate) fn start(filter: &str, args: Option<&LogArgs>) -> Result<()> {
     Ok(())
 }
 
-/// Translates zap's name of a level. `EnvFilter` would treat it as the name of a module.
+/// Translates zap's level names, such as `fatal`, which `EnvFilter` would take for module names.
 fn normalize_level(filter: &str) -> &str {
     match Level::from_str(filter, true) {
         Ok(Level::Warn) => "warn",

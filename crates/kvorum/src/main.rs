@@ -1,4 +1,4 @@
-//! `kvorum`, the native program, on files of the operating system.
+//! The entry point of `kvorum`. It runs the library with the operating system's file system.
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -6,8 +6,8 @@ use std::sync::Arc;
 use mimalloc::MiMalloc;
 use storage::std_fs::StdDirectory;
 
-/// A request makes a few dozen small allocations, and some are freed by another thread. The
-/// system's allocator would need a fifth of a server's CPU time for them.
+/// Replaces the system's allocator, which would take a fifth of a server's CPU time: a request
+/// makes a few dozen small allocations, and some are freed by another thread.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 

@@ -25,7 +25,8 @@ pub(crate) use self::calls::Measurement;
 pub(crate) use self::peers::Traffic;
 
 const TEXT_FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
-/// etcd's buckets for the disk: from 1 ms, doubling.
+/// etcd's histogram buckets for disk latency: the first bound in seconds, and the number of
+/// buckets. The bounds double.
 const DISK_BUCKETS: (f64, usize) = (0.001, 14);
 
 /// All metrics of one server. Clones share their counters.
@@ -173,7 +174,7 @@ impl Metrics {
 
     /// Sets the interval at which the member sends heartbeats as the leader.
     pub(crate) fn with_heartbeat(self, interval: Duration) -> Self {
-        // A member has a single interval, which is set before it starts.
+        // This cannot fail: the interval is set only once, before the member starts.
         let _ = self.0.heartbeat.set(interval);
         self
     }
@@ -182,7 +183,7 @@ impl Metrics {
         self.0.syncs.observe(elapsed.as_secs_f64());
     }
 
-    /// Records the duration of one step of a store job.
+    /// Records the duration of one step of a background job on the store, such as a flush.
     pub(crate) fn observe_store_step(&self, elapsed: Duration) {
         self.0.commits.observe(elapsed.as_secs_f64());
     }
@@ -216,8 +217,8 @@ impl Metrics {
         (self.0.client_received.clone(), self.0.client_sent.clone())
     }
 
-    /// Records a turn of the node's task. It was due at `due`, began at `began`, and has just
-    /// ended.
+    /// Records a turn (one iteration of the node's event loop) that has just ended. `due` is the
+    /// deadline of the node's timer, and `began` the start of the turn.
     pub(crate) fn observe_turn(
         &self,
         (due, began): (Instant, Instant),
@@ -230,7 +231,8 @@ impl Metrics {
             inner.slow_applies.inc();
         }
         drop(apply_timer);
-        // As in etcd, a heartbeat is late if more than two intervals have passed since the last.
+        // As in etcd, a heartbeat is late if more than two intervals have passed since the previous
+        // one, that is, if the timer is more than one interval overdue.
         let delay = now.saturating_duration_since(due);
         if inner.is_leader.get() == 1
             && inner.heartbeat.get().is_some_and(|interval| delay > *interval)
@@ -259,8 +261,8 @@ impl Metrics {
         }
     }
 
-    /// Updates the metrics from a report of the member. `last` is the previous report.
-    pub(crate) fn handle_report(&self, report: &MemberReport, last: Option<&MemberReport>) {
+    /// Updates the metrics from the member's status report. `previous` is the previous report.
+    pub(crate) fn handle_report(&self, report: &MemberReport, previous: Option<&MemberReport>) {
         let inner = &self.0;
         inner.has_leader.set(i64::from(report.leader.is_some()));
         inner.is_leader.set(i64::from(report.role == Role::Leader));
@@ -268,11 +270,11 @@ impl Metrics {
         inner.applied.set(saturating_i64(report.applied));
         inner.revision.set(report.revision);
         inner.level.set(i64::from(report.level));
-        let last_leader = last.and_then(|last| last.leader.as_ref());
+        let last_leader = previous.and_then(|previous| previous.leader.as_ref());
         if report.leader.is_some() && report.leader.as_ref() != last_leader {
             inner.leader_changes.inc();
         }
-        inner.peers.handle_report(report, last);
+        inner.peers.handle_report(report, previous);
     }
 
     /// All metrics, in the text format of Prometheus. `status` is the member's answer to a status

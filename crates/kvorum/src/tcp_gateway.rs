@@ -81,7 +81,7 @@ pub(crate) async fn run(args: GatewayArgs) -> Result<()> {
     }
 }
 
-/// The address in an endpoint, which may also be a URL.
+/// The `HOST:PORT` of an endpoint, which may be given as a URL.
 fn without_scheme(endpoint: &str) -> &str {
     let address = endpoint.split_once("://").map_or(endpoint, |(_, address)| address);
     address.trim().trim_end_matches('/')

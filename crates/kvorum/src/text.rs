@@ -12,7 +12,8 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<String, String> {
         [0xef, 0xbb, 0xbf, text @ ..] => utf8(text),
         [0xff, 0xfe, text @ ..] => utf16(text, u16::from_le_bytes),
         [0xfe, 0xff, text @ ..] => utf16(text, u16::from_be_bytes),
-        // Without a byte order mark. The first character of a configuration file is ASCII.
+        // Detect UTF-16 without a byte order mark: the file starts with an ASCII character, so one
+        // of its first two bytes is zero.
         [1..=u8::MAX, 0, ..] => utf16(bytes, u16::from_le_bytes),
         [0, 1..=u8::MAX, ..] => utf16(bytes, u16::from_be_bytes),
         text => utf8(text),
@@ -46,7 +47,7 @@ mod tests {
         ] {
             assert_eq!(read.as_deref(), Ok(text));
         }
-        let latin = decode(b"a: 1\nname: zo\xeb\n").expect_err("no UTF-8");
+        let latin = decode(b"a: 1\nname: zo\xeb\n").expect_err("Latin-1 must be refused");
         assert!(latin.starts_with("line 2 has a character that is not UTF-8"), "{latin}");
         let cut = marked(b"\xff\xfe", &little[1..]).expect_err("half a character");
         assert!(cut.contains("damaged"), "{cut}");

@@ -94,7 +94,8 @@ async fn list(url: &str, key: &KeyArgs) -> Result<String> {
     let archive = key.open(url)?;
     let mut ranges = Vec::new();
     for cluster in archive.clusters().await? {
-        // Revision 0 precedes every state, so the catalog lists all changes.
+        // The catalog omits changes that are not needed for the given point. Ask for revision 0, so
+        // that it omits none.
         let catalog = archive.catalog(&cluster, RestorePoint::Revision(0)).await?;
         let spans = restorable_ranges(&archive, &cluster, &catalog).await?;
         ranges.extend(spans.into_iter().map(|(first, last)| (first, last, cluster.clone())));
@@ -108,7 +109,8 @@ async fn list(url: &str, key: &KeyArgs) -> Result<String> {
     Ok(text)
 }
 
-/// The first and the last point in time of each gapless range in a cluster's archive.
+/// The first and the last point in time of each gapless range in a cluster's archive. An archive
+/// consists of states (full copies of the store) and of objects with the changes between them.
 async fn restorable_ranges(
     archive: &Archive,
     cluster: &str,
@@ -142,18 +144,18 @@ async fn restorable_ranges(
 async fn restore(args: &RestoreArgs) -> Result<String> {
     let archive = args.key.open(&args.url)?;
     let cluster = archive.choose(args.cluster.as_deref()).await?;
-    let at = args.at.unwrap_or(RestorePoint::Newest);
-    let rebuilt = archive.rebuild(&cluster, at).await?;
+    let point = args.at.unwrap_or(RestorePoint::Newest);
+    let rebuilt = archive.rebuild(&cluster, point).await?;
     let Moment { time_ms, revision } = rebuilt.moment;
     let bumped = ctl::bump_revision(revision, args.bump_revision).map_err(anyhow::Error::msg)?;
-    let compacted = args.mark_compacted.then_some(bumped);
+    let marked_revision = args.mark_compacted.then_some(bumped);
     let hint = match (&args.data_dir, &args.file) {
         (Some(dir), _) => {
-            write_directory(dir, &cluster, rebuilt, compacted)?;
+            write_directory(dir, &cluster, rebuilt, marked_revision)?;
             format!("`kvorum server --data-dir {}` serves it", dir.display())
         }
         (None, Some(file)) => {
-            write_backup(file, rebuilt, compacted, true)?;
+            write_backup(file, rebuilt, marked_revision, true)?;
             format!("{} is a backup of it", file.display())
         }
         (None, None) => bail!("specify a file or --data-dir"),
@@ -168,7 +170,7 @@ fn write_directory(
     dir: &Path,
     cluster: &str,
     rebuilt: Rebuilt,
-    compacted: Option<i64>,
+    marked_revision: Option<i64>,
 ) -> Result<()> {
     let create_dir =
         |dir: &Path| files::create_dir(&dir.to_string_lossy()).map_err(|why| anyhow!("{why}"));
@@ -182,7 +184,7 @@ fn write_directory(
     let snap_dir = staging.join("snap");
     create_dir(&snap_dir)?;
     fs::write(staging.join("archive"), cluster)?;
-    write_backup(&snap_dir.join("db"), rebuilt, compacted, false)?;
+    write_backup(&snap_dir.join("db"), rebuilt, marked_revision, false)?;
     fs::rename(staging, dir.join("member"))?;
     Ok(fs::File::open(dir)?.sync_all()?)
 }
@@ -190,12 +192,12 @@ fn write_directory(
 fn write_backup(
     path: &Path,
     rebuilt: Rebuilt,
-    compacted: Option<i64>,
+    marked_revision: Option<i64>,
     has_hash: bool,
 ) -> Result<()> {
     let Rebuilt { compact_revision, rows, unversioned, .. } = rebuilt;
     let contents = Contents {
-        compact_revision: compacted.unwrap_or(compact_revision),
+        compact_revision: marked_revision.unwrap_or(compact_revision),
         leases: unversioned.leases,
         auth: unversioned.auth,
     };

@@ -74,7 +74,7 @@ impl Client {
         let result = handshake(stream).await;
         let (sender, connection) =
             result.map_err(|error| HttpError::new(HttpErrorKind::Connect, error))?;
-        // If the connection fails, so does the request.
+        // Drive the connection. Its error can be ignored, because the request then fails too.
         tokio::spawn(async { drop(connection.await) });
         Ok(sender)
     }

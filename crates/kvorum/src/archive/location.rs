@@ -197,7 +197,7 @@ fn has_credentials(builder: &AmazonS3Builder) -> bool {
 }
 
 fn key(prefix: &Key, name: &str) -> Key {
-    // All names consist of letters, digits, `-` and `/`.
+    // Names need no escaping: they consist of letters, digits, `-` and `/`.
     match prefix.as_ref() {
         "" => Key::from(name),
         prefix => Key::from(format!("{prefix}/{name}")),
@@ -276,7 +276,8 @@ fn walk(dir: &Path, subdir: &str, names: &mut Vec<String>) -> std::io::Result<()
         let name = format!("{subdir}/{name}");
         match entry.file_type()?.is_dir() {
             true => walk(dir, &name, names)?,
-            // A browser that is killed while it writes an object leaves an empty file.
+            // Skip empty files. The page can archive to a directory too, and leaves one if the
+            // browser is killed during a write.
             false if entry.metadata().is_ok_and(|file| file.len() == 0) => {}
             false => names.push(name),
         }

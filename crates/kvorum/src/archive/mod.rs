@@ -18,7 +18,7 @@ use sidecar::parse_duration;
 
 use self::location::Location;
 
-/// In a data directory that was restored from an archive: the file with the source cluster's id.
+/// The file in which a restored data directory records the id of the archived cluster.
 const ORIGIN_FILE: &str = "member/archive";
 
 /// The flags of a server for its archive.
@@ -77,9 +77,9 @@ impl ArchiveArgs {
     ) -> Result<Option<Settings>> {
         let Some(url) = &self.archive else { return Ok(None) };
         let archive = self.key.open(url).context("--archive")?;
-        let at = self.archive_restore.then_some(RestorePoint::Newest);
+        let point = self.archive_restore.then_some(RestorePoint::Newest);
         if let Some(is_alone) = is_alone
-            && let Some(cluster) = archive.to_restore(at, is_alone).await?
+            && let Some(cluster) = archive.to_restore(point, is_alone).await?
         {
             command::restore_newest(&archive, &cluster, dir).await?;
         }

@@ -114,7 +114,7 @@ impl Client {
 
     /// Updates an object with a compare-and-swap on its revision.
     async fn update(&mut self, number: u64) -> Result<(), Status> {
-        // Successive updates go to objects that are far apart.
+        // Hash the number, so that successive updates go to objects that are far apart.
         let object = number.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(31) % self.args.objects;
         let put = self.put(object, number);
         let get = pb::RangeRequest { key: put.key.clone(), ..Default::default() };
@@ -146,7 +146,7 @@ async fn watch(connection: Connection) -> Result<JoinHandle<()>> {
     let created = events.message().await?;
     ensure!(created.is_some_and(|r| r.created && !r.canceled), "cannot create the watch");
     Ok(tokio::spawn(async move {
-        // The server ends the stream once the sender is dropped.
+        // Keep the sender alive, because the server ends the stream once it is dropped.
         let _sender = sender;
         while let Ok(Some(_)) = events.message().await {}
     }))

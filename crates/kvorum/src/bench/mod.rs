@@ -23,8 +23,8 @@ use crate::bench::report::Outcome;
 use crate::bench::work::{Caller, Work};
 use crate::net::connection::ConnectionArgs;
 
-/// With `--against`, the requests are split into this many turns for each cluster.
-const TURNS: u64 = 10;
+/// With `--against`, each cluster gets its requests in this many rounds.
+const ROUNDS: u64 = 10;
 
 /// Flags of `kvorum bench`, named as in etcd's benchmark tool.
 #[derive(Debug, clap::Args)]
@@ -70,11 +70,11 @@ pub(crate) async fn run(args: BenchArgs) -> Result<()> {
     if !args.against.is_empty() {
         clusters.push(Cluster::connect(&args, &args.against).await?);
     }
-    let turns = if clusters.len() == 1 { 1 } else { TURNS.min(args.total) };
-    for turn in 0..turns {
-        let range = args.total * turn / turns..args.total * (turn + 1) / turns;
+    let rounds = if clusters.len() == 1 { 1 } else { ROUNDS.min(args.total) };
+    for round in 0..rounds {
+        let range = args.total * round / rounds..args.total * (round + 1) / rounds;
         for cluster in &mut clusters {
-            cluster.run_turn(&args, range.clone()).await?;
+            cluster.run_round(&args, range.clone()).await?;
         }
     }
     let outcomes: Vec<Outcome> = clusters.into_iter().map(|cluster| cluster.outcome).collect();
@@ -106,7 +106,7 @@ impl Cluster {
     }
 
     /// Sends the requests with these numbers.
-    async fn run_turn(&mut self, args: &BenchArgs, numbers: std::ops::Range<u64>) -> Result<()> {
+    async fn run_round(&mut self, args: &BenchArgs, numbers: std::ops::Range<u64>) -> Result<()> {
         let next = Arc::new(AtomicU64::new(numbers.start));
         let before = Usage::read(&self.outcome.name).await;
         let started = Instant::now();
@@ -144,12 +144,12 @@ impl Cluster {
             // Remove the progress bar.
             eprint!("\r\x1b[K");
         }
-        self.outcome.record_turn(started.elapsed(), before, Usage::read(&self.outcome.name).await);
+        self.outcome.record_round(started.elapsed(), before, Usage::read(&self.outcome.name).await);
         Ok(())
     }
 }
 
-/// Draws a progress bar on a terminal until it is aborted.
+/// Draws a progress bar until the task is aborted. Does nothing unless stderr is a terminal.
 async fn show_progress(name: String, next: Arc<AtomicU64>, total: u64) {
     if !std::io::stderr().is_terminal() {
         return;

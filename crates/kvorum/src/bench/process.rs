@@ -57,7 +57,8 @@ fn find_listener(port: u16) -> Option<String> {
 
 fn cpu(process: &str) -> Option<Duration> {
     let stat = fs::read_to_string(format!("{process}/stat")).ok()?;
-    // The name, in brackets, may contain spaces. Fields 14 and 15 are utime and stime, in ticks.
+    // Skip past the process name in parentheses, because it may contain spaces. Fields 14 and 15
+    // are utime and stime, in ticks of 10 ms.
     let (_, fields) = stat.rsplit_once(") ")?;
     let ticks = fields.split(' ').skip(11).take(2).map(str::parse::<u32>);
     Some(Duration::from_millis(10) * ticks.sum::<Result<u32, _>>().ok()?)

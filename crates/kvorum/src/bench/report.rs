@@ -16,7 +16,7 @@ const BAR_WIDTH: usize = 40;
 /// The results of one cluster.
 pub(crate) struct Outcome {
     pub(crate) name: String,
-    /// The latency of each successful request; sorted after each turn.
+    /// The latency of each successful request; sorted after each round of requests.
     latencies: Vec<Duration>,
     /// Latencies by kind of request, if there are several kinds.
     latencies_by_kind: BTreeMap<&'static str, Vec<Duration>>,
@@ -58,8 +58,8 @@ impl Outcome {
         }
     }
 
-    /// Records the duration and the resource usage of a turn.
-    pub(crate) fn record_turn(&mut self, time: Duration, before: Usage, after: Usage) {
+    /// Records the duration and the resource usage of a round.
+    pub(crate) fn record_round(&mut self, time: Duration, before: Usage, after: Usage) {
         self.seconds += time.as_secs_f64();
         if let (Some(before), Some(after)) = (before.cpu, after.cpu) {
             self.cpu = Some(self.cpu.unwrap_or_default() + after.saturating_sub(before));
@@ -187,7 +187,7 @@ mod tests {
             outcome.record_request(Some(kind), Ok(Duration::from_micros(n * factor)));
         }
         outcome.record_request(None, Err(Status::unavailable("no")));
-        outcome.record_turn(Duration::from_secs(2), Usage::default(), Usage::default());
+        outcome.record_round(Duration::from_secs(2), Usage::default(), Usage::default());
         outcome
     }
 

@@ -11,11 +11,11 @@ use crate::bench::process::Memory;
 use crate::bench::server::Server;
 
 const MIB: f64 = 1024.0 * 1024.0;
-/// The most that etcd allows by default.
+/// etcd's default limit on the operations in a transaction.
 const PUTS_PER_TXN: u64 = 128;
 /// Transactions in flight at once.
 const CALLERS: u64 = 8;
-/// Restarts that are timed for each size.
+/// The number of timed restarts for each number of keys.
 const RESTARTS: usize = 5;
 const VALUE_BYTES: usize = 1000;
 /// Random reads after a restart.
@@ -52,8 +52,8 @@ pub(super) async fn recovery(args: &RecoveryArgs) -> Result<()> {
     println!("| --- | ---: | ---: | ---: | ---: | ---: | ---: |");
     let etcd = args.etcd.as_deref().map(Some);
     for keys in &args.keys {
-        for program in [None].into_iter().chain(etcd) {
-            let mut server = Server::start(program, &[]).await?;
+        for etcd_path in [None].into_iter().chain(etcd) {
+            let mut server = Server::start(etcd_path, &[]).await?;
             fill(&server, *keys, 256, 0).await?;
             let mut times = Vec::new();
             for _ in 0..RESTARTS {
@@ -61,11 +61,11 @@ pub(super) async fn recovery(args: &RecoveryArgs) -> Result<()> {
                 times.push(server.restart().await?);
             }
             times.sort_unstable();
-            let ms = [0, RESTARTS / 2, RESTARTS - 1].map(|at| times[at].as_millis());
+            let ms = [0, RESTARTS / 2, RESTARTS - 1].map(|index| times[index].as_millis());
             let [best, median, worst] = ms;
-            let log = mib(server.disk(&["log", "wal"])?);
-            let store = mib(server.disk(&["store", "snap"])?);
-            let name = program.map_or("Kvorum", |_| "etcd");
+            let log = mib(server.disk_usage(&["log", "wal"])?);
+            let store = mib(server.disk_usage(&["store", "snap"])?);
+            let name = etcd_path.map_or("Kvorum", |_| "etcd");
             println!("| {name} | {keys} | {log} | {store} | {best} | {median} | {worst} |");
         }
     }
@@ -88,7 +88,7 @@ pub(super) async fn memory(args: &MemoryArgs) -> Result<()> {
     show("after a start", server.memory()?);
     let (started, mut kv) = (Instant::now(), server.kv()?);
     for n in 0..READS {
-        // A prime step reaches keys all over the store.
+        // Use a large stride, so that the reads are spread over the whole store.
         let n = (n * 7_919_u64.wrapping_mul(104_729)) % keys;
         let read = pb::RangeRequest { key: key(n).into(), ..<_>::default() };
         let found = kv.range(read).await?.into_inner().kvs;
@@ -96,7 +96,7 @@ pub(super) async fn memory(args: &MemoryArgs) -> Result<()> {
         ensure!(is_intact, "key {n} has the wrong value");
     }
     show("after the reads", server.memory()?);
-    let disk = mib(server.disk(&[""])?);
+    let disk = mib(server.disk_usage(&[""])?);
     println!(
         "\nstarted again in {elapsed:.0?}; {READS} reads by one caller in {:.1?}",
         started.elapsed()
@@ -122,7 +122,7 @@ pub(super) async fn growth(args: &GrowthArgs) -> Result<()> {
             // Wait for the background rewrite that frees the space.
             tokio::time::sleep(Duration::from_secs(3)).await;
         }
-        let (log, store) = (mib(server.disk(&["log"])?), mib(server.disk(&["store"])?));
+        let (log, store) = (mib(server.disk_usage(&["log"])?), mib(server.disk_usage(&["store"])?));
         let note = if is_compacted { ", compacted" } else { "" };
         println!("| {round}{note} | {} | {log} | {store} |", mib(round_bytes * round));
     }

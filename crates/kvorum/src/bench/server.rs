@@ -82,7 +82,7 @@ impl Server {
     }
 
     /// The total size of the files and directories whose names start with one of `prefixes`.
-    pub(super) fn disk(&self, prefixes: &[&str]) -> Result<u64> {
+    pub(super) fn disk_usage(&self, prefixes: &[&str]) -> Result<u64> {
         total_size(&self.dir, prefixes)
     }
 

@@ -213,7 +213,7 @@ impl Caller {
                 loop {
                     let answer = self.kv.range(request.clone()).await?.into_inner();
                     let Some(last) = answer.kvs.last().filter(|_| answer.more) else { break };
-                    // All pages show the state at one revision.
+                    // Request the next page at the revision in this response.
                     request.revision = answer.header.revision;
                     request.key = [&*last.key, b"\0"].concat().into();
                 }

@@ -54,8 +54,8 @@ impl Address {
         })
     }
 
-    /// The URL to put into requests. It shows neither TLS nor Unix sockets: only [`connect`]
-    /// handles those.
+    /// The URL to put into requests. It is always `http://`, because [`connect`] alone handles TLS
+    /// and Unix sockets.
     pub(crate) fn url(&self) -> String {
         match self {
             Self::Tcp { address, .. } => format!("http://{address}"),

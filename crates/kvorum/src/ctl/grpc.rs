@@ -20,7 +20,7 @@ use super::address::{Address, connect};
 use super::json::Gateway;
 
 const RETRY_DELAY: Duration = Duration::from_millis(50);
-/// etcd closes connections that send keepalive pings more often than this.
+/// The shortest keepalive interval. etcd closes connections that send pings too often.
 const KEEPALIVE_MIN: Duration = Duration::from_secs(10);
 /// The number of responses that are buffered for a stream.
 const STREAM_BUFFER: usize = 16;
@@ -37,7 +37,7 @@ macro_rules! send {
     };
 }
 
-/// The members at some endpoints. Requests go to the first one that can be reached.
+/// A client for a list of endpoints. Requests go to the first endpoint that can be reached.
 #[derive(Clone)]
 pub(crate) struct Members {
     inner: Arc<Inner>,
@@ -263,7 +263,8 @@ impl Cluster for Members {
                 }
             }
         });
-        // Only a watch sends more than its first request.
+        // Only a watch sends further requests. Other calls drop the sender, which closes the
+        // client's side of the stream.
         CallStream { sender: is_watch::<M>().then_some(sender), answers }
     }
 
@@ -357,7 +358,7 @@ pub(crate) struct CallStream<M: Method> {
 
 impl<M: Method> Stream<M> for CallStream<M> {
     fn send(&mut self, request: M::Request) {
-        // If the stream is over, `next` reports it.
+        // This fails if the stream has ended, which `next` reports.
         let _ = self.sender.as_ref().map(|sender| sender.send(request));
     }
 

@@ -25,7 +25,7 @@ pub(super) async fn send(
         request.header(HOST, host).body(body.into()).map_err(|error| error.to_string())?;
     let stream = connect(address).await.map_err(|error| error.to_string())?;
     let (mut sender, connection) = handshake(stream).await.map_err(|error| error.to_string())?;
-    // If the connection fails, so does reading the answer.
+    // Drive the connection. Its error can be ignored, because reading the answer then fails too.
     tokio::spawn(async { drop(connection.await) });
     let response = sender.send_request(request).await.map_err(|error| error.to_string())?;
     Ok(response.map(Body::new))

@@ -1,4 +1,5 @@
-//! Calls to members by etcd's JSON gateway. Some hosts have no gRPC, such as Cloudflare's Workers.
+//! Calls members through etcd's JSON gateway, for platforms without gRPC such as Cloudflare
+//! Workers.
 //!
 //! ```text
 //!  request ─► protobuf ─► JSON ─► POST /v3/… ─► JSON ─► protobuf ─► response
@@ -169,7 +170,8 @@ fn is_json(answer: &Response<Body>) -> bool {
     kind.is_some_and(|kind| kind.starts_with("application/json"))
 }
 
-/// Whether a server supports HTTP/2, which gRPC needs. Also true if the server is unreachable.
+/// Whether a server supports HTTP/2, which gRPC needs. Also true if the server is unreachable, so
+/// that an outage does not cause a fallback to JSON.
 async fn speaks_http2(address: &Address) -> bool {
     let probe = async {
         let mut stream = connect(address.clone()).await?.into_inner();

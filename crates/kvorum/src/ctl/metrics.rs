@@ -1,4 +1,4 @@
-//! Reads a member's `/metrics`, for `check datascale`.
+//! Reads a member's `/metrics`, for `kvorum ctl check datascale`.
 
 use std::time::Duration;
 

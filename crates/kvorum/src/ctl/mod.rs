@@ -43,7 +43,7 @@ pub(crate) fn run(name: &str, args: Vec<OsString>) -> ExitCode {
         }
     };
     if name != "etcdutl" && args.first().is_some_and(|arg| arg == ARCHIVE) {
-        // This command is not in the crate `ctl`, which the web page also uses.
+        // Handle `archive` here: it is native only, and the crate `ctl` also runs in the page.
         return runtime.block_on(archive::command::run(args.into_iter().skip(1).collect()));
     }
     let args: Vec<Bytes> = args.into_iter().map(|arg| arg.into_vec().into()).collect();

@@ -43,7 +43,7 @@ impl Host for Terminal {
     fn print(&self, bytes: &[u8]) {
         let mut out = std::io::stdout().lock();
         if out.write_all(bytes).and_then(|()| out.flush()).is_err() {
-            // The reader has closed the pipe, as `head` does.
+            // Exit quietly: the reader, such as `head`, has closed the pipe.
             std::process::exit(1);
         }
     }
@@ -90,7 +90,7 @@ impl Host for Terminal {
     }
 
     async fn interrupted(&self) {
-        // Without a handler, a signal simply ends the process.
+        // If no handler can be installed, wait forever: a signal then ends the process directly.
         if stop::wait_for_signal().await.is_err() {
             std::future::pending::<()>().await;
         }
@@ -106,7 +106,7 @@ impl Host for Terminal {
         let mut command = Command::new(&program);
         let status = command.args(args).envs(variables).kill_on_drop(true).status().await;
         let status = status.map_err(|error| format!("{}: {error}", program.display()))?;
-        // A process that was ended by a signal has no exit code.
+        // Report 255 for a process that a signal has ended, because it has no exit code.
         Ok(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX))
     }
 
@@ -132,7 +132,7 @@ async fn read(
 ) -> Vec<u8> {
     let task = tokio::task::spawn_blocking(|| {
         let mut bytes = Vec::new();
-        // An error ends the input.
+        // Treat an error as the end of the input.
         let _ = read(&mut bytes);
         bytes
     });

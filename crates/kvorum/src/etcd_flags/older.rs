@@ -10,7 +10,7 @@ pub(super) const DEBUG: &str = "debug";
 /// Old names of flags, and their current names.
 pub(super) const RENAMED: &[(&str, &str)] = &[("log-output", "log-outputs")];
 
-/// Old flags with a value that have no effect in Kvorum. [`super::UNUSED`] has the current ones.
+/// Old non-boolean flags that have no effect in Kvorum. [`super::UNUSED`] has the current ones.
 pub(super) const UNUSED: &[&str] = &[
     "log-package-levels",
     "proxy-dial-timeout",
@@ -48,7 +48,7 @@ pub(super) const UNUSED_SWITCHES: &[&str] = &[
 /// A flag whose feature Kvorum lacks.
 pub(super) struct Unsupported {
     pub(super) name: &'static str,
-    /// The only value that does not need the feature.
+    /// The value that is accepted silently, because it matches what Kvorum does anyway.
     pub(super) harmless: &'static str,
     /// The explanation for the user, with the alternative if there is one.
     pub(super) reason: &'static str,

@@ -21,7 +21,8 @@ pub(super) struct ReadCache {
 }
 
 impl ReadCache {
-    /// The key of a request, if its answer may be cached. Users do not share answers.
+    /// The key of a request, if its answer may be cached. It includes the auth token, so that users
+    /// never get each other's answers.
     pub(super) fn key(&self, request: &Request, token: &str) -> Option<Vec<u8>> {
         let Request::Range(range) = request else { return None };
         let writes = self.writes.to_be_bytes();

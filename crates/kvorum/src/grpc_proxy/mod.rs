@@ -1,5 +1,5 @@
-//! `grpc-proxy start`: one address for all members, which shares watches and connections, as etcd's
-//! proxy does.
+//! `grpc-proxy start`: a proxy that gives clients one address for all members. As in etcd's proxy,
+//! the clients share watches and connections.
 //!
 //! ```text
 //!  clients ─► services ── TaskRequest ─► Proxy ─┬─ call ──────────────────────► a member
@@ -166,7 +166,8 @@ impl Proxy {
                     }
                     Some(Some(ToMember::End(id))) => {
                         self.watches.end(id);
-                        // A write that was not sent yet must not take effect later.
+                        // Abort the call, so that an unsent write does not take effect after its
+                        // caller has disconnected.
                         if let Some(call) = self.calls.remove(&id) {
                             call.abort();
                         }

@@ -17,7 +17,7 @@ const ANSWER_BUFFER: usize = 256;
 /// The watch id in responses that belong to no single watch: progress responses and refusals.
 const NO_WATCH_ID: i64 = -1;
 
-/// A client's watch: its stream, and its id there.
+/// Identifies a client's watch by stream id and watch id.
 type ClientWatch = (u64, i64);
 
 pub(super) struct Watches {
@@ -204,7 +204,7 @@ impl Watches {
             return self.handle_progress(number, response, callers);
         }
         if response.created && !response.canceled {
-            // From now on other clients may join.
+            // The member has created the watch, so let other clients join it.
             if let Some(shared) = &watch.shared {
                 self.shared.entry(shared.clone()).or_insert(number);
             }
@@ -257,7 +257,7 @@ impl Watches {
             }
             self.watches.remove(&number);
         }
-        // A pending progress request must not wait for this watch, so it starts again without it.
+        // Restart a pending progress request, so that it does not wait for the removed watch.
         let (stream, _) = client;
         if self.progress.remove(&stream).is_some() {
             self.request_progress(stream);

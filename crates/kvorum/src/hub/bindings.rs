@@ -1,4 +1,5 @@
-//! The file in the hub's data directory that records which cluster owns which name.
+//! Stores the hub's bindings in its data directory. A binding records which cluster owns a cluster
+//! name, such as `default`.
 //!
 //! ```text
 //!  DIR/lock            locked while a hub runs: two hubs never share a directory
@@ -6,8 +7,8 @@
 //! ```
 //!
 //! The file is replaced atomically and synced before the relay is notified that a binding is saved.
-//! If the file cannot be read, the hub stops and leaves it untouched: with an empty file, other
-//! clusters could claim the names.
+//! If the file cannot be read, the hub stops and leaves it untouched: if it started without the
+//! bindings, other clusters could claim the names.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};

@@ -1,4 +1,5 @@
-//! `kvorum hub`: the relay, the page and the services on one port.
+//! `kvorum hub`: serves the relay, the page and etcd's API on one port. A console is a client at
+//! the relay, such as the page; a link is a connection to the relay's task.
 //!
 //! ```text
 //!                     ┌── Host and Origin ──┐
@@ -71,7 +72,7 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
     for listener in listeners {
         tokio::spawn(listen::accept(listener, port.clone(), stop.clone()));
     }
-    // `stopper` waits until every `Stop` is dropped, including these.
+    // Drop the local `Stop` handles, or `stopper` would wait for them at shutdown.
     drop((port, stop));
     ready(&page);
 

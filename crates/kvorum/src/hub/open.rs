@@ -22,10 +22,10 @@ pub(crate) async fn open(args: OpenArgs) -> Result<()> {
     let data_dir = match args.data_dir {
         Some(dir) => dir,
         None => {
-            let base = etcetera::choose_base_strategy()
+            let dirs = etcetera::choose_base_strategy()
                 .context("there is no home directory; choose a directory with --data-dir")?;
-            // Browsers keep data separately for each port, and so does the hub.
-            base.data_dir().join("kvorum").join(format!("hub-{}", args.port))
+            // Use one directory for each port, because browsers also keep their data by port.
+            dirs.data_dir().join("kvorum").join(format!("hub-{}", args.port))
         }
     };
     let port = args.port;
@@ -45,7 +45,7 @@ pub(crate) async fn open(args: OpenArgs) -> Result<()> {
     };
     super::run(hub, |page| {
         println!("kvorum ready: {page}");
-        // If stdout is closed, nobody reads this line.
+        // This fails only if stdout is closed.
         let _ = std::io::stdout().flush();
         if !args.no_open {
             open_browser(page);
@@ -58,9 +58,9 @@ pub(crate) async fn open(args: OpenArgs) -> Result<()> {
 fn open_browser(page: &str) {
     let opener = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
     // Without a display, xdg-open would start a browser in the terminal.
-    let display =
+    let has_display =
         ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|name| std::env::var_os(name).is_some());
-    if cfg!(target_os = "macos") || display {
+    if cfg!(target_os = "macos") || has_display {
         let mut command = Command::new(opener);
         command.arg(page).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         // If no browser opens, the user can still use the printed address.

@@ -15,8 +15,9 @@ pub(super) struct ApplyTimer {
 }
 
 impl ApplyTimer {
-    /// Records a turn of the node's task, which ended at `now`. Returns whether the turn, or an
-    /// entry that took several turns, was too slow. Many quick entries in a row are not slow.
+    /// Records a turn (one iteration of the node's event loop) from `began` to `now`. Returns
+    /// whether the turn, or a single entry that took several turns, exceeded [`SLOW_APPLY`]. A long
+    /// backlog of quick entries does not count.
     pub(super) fn is_slow(&mut self, began: Instant, now: Instant, counts: &Counts) -> bool {
         let waiting_since = self.waiting_since.unwrap_or(began);
         let has_applied = counts.applied > self.applied;
@@ -43,8 +44,8 @@ mod tests {
             !turn(0, 40, 9, 3) && !turn(40, 80, 9, 6) && !turn(80, 120, 9, 9),
             "three quick entries are not slow"
         );
-        assert!(!turn(9000, 9040, 10, 9) && !turn(9040, 9080, 10, 9), "10 is pending");
+        assert!(!turn(9000, 9040, 10, 9) && !turn(9040, 9080, 10, 9), "entry 10 is still pending");
         assert!(turn(9080, 9120, 10, 10), "entry 10 took three turns");
-        assert!(!turn(9120, 9130, 10, 10) && turn(9200, 9301, 10, 10), "a long turn");
+        assert!(!turn(9120, 9130, 10, 10) && turn(9200, 9301, 10, 10), "a long turn is slow");
     }
 }

@@ -193,7 +193,7 @@ impl Measurement {
         }
     }
 
-    /// Measures the answer. For a stream this continues to its end.
+    /// Records the response. A stream's body is wrapped, so that it is measured until it ends.
     pub(crate) fn record_response(self, response: Response<Body>) -> Response<Body> {
         let call = match self {
             Self::Call(call) => call,
@@ -248,7 +248,7 @@ fn code(headers: &HeaderMap) -> Option<Code> {
 struct CountedBody<B> {
     body: B,
     messages: IntCounter,
-    /// The number of header bytes that were read, and the length so far.
+    /// The number of bytes that were read of the current header.
     header_bytes: u8,
     length: u32,
     /// The remaining bytes of the message.
@@ -268,7 +268,7 @@ impl<B> CountedBody<B> {
                 bytes = &bytes[part..];
                 continue;
             }
-            // The flag is the first byte, so the next four shift it out.
+            // Shift every header byte into `length`. The four length bytes push the flag out again.
             (self.header_bytes, self.length) =
                 (self.header_bytes + 1, self.length << 8 | u32::from(*first));
             bytes = rest;
@@ -354,7 +354,7 @@ impl HttpBody for MeasuredBody {
 
 impl Drop for MeasuredBody {
     fn drop(&mut self) {
-        // The client has stopped reading before the end.
+        // If no status was recorded yet, the client has stopped reading before the end.
         self.end(Code::Cancelled);
     }
 }

@@ -34,7 +34,7 @@ pub(super) struct Peers {
     round_trips: HistogramVec,
 }
 
-/// The metrics of a link to a peer.
+/// The metrics of the connection to one peer.
 #[derive(Clone)]
 pub(crate) struct Traffic {
     sent: IntCounter,
@@ -91,15 +91,16 @@ impl Peers {
         }
     }
 
-    /// Updates the series from a report of the member. `last` is the previous report. The series of
-    /// new peers begin at zero.
-    pub(super) fn handle_report(&self, report: &MemberReport, last: Option<&MemberReport>) {
+    /// Updates the series from the member's status report. `previous` is the previous report. The
+    /// series of new peers begin at zero.
+    pub(super) fn handle_report(&self, report: &MemberReport, previous: Option<&MemberReport>) {
         self.known.with_label_values(&[&report.name, &report.name]).set(1);
         for peer in &report.peers {
             let labels = [report.name.as_str(), peer.name.as_str()];
             self.known.with_label_values(&labels).set(1);
             self.active.with_label_values(&labels).set(i64::from(peer.link == LinkState::Up));
-            let before = last.and_then(|last| last.peers.iter().find(|old| old.name == peer.name));
+            let before = previous
+                .and_then(|previous| previous.peers.iter().find(|old| old.name == peer.name));
             let was_up = before.is_some_and(|before| before.link == LinkState::Up);
             let lost = was_up && peer.link != LinkState::Up;
             self.disconnected.with_label_values(&labels).inc_by(u64::from(lost));
@@ -108,7 +109,7 @@ impl Peers {
         }
         *self.names.lock().unwrap_or_else(PoisonError::into_inner) =
             report.peers.iter().map(|peer| peer.name.clone()).collect();
-        for removed in last.iter().flat_map(|last| &last.peers) {
+        for removed in previous.iter().flat_map(|previous| &previous.peers) {
             if !report.peers.iter().any(|peer| peer.name == removed.name) {
                 self.remove_series(&report.name, &removed.name);
             }
@@ -127,8 +128,8 @@ impl Peers {
         let _ = self.round_trips.remove_label_values(&[peer]);
     }
 
-    /// The series of a known peer. Unknown names get none, because a client of the peer port could
-    /// create any number of series with them.
+    /// The series of a peer; `None` for an unknown name. Otherwise any client of the peer port
+    /// could create unlimited series by inventing names.
     pub(super) fn traffic(&self, peer: &str) -> Option<Traffic> {
         let names = self.names.lock().unwrap_or_else(PoisonError::into_inner);
         names.contains(peer).then(|| self.series(peer))

@@ -1,5 +1,5 @@
-//! Tracks the pending gRPC calls and open watch streams of the task that serves them: the node's, a
-//! console's or the proxy's. See [`super::task`].
+//! Tracks pending gRPC calls and open watch streams. The task that serves them owns this state; see
+//! [`super::task`].
 
 use std::collections::BTreeMap;
 
@@ -63,11 +63,12 @@ impl Callers {
             TaskRequest::Send { id, call } if self.streams.contains_key(&id) => {
                 return Some(ToMember::Watch(id, call));
             }
-            // The stream has already ended with an error, which its caller will read.
+            // Drop the request: the stream has already ended with an error, which its caller gets.
             TaskRequest::Send { .. } => {}
             TaskRequest::End { id } => {
-                let known = self.calls.remove(&id).is_some() | self.streams.remove(&id).is_some();
-                return known.then_some(ToMember::End(id));
+                let was_pending =
+                    self.calls.remove(&id).is_some() | self.streams.remove(&id).is_some();
+                return was_pending.then_some(ToMember::End(id));
             }
         }
         None

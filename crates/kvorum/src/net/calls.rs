@@ -117,7 +117,7 @@ mod tests {
 
     use super::*;
 
-    /// Reports the id of the task on which a call finished.
+    /// Receives the id of the task on which a call finished.
     type Done<T> = oneshot::Sender<T>;
 
     #[tokio::test]

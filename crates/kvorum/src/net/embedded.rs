@@ -63,8 +63,8 @@ fn decompress(file: Option<EmbeddedFile>) -> io::Result<Bytes> {
     Ok(file.into())
 }
 
-/// The modification time of all files. It is derived from the build id, so that browsers revalidate
-/// their cache after an upgrade.
+/// The modification time of all files. It is derived from the build id, so that an upgrade
+/// invalidates the files that browsers have cached.
 static MODIFIED: LazyLock<SystemTime> = LazyLock::new(|| {
     let bytes = read(Path::new("build.json")).unwrap_or_default();
     let file: serde_json::Value = serde_json::from_slice(&bytes).unwrap_or_default();

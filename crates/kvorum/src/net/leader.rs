@@ -2,9 +2,9 @@
 //! `WithRequireLeader`).
 //!
 //! As in etcd, a call fails at once if there is no leader, but a stream only after a delay, because
-//! reopening it is expensive. Unlike in etcd, the delay also applies to new streams: clients reopen
-//! the watches of a lost leader during the election, and etcd's client gives up on a watch that
-//! fails with "no leader".
+//! reopening it is expensive. Unlike in etcd, the delay also applies to new streams: when a leader
+//! fails, its clients reopen their watches during the election, and etcd's client gives up on a
+//! watch that fails with "no leader".
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,8 @@ const MAX_LEADERLESS_TIMEOUTS: u64 = 3;
 
 /// Tracks whether any connected member has a leader. Times are in milliseconds.
 pub(crate) struct LeaderTracker {
-    /// By member name: whether it is serving and has a leader; `None` before its first report.
+    /// By member name: whether it is serving and has a leader; `None` before its first status
+    /// report.
     members: BTreeMap<String, Option<bool>>,
     /// The time since which no member has known a leader.
     leaderless_since: Option<u64>,

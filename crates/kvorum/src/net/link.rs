@@ -1,5 +1,6 @@
-//! Links connect a task that serves many clients (the relay's or the node's) to carriers. A carrier
-//! transports the frames of one link: it is a WebSocket, or a console in this process.
+//! A link is a two-way channel for frames (messages). At one end is a task that serves many links:
+//! the relay's or the node's. At the other end is a carrier: a WebSocket, or a client in this
+//! process.
 //!
 //! ```text
 //!  carrier: Link ──LinkEvent──► inbox ─┐           ┌──► Queue ──Outgoing──► carrier: Link
@@ -64,7 +65,8 @@ impl<E: Event> Links<E> {
         Self { inbox, full_bytes, next: Arc::default() }
     }
 
-    /// Opens a link. `up` creates the first event for the task from the link's number and queue.
+    /// Opens a link. `up` builds the event that announces it to the task, from its id and its
+    /// queue.
     pub(crate) async fn open(
         &self,
         up: impl FnOnce(u64, Queue) -> E + Send,

@@ -35,11 +35,11 @@ use crate::services::{ClientName, Kv};
 
 /// The timeout for the headers of a request, and for the TLS handshake.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
-/// The most concurrent calls on an HTTP/2 connection. etcd has no limit, and its clients share a
-/// connection.
+/// The limit on concurrent calls on an HTTP/2 connection. It is high because etcd has none, and
+/// etcd's clients send all calls over one connection.
 pub(crate) const STREAMS_MAX: u32 = 100_000;
-/// The flow control window of a call, in bytes. The largest request that is allowed by default
-/// fits.
+/// The flow control window of a call, in bytes. It exceeds the default limit on the size of a
+/// request.
 const STREAM_WINDOW: u32 = 2 * 1024 * 1024;
 /// The flow control window of a connection for all of its calls, in bytes.
 const CONNECTION_WINDOW: u32 = 8 * 1024 * 1024;
@@ -119,7 +119,7 @@ pub(crate) async fn bind(
     let mut bound: Vec<ListenUrl> = Vec::new();
     let mut listeners: Vec<Listener> = Vec::new();
     for url in urls {
-        // Each URL with port 0 gets a port of its own.
+        // Bind each address only once. URLs with port 0 are never the same: each gets its own port.
         let is_same = |other: &ListenUrl| {
             (&other.host, other.port) == (&url.host, url.port) && (url.port != 0 || url.is_unix)
         };
@@ -196,7 +196,7 @@ pub(crate) async fn accept(listener: Listener, port: Port, mut stop: Stop) {
         Listener::Unix { socket, path, tls } => {
             let port = Port { tls: port.tls.filter(|_| tls), ..port };
             accept_unix(&socket, port, stop).await;
-            // This fails if another server has already replaced the file.
+            // This fails if the file has already been removed.
             return drop(std::fs::remove_file(path));
         }
     };
@@ -219,7 +219,7 @@ pub(crate) async fn accept(listener: Listener, port: Port, mut stop: Stop) {
 }
 
 async fn accept_unix(socket: &UnixListener, port: Port, mut stop: Stop) {
-    // Clients of a Unix socket are on this machine.
+    // Clients of a Unix socket have no IP address. They are local, so treat them as loopback.
     let from = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     loop {
         let accepted = tokio::select! {

@@ -1,4 +1,5 @@
-//! Network code that the hub and the server share.
+//! Network code that the hub and the server share. A console is a client at the relay, such as the
+//! page.
 //!
 //! ```text
 //!            ┌ listen ┐  ┌─── origin ───┐

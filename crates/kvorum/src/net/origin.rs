@@ -46,10 +46,10 @@ const CORS_PATHS: [&str; 10] = [
 /// contains no data, and `--frame-ancestors` restricts which sites may show the page.
 const EMBED_SCRIPT: &str = "/assets/embed.js";
 
-/// Further paths that a user may open in a browser under any host name of a server.
+/// Paths that a user may open in a browser under any host name, in addition to [`CORS_PATHS`].
 const TOOL_PATHS: [&str; 2] = ["/metrics", "/debug/"];
-/// Browsers send this header to indicate which kind of site made the request. They omit it in clear
-/// text, except for loopback.
+/// Browsers send this header to indicate which kind of site made the request. They omit it over
+/// plain HTTP, except to loopback addresses.
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 /// The value that allows all names in `--host-whitelist`, and all sites in `--cors`.
 const ANY: &str = "*";
@@ -71,7 +71,7 @@ pub(crate) struct Addresses {
 /// The host names that requests may use, besides those in the URLs of this process.
 #[derive(Clone, Debug)]
 enum Hosts {
-    /// No others, because this is a hub.
+    /// No other names. A hub uses this.
     Own,
     /// A server without a whitelist: any name for non-browser clients, any IP address for browsers.
     Any,
@@ -153,7 +153,7 @@ impl Addresses {
         }
     }
 
-    /// The URLs of this process whose host and port this `Host` header names.
+    /// The URLs of this process that match a `Host` header in name and port.
     fn urls_matching(&self, host: &Authority) -> impl Iterator<Item = &ListenUrl> {
         let (name, port) = (bare_host(host), host.port_u16());
         let has_user = host.as_str().contains('@');
@@ -259,7 +259,7 @@ impl Addresses {
         let page = self.page();
         let (scheme, requested_host) = (self.urls[0].scheme(), host.as_str().to_ascii_lowercase());
         let is_not_canonical = page != format!("{scheme}://{requested_host}/")
-            // Behind a mapped port, the address of the page is unknown.
+            // Do not redirect behind a mapped port: the canonical address may be unreachable there.
             && self.urls_matching(&host).next().is_some();
         let page_is_loopback = page.parse().is_ok_and(|page: http::Uri| {
             page.authority().is_some_and(|authority| is_loopback(&bare_host(authority)))
@@ -287,7 +287,7 @@ pub(crate) async fn check(
     }
     match addresses.allow_origin_header(request.uri().path(), request.headers().get(ORIGIN)) {
         Some(sites) => serve_cors(sites, request, next).await,
-        // Load balancers send this to check whether a server is up.
+        // Answer OPTIONS with 200, because load balancers use it as a health check.
         None if request.method() == Method::OPTIONS => StatusCode::OK.into_response(),
         None => next.run(request).await,
     }
@@ -295,7 +295,8 @@ pub(crate) async fn check(
 
 /// Serves an allowed cross-origin request or its preflight, and adds the CORS headers.
 async fn serve_cors(sites: HeaderValue, request: Request, next: Next) -> Response {
-    // Paths of gRPC-Web name a service. etcd itself has no gRPC-Web.
+    // gRPC-Web paths contain a protobuf package, such as `etcdserverpb.`, and need more headers.
+    // All other paths get the same headers as in etcd, which has no gRPC-Web.
     let is_etcd_path = !request.uri().path().contains("pb.");
     let mut response = match *request.method() {
         Method::OPTIONS => StatusCode::OK.into_response(),
@@ -471,7 +472,7 @@ mod tests {
         assert_eq!(send(&any, "c.example", Version::HTTP_11).expect("a request"), None);
         let mut request = http::Request::new(());
         request.extensions_mut().insert(Encrypted);
-        assert!(listed.reject(&request).is_none(), "a certificate was checked");
+        assert!(listed.reject(&request).is_none(), "the whitelist must not apply to TLS");
     }
 
     #[test]

@@ -39,10 +39,10 @@ mod tests {
         let round_trip = |bytes| pings.round_trip(Some(&Ok(Message::Pong(bytes))));
         let first = round_trip(vec![0; 8].into()).expect("a valid timestamp");
         assert!(first >= Duration::from_secs(1));
-        let Message::Ping(sent) = pings.next() else { panic!("a ping") };
+        let Message::Ping(sent) = pings.next() else { panic!("expected a ping") };
         assert!(round_trip(sent).expect("a valid timestamp") < Duration::from_secs(1));
         assert_eq!(round_trip(Bytes::new()), None, "a browser may send an unsolicited pong");
-        assert_eq!(round_trip(vec![255; 8].into()), None, "no ping was sent in the future");
+        assert_eq!(round_trip(vec![255; 8].into()), None, "a future timestamp is invalid");
         assert_eq!(pings.round_trip(None), None);
     }
 }

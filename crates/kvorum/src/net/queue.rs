@@ -1,4 +1,5 @@
-//! The send queue of a link. Sending never waits, so the queue reports how full it is:
+//! The send queue of a link (a connection that carries frames). Sending never waits, so the queue
+//! reports how full it is:
 //!
 //! ```text
 //!  above LINK_QUEUE_BYTES   Fill::Slow        the link has to be closed
@@ -59,15 +60,15 @@ struct Usage {
     bytes: usize,
     full_bytes: usize,
     /// Whether `Fill::Full` was reported.
-    full: bool,
+    is_full: bool,
     /// Whether the sender was notified of free space, and has not checked it yet.
-    notified: bool,
+    is_notified: bool,
 }
 
 /// Creates both ends of a queue that is full above `full_bytes`.
 pub(super) fn queue(full_bytes: usize) -> (Queue, QueueReceiver) {
     let (sender, receiver) = mpsc::unbounded_channel();
-    let usage = Usage { bytes: 0, full_bytes, full: false, notified: false };
+    let usage = Usage { bytes: 0, full_bytes, is_full: false, is_notified: false };
     let usage = SharedUsage(Arc::new(Mutex::new(usage)));
     (Queue { sender, usage: usage.clone() }, QueueReceiver { receiver, usage })
 }
@@ -81,13 +82,14 @@ impl Queue {
         fill
     }
 
-    /// Whether a full queue has space again. If it has filled up since the notification, another
-    /// one will follow.
+    /// Whether a full queue has space again. Call this after a `became_writable` notification. If
+    /// the queue has filled up again meanwhile, this returns false and another notification
+    /// follows.
     pub(crate) fn is_writable(&self) -> bool {
         let mut usage = self.usage.lock();
-        usage.notified = false;
-        usage.full = usage.full && !usage.is_low();
-        !usage.full
+        usage.is_notified = false;
+        usage.is_full = usage.is_full && !usage.is_low();
+        !usage.is_full
     }
 
     /// Ends the link after all items that were added before.
@@ -95,8 +97,8 @@ impl Queue {
         let _ = self.sender.send(Outgoing::Close { code, reason });
     }
 
-    /// Like [`close`](Self::close), but first sends the reason in a frame, because a close frame
-    /// may be too short for it.
+    /// Like [`close`](Self::close), but first sends the reason in a `Refused` frame, because it may
+    /// not fit into a WebSocket close frame.
     pub(crate) fn refuse(self, code: CloseCode, reason: String) {
         self.send(Frame::Refused { code, reason: reason.clone() }.encode().into());
         self.close(code, reason);
@@ -134,8 +136,8 @@ impl SharedUsage {
         usage.bytes += bytes;
         if usage.bytes > limits::LINK_QUEUE_BYTES {
             Fill::Slow
-        } else if usage.bytes > usage.full_bytes && !usage.full {
-            usage.full = true;
+        } else if usage.bytes > usage.full_bytes && !usage.is_full {
+            usage.is_full = true;
             Fill::Full
         } else {
             Fill::Unchanged
@@ -146,8 +148,8 @@ impl SharedUsage {
     fn subtract(&self, bytes: usize) -> bool {
         let mut usage = self.lock();
         usage.bytes -= bytes;
-        let notify = usage.full && !usage.notified && usage.is_low();
-        usage.notified |= notify;
+        let notify = usage.is_full && !usage.is_notified && usage.is_low();
+        usage.is_notified |= notify;
         notify
     }
 }
@@ -188,7 +190,7 @@ mod tests {
         assert_eq!(queue.send(bytes(FULL / 2)), Fill::Unchanged, "exactly at the limit");
         assert_eq!(queue.send(bytes(1)), Fill::Full);
         assert!(!became_writable(), "still more than half full");
-        assert!(became_writable() && !became_writable(), "it is reported only once");
+        assert!(became_writable() && !became_writable(), "free space is reported only once");
 
         // A frame that is added later makes the notification obsolete.
         assert_eq!(queue.send(bytes(FULL)), Fill::Unchanged, "is_writable was not called yet");
@@ -204,7 +206,7 @@ mod tests {
         queue.refuse(CloseCode::Malformed, "why".into());
         let mut next = || receiver.try_next().map(|dequeued| dequeued.next);
         assert!(matches!(next(), Some(Outgoing::Frame(frame)) if frame == "x"));
-        let Some(Outgoing::Frame(frame)) = next() else { panic!("a frame") };
+        let Some(Outgoing::Frame(frame)) = next() else { panic!("expected a frame") };
         assert!(matches!(Frame::decode(&frame), Ok(Frame::Refused { .. })));
         assert!(matches!(next(), Some(Outgoing::Close { .. })) && next().is_none());
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-/// For scale: thirty members behind one NAT router use a tenth of this.
+/// The sustained rate. For scale, thirty members behind one NAT router use a tenth of it.
 const BYTES_PER_SECOND: u64 = 8 * 1024 * 1024;
 
 /// The size of a burst, in seconds of traffic at the full rate.
@@ -30,7 +30,7 @@ impl RateLimit {
     /// Counts bytes that have been read, and waits until more may be read.
     pub(crate) async fn charge(&self, bytes: usize) {
         let delay = self.delay_after(Instant::now(), bytes);
-        // Even a timer of length zero takes a millisecond.
+        // Avoid `sleep` if there is no delay, because it takes at least a millisecond.
         if !delay.is_zero() {
             sleep(delay).await;
         }

@@ -1,4 +1,5 @@
-//! The task that owns the [`Relay`], and the HTTP route that accepts WebSockets for it.
+//! The task that owns the [`Relay`], and the HTTP route that accepts WebSockets for it. Each socket
+//! becomes a link (see [`super::link`]). A binding records which cluster owns a cluster name.
 //!
 //! ```text
 //!  links ──Frame──► inbox ──► one task: Relay ──► their queues
@@ -33,8 +34,8 @@ use super::upgrade::upgrade;
 /// The events that the inbox can hold before senders have to wait.
 const INBOX_EVENTS: usize = 64;
 
-/// The size above which the queue of a link is full. It is more than a console may request from a
-/// member at once, and less than the size at which a link is closed.
+/// The size above which the queue of a link is full. It is more than a client may request from a
+/// member at once, and less than the size at which a slow link is closed.
 const FULL_BYTES: usize = LINK_QUEUE_BYTES / 4 * 3;
 
 /// The interval at which the relay checks for unresponsive members. Members answer their peers
@@ -42,7 +43,7 @@ const FULL_BYTES: usize = LINK_QUEUE_BYTES / 4 * 3;
 /// long enough for members on a busy machine.
 const CHECK_INTERVAL: Duration = Duration::from_millis(1500);
 
-/// The most sockets from one IP address. Enough for a school class behind one NAT router.
+/// The limit on open sockets for each IP address. Enough for a school class behind one NAT router.
 const SOCKETS_PER_ADDRESS: usize = 256;
 
 /// Saves durably which cluster owns a name; `None` releases the name.
@@ -100,8 +101,8 @@ pub(crate) struct RelayRoute {
     pub(crate) sockets: Sockets,
 }
 
-/// Counts the sockets of each IP address. Loopback has no limit, and so neither has a local proxy
-/// that omits `X-Forwarded-For`.
+/// Counts the sockets of each IP address. Loopback is exempt from the limit. That includes all
+/// clients behind a local proxy that omits `X-Forwarded-For`.
 #[derive(Clone, Default)]
 pub(crate) struct Sockets {
     addresses: Arc<Mutex<BTreeMap<IpAddr, AddressUsage>>>,
@@ -171,7 +172,7 @@ pub(crate) async fn accept_socket(
 ) -> Response {
     let RelayRoute { relay, policy, stop, sockets } = route;
     let from = client_ip(from.ip(), request.headers());
-    let Some(counted) = sockets.acquire(from) else {
+    let Some(permit) = sockets.acquire(from) else {
         let text = format!("{from} has {SOCKETS_PER_ADDRESS} open sockets already\n");
         return (StatusCode::TOO_MANY_REQUESTS, text).into_response();
     };
@@ -184,11 +185,11 @@ pub(crate) async fn accept_socket(
     upgrade(request, async move |socket| {
         // This fails only if the process is stopping.
         if let Ok(link) = relay.open(policy).await {
-            let options = socket::Options { limit: counted.limit.as_deref(), keepalive };
+            let options = socket::Options { limit: permit.limit.as_deref(), keepalive };
             let ended = socket::serve(socket, link, options, stop).await;
             tracing::info!("a socket at the relay has ended: {ended:?}");
         }
-        drop(counted);
+        drop(permit);
     })
 }
 
@@ -233,7 +234,7 @@ struct RelayTask {
 impl RelayTask {
     async fn run(mut self, mut events: mpsc::Receiver<Event>) {
         let mut check = interval(CHECK_INTERVAL);
-        // After the computer has slept, members still get a full interval to answer.
+        // Do not catch up on ticks missed during a suspend: members need a full interval to answer.
         check.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let event = tokio::select! {

@@ -55,7 +55,7 @@ impl FromStr for Site {
 }
 
 impl Site {
-    /// The site that a flag names, or the page in the program if there is one.
+    /// The value of `--site` if it is given; otherwise the embedded page, if there is one.
     pub(crate) fn or_embedded(flag: Option<&Self>) -> Self {
         let default = if embedded::has_page() { Self::Embedded } else { Self::None };
         flag.cloned().unwrap_or(default)
@@ -90,8 +90,8 @@ pub(crate) fn build_file(build: &str, fields: &Value) -> impl IntoResponse + Clo
     ([(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-cache")], format!("{file}\n"))
 }
 
-/// Serves the page's files, or an error if there is no page. The sites in `frame_ancestors` may
-/// show the page in a frame, and so may this site itself, for the manual.
+/// Serves the page's files, or an error if there is no page. The origins in `frame_ancestors` may
+/// show the page in a frame. So may the page's own origin, because the manual embeds the page.
 pub(crate) fn router(site: &Site, frame_ancestors: &[String]) -> Router {
     let frame_ancestors = ["'self'"].into_iter().chain(frame_ancestors.iter().map(String::as_str));
     let frame_ancestors: String = frame_ancestors.collect::<Vec<_>>().join(" ");
@@ -123,8 +123,8 @@ async fn add_security_headers(
     request: Request,
     next: Next,
 ) -> Response {
-    // In some browsers 'self' does not include WebSockets to the same host. The host has been
-    // checked before.
+    // In some browsers 'self' does not include WebSockets to the same host. So name the host, which
+    // `origin::check` has already validated.
     let policy = match request.headers().get(HOST).and_then(|host| host.to_str().ok()) {
         Some(host) => {
             format!("{POLICY} ws://{host} wss://{host}; frame-ancestors {frame_ancestors}")

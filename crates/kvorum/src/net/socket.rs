@@ -1,5 +1,5 @@
-//! A WebSocket that carries a link: each binary message is a frame. Both ends use this code, for
-//! the relay's links as well as for those between members.
+//! Connects a WebSocket to a link (see [`super::link`]): each binary message is one frame. Both the
+//! dialing and the accepting end use this code, for relays as well as for peers.
 //!
 //! ```text
 //!  another process ◄──WebSocket──► serve ◄──Link──► the task of the relay or the node
@@ -56,7 +56,7 @@ pub(crate) enum Ended {
     Refused(String),
 }
 
-/// Why reading or writing has stopped. This determines how the socket is closed.
+/// Why the read or write loop has stopped. This determines how the socket is closed.
 enum EndCause {
     /// The connection is lost, or the other end no longer reacts.
     Disconnected(String),
@@ -66,7 +66,8 @@ enum EndCause {
     RefusedByPeer(String),
     /// This end closes the socket. The reason fits in the close frame.
     Closed { code: CloseCode, reason: String },
-    /// This end refuses the other. The reason is sent in a frame and in the close frame.
+    /// This end refuses the other. The reason is sent in a `Refused` frame, and again in the
+    /// WebSocket close frame.
     Refused { code: CloseCode, reason: String },
     /// The other end has sent a message that is too large to read.
     Oversized,
@@ -129,8 +130,8 @@ pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin, E: Event>(
     // This fails if the other end has disconnected.
     let _ = timeout(CLOSE_TIMEOUT, close(&mut socket, code, &reason)).await;
     if is_oversized {
-        // There are unread bytes. Closing now would reset the connection, and the other end might
-        // not receive the reason.
+        // Wait before dropping the socket: with unread bytes that resets the connection, and the
+        // other end might not receive the reason.
         sleep(CLOSE_TIMEOUT).await;
     }
     ended
@@ -162,7 +163,8 @@ async fn read<E: Event>(
                     limit.charge(bytes).await;
                 }
             }
-            // Pongs are not enough: browsers send them even for a page that never registers.
+            // Drop a socket that has sent only pongs: browsers send those automatically, even for a
+            // page that never registers at the relay.
             Ok(None) if !has_sent_frame && opened.elapsed() > IDLE_TIMEOUT => {
                 return EndCause::Disconnected("no first frame within the timeout".into());
             }
@@ -236,7 +238,7 @@ fn parse_frame(message: Option<Result<Message, Error>>) -> Result<Option<Bytes>,
             Ok(Frame::Refused { code, reason }) => Err(EndCause::RefusedByPeer(format!(
                 "refused by the other end ({code:?}): {reason}"
             ))),
-            // The task checks all other frames.
+            // Pass on all other frames, even invalid ones: the link's task validates them.
             _ => Ok(Some(frame)),
         },
         Some(Ok(Message::Text(_))) => {
@@ -264,7 +266,7 @@ async fn with_write_timeout(work: impl Future<Output = Result<(), Error>>) -> Re
     }
 }
 
-/// Sends the reason in a frame, because a close frame may be too short for it.
+/// Sends the reason in a `Refused` frame, because it may not fit into the close frame.
 async fn refuse<S: AsyncRead + AsyncWrite + Unpin>(
     socket: &mut WebSocketStream<S>,
     code: CloseCode,

@@ -59,7 +59,7 @@ impl Stop {
         *self.stopping.borrow()
     }
 
-    /// The reason for clients and peers.
+    /// The reason for stopping, to be sent to clients and peers.
     pub(crate) fn reason(&self) -> &'static str {
         self.reason
     }

@@ -1,5 +1,5 @@
-//! The interface between gRPC calls and the task that serves them, which is the node's or a
-//! console's.
+//! The interface between gRPC calls and the task that serves them. In a server that task runs the
+//! node, in a hub a client of the relay, and in `grpc-proxy` the proxy.
 //!
 //! ```text
 //!  call   ──► TaskHandle ── TaskRequest ──► one task: Callers ──► Node, or Client
@@ -15,7 +15,7 @@ use api::watch::{WatchRequest, WatchResponse};
 use api::{Error, Result};
 use tokio::sync::{mpsc, oneshot};
 
-/// The most bytes that are buffered for a watch stream. The stream of a slower client is ended.
+/// The limit on the buffered bytes of a watch stream. A stream that exceeds it is ended.
 const MAX_BUFFERED_BYTES: usize = 32 * 1024 * 1024;
 
 /// A request to the task. Each call and each stream has an id of its own, from 1.
@@ -145,7 +145,7 @@ impl Stream {
 
     /// The next response of the member. Nothing follows an error.
     pub(crate) async fn next(&mut self) -> Result<WatchResponse> {
-        // Streams end with an error, except when the process ends.
+        // The task closes the channel without sending an error only when the process is stopping.
         let response = self.queue.recv().await.unwrap_or(Err(Error::Stopped))?;
         self.buffered_bytes.fetch_sub(size(&response), Ordering::Relaxed);
         Ok(response)

@@ -1,4 +1,5 @@
-//! Connects the member to the relay of its own server, where the page's consoles find it.
+//! Connects the member to the relay of its own server, so that the page can reach it there. Both
+//! are tasks of this process; this copies frames between their links (see [`crate::net::link`]).
 
 use std::time::Duration;
 

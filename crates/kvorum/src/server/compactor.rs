@@ -118,7 +118,7 @@ impl Compactor {
             .then_some(target)
     }
 
-    fn compacted(&mut self, now: Duration, target: i64) {
+    fn record_compaction(&mut self, now: Duration, target: i64) {
         (self.compacted_at, self.compact_revision) = (now, target);
     }
 }
@@ -141,7 +141,7 @@ pub(crate) async fn run(
         match task.call(Request::Compact(compaction), CallOptions::internal()).await {
             Ok(_) | Err(Error::Compacted) => {
                 tracing::info!(revision = target, "completed auto compaction");
-                compactor.compacted(started.elapsed(), target);
+                compactor.record_compaction(started.elapsed(), target);
             }
             Err(Error::Stopped) => return,
             Err(error) => tracing::warn!(revision = target, %error, "failed auto compaction"),
@@ -166,7 +166,7 @@ mod tests {
             let minute = u32::try_from(now.as_secs() / 60).expect("fits");
             if let Some(target) = compactor.check(now, i64::from(minute) + 1) {
                 done.push((minute, target));
-                compactor.compacted(now, target);
+                compactor.record_compaction(now, target);
             }
             now += compactor.check_interval();
         }

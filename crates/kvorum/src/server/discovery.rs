@@ -159,7 +159,7 @@ async fn registered(
     kv: &mut KvClient<Connection>,
     registry: &str,
 ) -> Result<Vec<pb::KeyValue>, Status> {
-    // The character after `/` is `0`.
+    // The prefix range ends at `0`, which follows `/` in ASCII.
     let [key, range_end] = ["/", "0"].map(|end| format!("{registry}/members{end}").into());
     let request = pb::RangeRequest { key, range_end, ..<_>::default() };
     let mut found = kv.range(request).await?.into_inner().kvs;

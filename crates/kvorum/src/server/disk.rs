@@ -1,8 +1,9 @@
-//! The member's data directory, and the threads that work on it.
+//! The member's data directory, and its two threads. The log thread appends and syncs batches of
+//! records. The store thread runs jobs, which are changes to the store's file, such as a flush.
 //!
 //! ```text
 //!  DIR/lock             locked while the member runs
-//!  DIR/log-00000001 …   its log; docs/format.md draws it
+//!  DIR/log-00000001 …   its log; see docs/format.md
 //!  DIR/store-00000001   the part of its store that is not in memory
 //!  DIR/reserve          space that the store reserves for when the disk is full
 //!
@@ -54,14 +55,14 @@ where
     D::File: Send + Sync + 'static,
 {
     let path = dir.display();
-    let fresh = is_empty(dir);
+    let is_new = is_empty(dir);
     DirBuilder::new()
         .recursive(true)
         .mode(DIR_MODE)
         .create(dir)
         .with_context(|| format!("cannot create the data directory {path}"))?;
     let context = || format!("cannot use the data directory {path}");
-    if fresh {
+    if is_new {
         sync_parent(dir).with_context(context)?;
     }
     let directory = open(dir).with_context(context)?;
@@ -92,7 +93,7 @@ where
         job_steps: JOB_STEPS,
         reserve_bytes: limits.reserve_bytes(),
     };
-    // redb panics on files that are damaged in ways that it does not expect.
+    // Catch panics, because redb (the store's database engine) panics on some damaged files.
     let open = AssertUnwindSafe(|| Opened::open(directory, log, store_worker, node::generation));
     let opened = catch_unwind(open).map_err(|_| {
         anyhow!(
@@ -114,7 +115,7 @@ pub(super) fn has_etcd_files(dir: &Path) -> bool {
     dir.join("member").exists()
 }
 
-/// Syncs the parent directory, which holds the name of a new directory.
+/// Syncs the parent of `dir`, so that a newly created `dir` survives a power failure.
 fn sync_parent(dir: &Path) -> std::io::Result<()> {
     fs::File::open(dir.canonicalize()?.parent().unwrap_or(Path::new("/")))?.sync_all()
 }
@@ -129,7 +130,7 @@ pub(crate) enum DiskEvent {
 
 /// A handle to the disk's threads.
 pub(crate) struct Disk {
-    last: u64,
+    durable_at_start: u64,
     batches: Sender<Batch>,
     jobs: Sender<Job>,
     events: UnboundedReceiver<Result<DiskEvent>>,
@@ -146,7 +147,7 @@ impl Disk {
         D: Directory + Send + 'static,
         D::File: Send + Sync + 'static,
     {
-        let last = journal.log().durable();
+        let durable_at_start = journal.log().durable();
         let (batches, queue) = mpsc::channel();
         let (jobs, job_queue) = mpsc::channel();
         let (sender, events) = unbounded_channel();
@@ -156,12 +157,12 @@ impl Disk {
         spawn("store", sender, move || {
             run_store(store_worker, &job_queue, &store_sender, &metrics)
         })?;
-        Ok(Self { last, batches, jobs, events })
+        Ok(Self { durable_at_start, batches, jobs, events })
     }
 
-    /// The last batch that was durable at the start.
-    pub(crate) fn last(&self) -> u64 {
-        self.last
+    /// The number of the last batch that was durable when the threads started.
+    pub(crate) fn durable_at_start(&self) -> u64 {
+        self.durable_at_start
     }
 
     /// Writes a batch. The caller limits the number of batches that wait.
@@ -170,7 +171,7 @@ impl Disk {
         let _ = self.batches.send(batch);
     }
 
-    pub(crate) fn begin(&self, job: Job) {
+    pub(crate) fn start_job(&self, job: Job) {
         let _ = self.jobs.send(job);
     }
 

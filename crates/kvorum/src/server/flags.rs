@@ -39,8 +39,8 @@ const DEFAULT_NAME: &str = "default";
 const ELECTION_MAX_MS: u64 = 50_000;
 /// etcd's smallest ratio of election timeout to heartbeat.
 const ETCD_ELECTION_RATIO: u64 = 5;
-/// The fewest heartbeats that a node has in an election timeout. If the flags ask for fewer, the
-/// timeout stays as it is, and heartbeats come more often.
+/// The minimum number of heartbeats in one election timeout. If the flags imply fewer, the
+/// heartbeat interval is shortened.
 const MIN_HEARTBEATS_PER_ELECTION: u64 = 10;
 
 /// etcd's shortest time between two progress notifications of a watch.
@@ -199,15 +199,16 @@ pub(crate) enum ClusterState {
 /// The validated flags.
 #[derive(Debug)]
 pub(crate) struct Settings {
-    /// The member's name, by which its peers know it.
+    /// The member's name among its peers.
     pub(crate) name: String,
-    /// The name that clients see, if the data directory belongs to a member with another name.
+    /// The value of `--name` if it differs from the name in the data directory; otherwise empty.
+    /// Clients see this name instead.
     pub(crate) shown_name: String,
     pub(crate) data_dir: PathBuf,
     pub(crate) listen_client: Vec<ListenUrl>,
     pub(crate) listen_http: Vec<ListenUrl>,
     pub(crate) listen_metrics: Vec<ListenUrl>,
-    /// The most concurrent calls on one connection.
+    /// The limit on concurrent calls on one connection.
     pub(crate) streams: u32,
     /// Whether to measure how long gRPC calls take.
     pub(crate) measures_calls: bool,
@@ -267,7 +268,8 @@ impl ServerArgs {
         }
         let (initial, checked) = self.initial()?;
         let mut first_start_error = checked.err();
-        // A directory with etcd's files brings its own members, so it does not count as new.
+        // Fail now only if the directory is new. One with data, Kvorum's or etcd's, may record its
+        // own membership, which overrides the flags.
         let is_new = |dir: &Path| disk::is_empty(dir) && !disk::has_etcd_files(dir);
         if let Some(error) = first_start_error.take_if(|_| is_new(&self.data_dir())) {
             return Err(error);
@@ -381,7 +383,7 @@ impl ServerArgs {
     /// is still included, with its advertised URLs.
     fn initial(&self) -> Result<(PeerUrls, Result<()>)> {
         let advertised = self.peer_urls();
-        // A member that joins by an invitation link does not know the others.
+        // Without `--initial-cluster`, as with `--join`, the list has only this member.
         let mut members = match &self.initial_cluster {
             Some(text) => parse_members(text)?,
             None => BTreeMap::from([(self.name.clone(), advertised.clone())]),
@@ -393,8 +395,8 @@ impl ServerArgs {
         Ok((members, checked))
     }
 
-    /// Checks that the list has this member with the URLs that it advertises, and also others if it
-    /// joins a cluster.
+    /// Checks that `members` lists this member with exactly its advertised URLs. A member that
+    /// joins a running cluster also needs another listed member or a relay.
     fn check_initial(&self, members: &PeerUrls, advertised: &[ListenUrl]) -> Result<()> {
         let Some(listed) = members.get(&self.name) else {
             bail!("couldn't find local name {:?} in the initial cluster configuration", self.name);

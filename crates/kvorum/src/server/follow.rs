@@ -115,7 +115,8 @@ impl Upstream for Members {
     }
 }
 
-/// A client with this auth token. An invalid token is omitted, so the server rejects the call.
+/// A client with this auth token. A token that is not a valid header value is omitted, so that the
+/// call is anonymous.
 fn as_user(members: &Members, token: &str) -> Members {
     let token = Some(token).filter(|token| !token.is_empty());
     members.with_token(token).unwrap_or_else(|_| members.clone())

@@ -1,7 +1,7 @@
 //! Migrates the data directory of a stopped etcd member.
 //!
 //! ```text
-//!  DIR/member/snap/db     up to entry 120     ──► the store's first generation
+//!  DIR/member/snap/db     up to entry 120     ──► this member's store file
 //!  DIR/member/wal/*.wal   entries 91 … 130    ──► 121 … 130 in this member's log
 //! ```
 //!
@@ -25,7 +25,7 @@ use storage::{History, Opened};
 
 const WAL_DIR: &str = "member/wal";
 
-/// Key and value, as etcd stores them.
+/// A key and its value in etcd's database.
 type Row = Result<(api::Bytes, api::Bytes), backup::Invalid>;
 
 pub(super) fn read_database(path: &Path) -> Result<Import> {
@@ -87,8 +87,8 @@ pub(super) fn take_over(
 ) -> Result<()> {
     let snapshot = log.snapshot().index;
     if snapshot > database.applied()?.0 {
-        // etcd received a snapshot from its leader, and stopped before it replaced its database
-        // with it.
+        // etcd received a snapshot from its leader, but stopped before installing it. Use that
+        // snapshot instead of the outdated database.
         database = read_database(&dir.join(format!("member/snap/{snapshot:016x}.snap.db")))?;
     }
     let (applied, stored_term) = database.applied()?;
@@ -123,7 +123,7 @@ fn log_error(dir: &Path, why: &Invalid) -> anyhow::Error {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Member {
-    /// Empty until it has started.
+    /// Empty until the member has started for the first time.
     name: String,
     #[serde(rename = "peerURLs")]
     peer_urls: Option<Vec<String>>,
@@ -138,7 +138,7 @@ impl Member {
     }
 }
 
-/// The members by their ids, as in the database, with the later changes from the log.
+/// The members by id: those in the database, updated by the membership changes in `log`.
 fn members(database: &Import, log: &[Entry]) -> Result<BTreeMap<u64, Member>> {
     let mut members = BTreeMap::new();
     for (id, member) in database.members()? {
@@ -156,7 +156,7 @@ fn members(database: &Import, log: &[Entry]) -> Result<BTreeMap<u64, Member>> {
         match (members.get_mut(id), kind) {
             (Some(existing), _) if member.is_promote => existing.is_learner = false,
             (Some(existing), 2) => existing.peer_urls = member.peer_urls,
-            // The database may already have what the log adds.
+            // Ignore adding a member that the database already has, and updating an unknown one.
             (Some(_), _) | (None, 2) => {}
             (None, _) => drop(members.insert(*id, member)),
         }

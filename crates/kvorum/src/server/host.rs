@@ -1,4 +1,5 @@
-//! The task that owns the node, and the handle through which other tasks reach it.
+//! The task that owns the node (the member's state machine, which does no I/O), and the handle
+//! through which other tasks reach it. Links are its connections to peers and relays.
 //!
 //! ```text
 //!  links ─── Frame ───────► inbox ────┐             ┌─► queues of the links
@@ -14,8 +15,8 @@
 //! the disk: if the disk hangs, the node accepts no more writes, but still serves requests from
 //! memory.
 //!
-//! The task has no thread of its own. The tasks of connections exchange messages with it, and
-//! mostly run on the same thread; a switch between threads would cost as much as a put.
+//! The task has no dedicated thread, so it mostly runs on the same thread as the connections that
+//! send it requests. A switch between threads would cost as much as a put.
 
 use std::collections::BTreeMap;
 use std::num::NonZero;
@@ -48,10 +49,10 @@ const INBOX_EVENTS: usize = 256;
 /// The queue of a link is full above this many bytes. The node then sends nothing large to clients
 /// behind that link.
 const FULL_BYTES: usize = 4 * 1024 * 1024;
-/// The most events, and the most requests of gRPC calls, that make one burst.
+/// The limit on the events in one burst. The same limit applies to its gRPC requests.
 const MAX_BURST: usize = 256;
-/// The session of all gRPC calls, which lasts as long as the node does. Each watch stream has a
-/// session of its own, with the stream's id as its number: so the member can choose watch ids.
+/// The id of the client session that all unary gRPC calls share. Each watch stream has its own
+/// session, identified by the stream's id, because the node assigns watch ids for each session.
 const CALLS_SESSION: u64 = 0;
 
 /// The advice in log messages about a full disk.
@@ -75,13 +76,14 @@ impl From<LinkEvent> for Event {
 #[derive(Clone)]
 pub(crate) struct NodeHandle {
     inbox: mpsc::Sender<Event>,
-    /// Takes the requests of gRPC calls.
+    /// The handle through which gRPC calls reach the node.
     pub(crate) task: TaskHandle,
     links: Links<Event>,
     report: watch::Receiver<Option<MemberReport>>,
     peers: watch::Receiver<Option<Peers>>,
     pub(crate) metrics: Metrics,
-    /// The sidecar's ends of its channels to the node. The sidecar limits how much is in them.
+    /// The channels for the sidecar, which follows another cluster or writes the archive. They are
+    /// unbounded, because the sidecar limits what it has in flight.
     pub(super) from_sidecar: mpsc::UnboundedSender<FromSidecar>,
     pub(super) to_sidecar: Arc<Mutex<mpsc::UnboundedReceiver<ToSidecar>>>,
 }
@@ -117,9 +119,10 @@ impl NodeHandle {
         let (sender, end) = oneshot::channel();
         let (report_sender, report) = watch::channel(None);
         let (peers_sender, peers_receiver) = watch::channel(None);
-        let (queues, peers, last) = (BTreeMap::new(), PeerLinks::new(metrics.clone()), disk.last());
+        let (queues, peers, durable_at_start) =
+            (BTreeMap::new(), PeerLinks::new(metrics.clone()), disk.durable_at_start());
         let handle_metrics = metrics.clone();
-        let (written, durable) = (last, last);
+        let (written, durable) = (durable_at_start, durable_at_start);
         let callers = Callers::new(election_ms);
         let (sidecar_sender, from_sidecar) = mpsc::unbounded_channel();
         let (to_sidecar, sidecar_receiver) = mpsc::unbounded_channel();
@@ -165,7 +168,7 @@ impl NodeHandle {
         self.links.open(|link, queue| Event::Up { link, kind, queue }).await
     }
 
-    /// The latest report of the member; `None` before the first one.
+    /// The member's latest status report; `None` before the first one.
     pub(crate) fn report(&self) -> watch::Receiver<Option<MemberReport>> {
         self.report.clone()
     }
@@ -177,7 +180,7 @@ impl NodeHandle {
 
     /// Asks the node to shut down gracefully, after transferring leadership if it is the leader.
     pub(crate) async fn leave(&self) {
-        // If the task has ended, the node has left already.
+        // This fails only if the node has already stopped.
         let _ = self.inbox.send(Event::Leave).await;
     }
 }
@@ -216,7 +219,7 @@ impl Host {
         u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Runs the node until it has left or has failed.
+    /// Runs the node until it has shut down or failed.
     async fn run(
         mut self,
         mut events: mpsc::Receiver<Event>,
@@ -228,7 +231,7 @@ impl Host {
             let has_left = self.drain()?;
             self.metrics.observe_turn((due, began), self.node.counts(), self.callers.streams());
             if has_left {
-                // These may hold readers of the store's file, which keep it open.
+                // Drop these first: they may hold readers that keep the store's file open.
                 drop((self.node, self.callers, requests));
                 self.disk.close().await;
                 return Ok(());
@@ -288,7 +291,8 @@ impl Host {
         requests: &mut mpsc::UnboundedReceiver<TaskRequest>,
     ) {
         if self.written > self.durable {
-            // A sync is in flight, so a new batch would wait anyway. Let other tasks add to it.
+            // A sync is in flight, so a new batch would wait anyway. Yield, so that other tasks can
+            // queue more requests for that batch.
             yield_now().await;
         }
         for _ in 1..MAX_BURST {
@@ -384,7 +388,7 @@ impl Host {
         }
     }
 
-    /// Carries out the node's outputs. Returns whether the member has left.
+    /// Carries out the node's outputs. Returns whether the node has shut down gracefully.
     fn drain(&mut self) -> Result<bool> {
         while let Some(output) = self.node.poll() {
             match output {
@@ -394,7 +398,7 @@ impl Host {
                     self.written = batch.number;
                     self.disk.write(batch);
                 }
-                Output::Job(job) => self.disk.begin(job),
+                Output::Job(job) => self.disk.start_job(job),
                 Output::Hash(hashing) => self.hash(hashing),
                 Output::Reply { session, message } => self.answer(session, message),
                 // This fails only when the server ends.
@@ -444,7 +448,7 @@ impl Host {
     fn close(&mut self, link: LinkId, code: CloseCode, reason: String) {
         let Some(queue) = self.queues.remove(&link) else { return };
         match code {
-            // This is not an error, so no `Refused` frame is needed.
+            // Being replaced by a newer link is not an error, so send no `Refused` frame.
             CloseCode::Replaced => queue.close(code, reason),
             _ => queue.refuse(code, reason),
         }
@@ -454,9 +458,9 @@ impl Host {
     /// Publishes the member's report, and logs its role when that has changed.
     fn report(&mut self, report: MemberReport) {
         self.callers.leaders.handle_report(self.now(), &report);
-        let last = self.report_sender.send_replace(Some(report.clone()));
-        self.metrics.handle_report(&report, last.as_ref());
-        if last.is_some_and(|last| last.role == report.role) {
+        let previous = self.report_sender.send_replace(Some(report.clone()));
+        self.metrics.handle_report(&report, previous.as_ref());
+        if previous.is_some_and(|previous| previous.role == report.role) {
             return;
         }
         match &report.role {

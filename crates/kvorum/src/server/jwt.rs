@@ -63,7 +63,7 @@ enum Key {
     Hmac(hmac::Key),
     /// The public key, and the private one if this member has it.
     Pair(UnparsedPublicKey<Vec<u8>>, Option<PrivateKey>),
-    /// A pair of keys on the curve P-521, which ring lacks.
+    /// A pair of keys on the curve P-521, which the crate `ring` lacks.
     P521(p521::ecdsa::VerifyingKey, Option<p521::ecdsa::SigningKey>),
 }
 
@@ -303,7 +303,7 @@ impl PrivateKey {
 
 /// The label and the DER of the first item in a PEM file.
 fn pem(file: &[u8]) -> Result<(String, Vec<u8>)> {
-    // OpenSSL writes the parameters of the curve before the key.
+    // Skip the curve parameters, which OpenSSL writes before the key.
     let file = tls::text(file);
     let mut parts = Pem::iter_from_buffer(&file).map_while(Result::ok);
     let part = parts.find(|part| part.label != "EC PARAMETERS").context("it is not a PEM file")?;
@@ -327,7 +327,7 @@ fn pkcs8(algorithm: &[u8], key: &[u8]) -> Vec<u8> {
     der_value(0x30, &[&VERSION, algorithm, &der_value(0x04, &[key])])
 }
 
-/// A value in DER with this tag and these parts, which have less than 256 bytes.
+/// Encodes a DER value from its tag and content. `parts` must total less than 256 bytes.
 fn der_value(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     let value = parts.concat();
     let length = u8::try_from(value.len()).unwrap_or(u8::MAX);
@@ -370,7 +370,10 @@ mod tests {
             let error = reader.sign_at("ann", 7, NOW).expect_err("it has no private key");
             assert_eq!(error.text(), "auth: token signing attempted with verify-only key");
             let other = KeyPair::generate_for(algorithm).expect("a key").public_key_pem();
-            assert!(jwt(method, Some(&other), Some(&private)).is_err(), "the keys do not match");
+            assert!(
+                jwt(method, Some(&other), Some(&private)).is_err(),
+                "mismatched keys must fail"
+            );
             assert_eq!(jwt(method, Some(&other), None).expect(method).read_at(&token, NOW), None);
         }
     }

@@ -10,7 +10,7 @@ use super::host::NodeHandle;
 /// How long there may be no leader before the warning. Elections take far less.
 const WARN_AFTER: Duration = Duration::from_secs(10);
 
-/// Monitors the member's reports until the member stops.
+/// Monitors the member's status reports until the member stops.
 pub(super) async fn watch(node: NodeHandle) {
     let is_non_leader = |report: &Option<MemberReport>, has_leader: bool| {
         let report = report

@@ -1,4 +1,5 @@
-//! `kvorum server`: a member that keeps its data in a directory, with the services of a hub.
+//! `kvorum server`: runs a member that keeps its data in a directory. Like a hub, it also serves
+//! the page, and a relay for members in tabs and for consoles (clients such as the page).
 //!
 //! ```text
 //!                 client port                                       peer port
@@ -70,7 +71,7 @@ use crate::net::tls::Tls;
 use crate::net::{listen, site};
 use crate::services::{self, Backend, Services};
 
-/// The name under which clients and consoles find the cluster of a server.
+/// The cluster name that a server uses at its own relay and for gRPC calls.
 const CLUSTER: &str = "default";
 /// How long the member may take to transfer its leadership, answer its clients and stop.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -193,7 +194,7 @@ where
         });
     }
     connect_peers(&settings, (peer_listeners, peer_relay), peer_tls, &node, &stop);
-    // `stopper` waits until all clones of this are dropped.
+    // Drop the local `Stop` handle, or `stopper` would wait for it at shutdown.
     drop(stop);
     tracing::info!(target: USER_LOG, "clients are served at {page}");
     tokio::spawn(report_ready(node.clone(), health));
@@ -221,7 +222,7 @@ where
 }
 
 /// Waits until the member can serve writes, and reports that to the log, the health service and
-/// systemd. The probe is a linearizable read, which also needs a leader and a majority.
+/// systemd. It probes with a linearizable read, which like a write needs a leader and a majority.
 async fn report_ready(node: NodeHandle, health: HealthReporter) {
     let has_leader = |report: &Option<MemberReport>| {
         report.as_ref().is_some_and(|report| report.leader.is_some())
@@ -344,7 +345,7 @@ fn connect_peers(
     }
 }
 
-/// Lets the member transfer its leadership, and waits until it has left.
+/// Lets the member transfer its leadership, and waits until it has shut down.
 async fn leave(node: &NodeHandle, end: NodeExit) -> Result<()> {
     // The timeout also covers the request, because the inbox may be full if the disk hangs.
     let left = async {

@@ -12,8 +12,8 @@ use crate::net::url::ListenUrl;
 /// The peer URLs of the initial members, by name.
 pub(crate) type PeerUrls = BTreeMap<String, Vec<ListenUrl>>;
 
-/// Opens a directory, and converts it first if it has an older format. That format has no peer
-/// URLs, so they come from the flags.
+/// Opens a directory, and converts it first if it has an older format. That format stores no peer
+/// URLs, so they are taken from `urls`.
 pub(super) fn open<D>(
     directory: &D,
     (log_id, cache_bytes): (u64, usize),

@@ -23,7 +23,7 @@ pub(crate) fn router(task: TaskHandle) -> Router {
     Router::new().route("/version", get(services::version)).route("/members", members)
 }
 
-/// A member in etcd's JSON form, which is not that of the gateway.
+/// A member as etcd's `/members` encodes it. The JSON gateway uses a different format.
 #[derive(Serialize)]
 struct MemberJson {
     id: u64,

@@ -1,4 +1,5 @@
-//! Attributes the traffic on direct links to peers, for the metrics.
+//! Records which peer is at the other end of each link (connection), so that the metrics can count
+//! traffic by peer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

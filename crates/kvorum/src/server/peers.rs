@@ -1,9 +1,10 @@
-//! Accepts links from peers, and dials peers and relays. Of two members, the one with the smaller
-//! name dials. If no link is up after a while, the other member dials as a fallback: it may be
-//! unreachable itself, or it may run on a copied directory, while its peers dial the original.
+//! Accepts links (WebSocket connections) from peers, and dials peers and relays. Of two members,
+//! the one with the smaller name dials. If no link is up after a while, the other member dials as a
+//! fallback: it may not be reachable from outside, or it may run on a copy of a data directory
+//! while its peers still dial the original's address.
 //!
-//! While some members are behind relays, or are invited to one, each voting server connects to the
-//! relays of all others. So a tab reaches all servers through the relay of one.
+//! While any member is behind a relay, or an invitation is open, each voting server also connects
+//! to the relays of all other servers. A tab can then reach every server through a single relay.
 //!
 //! ```text
 //!  dial ──► connected ──► serve ──► ended ─┐     backoff: 50 ms, doubling up to 2.5 s, with
@@ -46,7 +47,7 @@ use crate::net::url::ListenUrl;
 const PEER_PATH: &str = "/peer";
 /// The path of a relay, at a hub and on both ports of a server.
 const RELAY_PATH: &str = "/relay";
-/// The most concurrent incoming links. Nine members need eight; the rest is headroom for dead
+/// The limit on concurrent incoming links. Nine members need eight; the rest is headroom for dead
 /// connections that have not timed out yet.
 const MAX_CONNECTIONS: usize = 64;
 /// The timeout for connecting, including the WebSocket handshake.
@@ -116,8 +117,9 @@ async fn accept(
 /// The other end of a link that this member dials.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum DialTarget {
-    /// A peer. `dials_first` is set if this member has the smaller name. With `joins`, this member
-    /// dials regardless until it has joined, because its peers do not have its address yet.
+    /// A peer. `dials_first` is set if this member has the smaller name. `joins` is set if this
+    /// member is joining a running cluster: until it has joined it always dials, because its peers
+    /// do not have its address yet.
     Peer { name: String, dials_first: bool, joins: bool },
     /// The relay of the server with this name.
     RelayOf(String),
@@ -248,7 +250,7 @@ pub(crate) async fn dial(
             }
             match ended {
                 Ok(Ended::Stopped) => return,
-                // This member is already connected to that relay, through another address.
+                // Stop dialing: this member is already connected to that relay at another URL.
                 Ok(Ended::Replaced) if to.kind() == LinkKind::Relay => return,
                 Ok(Ended::Replaced) => {}
                 Ok(Ended::Lost(reason)) => {

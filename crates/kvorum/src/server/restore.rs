@@ -5,7 +5,7 @@
 //!  DIR/member/snap/db   from `etcdutl snapshot restore`, or of etcd itself
 //!       │ first start                 └── with DIR/member/wal: see `from_etcd`
 //!       ▼
-//!  the store's first generation, and a log that begins after it
+//!  this member's store file, and a log that begins after it
 //! ```
 //!
 //! As in etcd, each member of a new cluster begins with the same backup.
@@ -36,8 +36,8 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
         let directory = Arc::new(StdDirectory::open(&dir)?);
         disk::open_files(directory, log_id, cache_bytes, &limits)
     };
-    // The last step of a restore writes a slot to the log that refers to the store. Without any
-    // slot, a crash has interrupted the restore.
+    // Skip the import if it has completed before. Its last step writes a slot (a metadata record)
+    // to the log, so a log without slots means that a crash interrupted it.
     if !disk::is_empty(&dir) && !open()?.recovered.slots.is_empty() {
         return Ok(());
     }

@@ -73,7 +73,7 @@ impl Scrape {
         let scrape = self.clone();
         let counting = tokio::spawn(async move {
             let started = Instant::now();
-            // A range from a zero byte to a zero byte has all keys.
+            // In etcd's API, a zero byte as both key and range end means all keys.
             let all = Bytes::from_static(&[0]);
             let range = RangeRequest {
                 key: all.clone(),

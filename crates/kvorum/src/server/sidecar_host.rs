@@ -1,4 +1,5 @@
-//! Runs the sidecar of a server, and connects it to the node's task.
+//! Runs the sidecar, which implements `--follow` and `--archive`, and connects it to the node's
+//! task.
 
 use std::sync::Arc;
 
@@ -23,11 +24,11 @@ pub(super) fn start(
     let (halt, halted) = mpsc::unbounded_channel();
     let host = SidecarHost { node: node.clone(), halt };
     let sidecar = Arc::new(Sidecar::start(host, follow, archive));
-    let (receiver, messages) = (sidecar.clone(), node.to_sidecar.clone());
+    let (handler, messages) = (sidecar.clone(), node.to_sidecar.clone());
     tokio::spawn(async move {
         let mut messages = messages.lock().await;
         while let Some(message) = messages.recv().await {
-            receiver.handle(message);
+            handler.handle(message);
         }
     });
     (sidecar, halted)

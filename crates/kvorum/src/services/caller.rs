@@ -10,7 +10,7 @@ use tonic::{Extensions, Result};
 use super::{Services, options};
 use crate::net::task::{CallOptions, Stream, TaskHandle};
 
-/// A client's credentials and options, and a handle to the cluster that it addresses.
+/// A client's credentials and options, and a handle to the cluster that the request is for.
 #[derive(Clone)]
 pub(super) struct Caller {
     task: TaskHandle,

@@ -10,7 +10,8 @@ const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 const ACCEPTED: HeaderName = HeaderName::from_static("grpc-accept-encoding");
 const GZIP: HeaderValue = HeaderValue::from_static("gzip");
 
-/// Makes the answer use the compression of its request.
+/// Rewrites a request's accepted encodings, so that tonic compresses the answer only if the request
+/// is compressed.
 pub(super) fn mirror_compression(headers: &mut HeaderMap) {
     if headers.get(ENCODING).is_some_and(|encoding| encoding == GZIP) {
         headers.insert(ACCEPTED, GZIP);

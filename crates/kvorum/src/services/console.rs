@@ -1,5 +1,6 @@
-//! The hub has no member, so it serves gRPC through consoles: clients at its own relay, one for
-//! each cluster. All calls and watch streams for a cluster share the console's link.
+//! The hub has no member, so it forwards gRPC calls to the members at its relay. For each cluster
+//! it registers there as a console: a client that also sees the members and their status. All calls
+//! and watch streams for a cluster share that console's link (its connection to the relay).
 //!
 //! ```text
 //!  Put ───┐ TaskRequest ┌──────────┐ Frame::Client ┌───────┐
@@ -26,7 +27,7 @@ use crate::net::relay::{RelayHandle, RelayLink};
 use crate::net::stop::Stop;
 use crate::net::task::{TaskHandle, TaskRequest};
 
-/// The most clusters that a hub serves.
+/// The limit on the clusters for which a hub forwards calls.
 const MAX_CONSOLES: usize = 64;
 /// The pause before a console registers again after the relay has closed its link.
 const REGISTER_DELAY: Duration = Duration::from_millis(100);
@@ -76,7 +77,7 @@ async fn run(
     while let Ok(mut link) = register(&cluster, &relay).await {
         loop {
             tokio::select! {
-                // Requests wait in the channel until the relay has answered.
+                // Requests wait in the channel until the relay has accepted the console.
                 request = requests.recv(), if console_client.is_registered => match request {
                     Some(request) => console_client.handle_request(request),
                     None => return,
@@ -100,7 +101,7 @@ async fn run(
                 return;
             }
         }
-        // Without a link, requests fail at once with the relay's reason.
+        // During the pause, fail requests at once with the relay's reason for closing the link.
         let mut pause = std::pin::pin!(sleep(REGISTER_DELAY));
         loop {
             tokio::select! {

@@ -1,4 +1,5 @@
-//! The state of a console's task: its client, and the callers of its calls and streams.
+//! Forwards the hub's gRPC calls and watch streams to one cluster, through a link to the relay.
+//! [`super::console`] explains consoles, and runs this in a task.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,14 +16,14 @@ use crate::net::link::Ended;
 use crate::net::relay::RelayLink;
 use crate::net::task::TaskRequest;
 
-/// The timeout of a call. A live member answers within etcd's 7 s, if only with an error, so this
-/// covers a member that does not answer at all. Without any member, a call fails at once.
+/// The timeout of a call. It exceeds etcd's request timeout of 7 s, so it expires only if the
+/// member does not answer at all. `wait: 0` fails a call at once if no member is connected.
 const CALL_TIMEOUT: Timeouts = Timeouts { total: 8_000, wait: 0 };
 /// For calls whose duration depends on the size of the store. They last until the caller cancels
 /// them or the member disconnects.
 const NO_TIMEOUT: Timeouts = Timeouts { total: u64::MAX, wait: 0 };
 
-/// The client of a console, and its callers.
+/// A client of one cluster, and the gRPC callers that wait for its answers.
 pub(super) struct ConsoleClient {
     client: Client,
     started: Instant,
@@ -33,7 +34,7 @@ pub(super) struct ConsoleClient {
     streams: BTreeMap<StreamId, u64>,
     /// Whether the relay has accepted the console.
     pub(super) is_registered: bool,
-    /// The reason that the relay has sent before it closes the link.
+    /// The reason from the relay's `Refused` frame, kept until the link closes.
     refusal: Option<String>,
 }
 

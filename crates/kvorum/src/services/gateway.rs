@@ -35,7 +35,7 @@ use crate::net::upgrade::{Accepted, upgrade};
 /// The interval between pings on a WebSocket. If the client has disconnected, sending them
 /// eventually fails.
 const PING_INTERVAL: Duration = Duration::from_secs(10);
-/// The prefix of HTTP headers that become metadata of the call, without the prefix.
+/// HTTP headers with this prefix become gRPC metadata. The prefix is stripped from their names.
 const METADATA_PREFIX: &str = "grpc-metadata-";
 
 /// The routes of the gateway. `grpc` has the services that it calls.
@@ -87,8 +87,8 @@ async fn answer(State(grpc): State<Router>, request: Request) -> Response {
 /// An error in place of a result.
 struct Refusal {
     status: Status,
-    /// Whether the error has the form of a message in a stream, because it comes from the service
-    /// and not from the gateway.
+    /// Whether to format the error as a line of a streaming response. This is set for errors of a
+    /// streaming service, but not for the gateway's own errors.
     in_stream: bool,
 }
 
@@ -123,7 +123,8 @@ async fn serve_websocket_call(
         Ok(_) => None,
         Err(error) => Some(Err(Status::aborted(error.to_string()))),
     });
-    // The body of an HTTP request may end before the answers, but a closed socket ends the call.
+    // Abort the call when the socket closes. If the requests simply ended, as an HTTP body does,
+    // the call would continue.
     let closed = once(async { Err(Status::aborted("the socket is closed")) });
     let lines = match invoke(grpc, call, metadata, chunks.chain(closed)).await {
         Ok(lines) => lines.left_stream(),

@@ -1,8 +1,8 @@
-//! Translates errors of the transport to the texts of Go's gRPC, which etcd's clients know.
+//! Translates tonic's transport errors to the messages of Go's gRPC, which etcd's clients expect.
 
 use tonic::{Code, Status};
 
-/// The text of Go's gRPC for an error of the transport; `None` for any other error.
+/// Returns the status that Go's gRPC would send; `None` if this is not a transport error.
 pub(super) fn translate_error(status: &Status) -> Option<Status> {
     let message = status.message();
     Some(match status.code() {

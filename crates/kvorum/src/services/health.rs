@@ -65,7 +65,7 @@ async fn by_name(
     headers: HeaderMap,
 ) -> HttpResponse {
     match checks.iter().position(|check| check.name() == name) {
-        Some(at) => probe(&checks[at..=at], services, query, headers).await,
+        Some(index) => probe(&checks[index..=index], services, query, headers).await,
         None => (StatusCode::NOT_FOUND, "404 page not found\n").into_response(),
     }
 }

@@ -127,8 +127,8 @@ fn next_part(
     part: RangePartResponse,
 ) -> (pb::RangeResponse, Option<RemainingRange>) {
     let RangePartResponse { header, kvs, more, count, next } = part;
-    // All parts show the state at one revision. The header comes with the last part, but has the
-    // store's revision at the time of the first.
+    // All parts show the state at one revision. Keep the first part's header, and send it with the
+    // last part.
     if summary.count == 0 {
         summary.header = header;
     }

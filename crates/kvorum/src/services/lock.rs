@@ -69,8 +69,8 @@ impl election::election_server::Election for Services {
         let answers = unfold(Some(observer), async |observer| {
             let mut observer = observer?;
             let answer = observer.next().await.map_err(|error| to_status(&error));
-            let last = answer.is_err();
-            Some((answer, (!last).then_some(observer)))
+            let is_last = answer.is_err();
+            Some((answer, (!is_last).then_some(observer)))
         });
         Ok(tonic::Response::new(Box::pin(answers)))
     }

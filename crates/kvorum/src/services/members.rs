@@ -107,7 +107,7 @@ impl pb::maintenance_server::Maintenance for Services {
     ) -> Result<Response<pb::StatusResponse>> {
         let mut answer: Response<pb::StatusResponse> = self.answer(request).await?;
         let status = answer.get_mut();
-        // etcd's file is never empty, so etcdctl divides by its size.
+        // Report at least one byte, because etcdctl divides by the size.
         status.db_size_in_use = status.db_size_in_use.max(1);
         status.db_size = status.db_size.max(1);
         Ok(answer)
@@ -127,8 +127,8 @@ impl pb::maintenance_server::Maintenance for Services {
         self.answer(request).await
     }
 
-    /// Returns the hash of all versions of all keys. etcd hashes its whole file, but here members
-    /// with the same data have different files.
+    /// Returns the hash of all versions of all keys. etcd hashes its whole database file instead,
+    /// but Kvorum's files differ between members even if their data is equal.
     async fn hash(&self, request: Request<pb::HashRequest>) -> Result<Response<pb::HashResponse>> {
         let all = request.map(|_| pb::HashKvRequest::default());
         let answer: Response<pb::HashKvResponse> = self.answer(all).await?;
@@ -152,8 +152,8 @@ impl pb::maintenance_server::Maintenance for Services {
                     let request =
                         Request::from_parts(metadata.clone(), extensions.clone(), request);
                     let part = match services.answer(request).await {
-                        // A purge of compacted rows has finished during the read. No bytes have
-                        // been sent yet, so restart; later purges wait for this read.
+                        // The store has removed compacted history during the read. No bytes were
+                        // sent yet, so restart. Later removals wait for this read.
                         Err(status)
                             if status.code() == Code::Unavailable
                                 && retries > 0
@@ -190,7 +190,8 @@ impl pb::maintenance_server::Maintenance for Services {
         request: Request<pb::DowngradeRequest>,
     ) -> Result<Response<pb::DowngradeResponse>> {
         let (metadata, extensions, downgrade) = request.into_parts();
-        // Only root may do this. Listing the roles needs the same permission, and so checks it.
+        // Only root may downgrade. Check that by listing the roles, which needs the same
+        // permission.
         let role_list = Request::from_parts(metadata, extensions, pb::AuthRoleListRequest {});
         let roles: Response<pb::AuthRoleListResponse> = self.answer(role_list).await?;
         check_downgrade(&downgrade).map_err(|error| etcdpb::to_status(&error))?;

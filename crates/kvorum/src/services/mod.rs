@@ -1,4 +1,5 @@
-//! The services for etcd's clients: gRPC, and JSON over it.
+//! The services for etcd's clients: gRPC, and the JSON gateway on top of it. A hub forwards the
+//! calls through a console, which is a client at its relay.
 //!
 //! ```text
 //!  gRPC ─► Services ─┬─► the node of this process (kvorum server)
@@ -68,14 +69,14 @@ const DEFAULT_CLUSTER: &str = "default";
 const CLUSTER_KEY: &str = "kvorum-cluster";
 /// The metadata keys that may contain a token, from etcd's clients and from HTTP clients.
 const TOKEN_KEYS: [&str; 2] = ["token", "authorization"];
-/// The metadata key and value with which a call fails if there is no leader. etcd's clients set
-/// them with `WithRequireLeader`.
+/// The metadata key and value that make a call fail if there is no leader. etcd's clients set them
+/// with `WithRequireLeader`.
 const LEADER_KEY: &str = "hasleader";
 const LEADER_REQUIRED: &str = "true";
 /// tonic's messages for unknown or unimplemented methods, which do not name the method.
 const NO_METHOD: [&str; 2] = ["", "Not yet implemented"];
-/// The most keys and bytes of a small answer, whose encoding does not delay other calls of the same
-/// connection.
+/// An answer within these limits is encoded on the connection's task. A larger one would delay the
+/// connection's other calls.
 const SMALL_KEYS: usize = 100;
 const SMALL_BYTES: usize = 64 * 1024;
 
@@ -94,7 +95,7 @@ use with_limits;
 /// The component that answers the calls.
 #[derive(Clone)]
 pub(crate) enum Backend {
-    /// The members at the relay. The caller names their cluster.
+    /// The members at the hub's relay. The caller selects the cluster with [`CLUSTER_KEY`].
     Relay(Consoles),
     /// The member of this process.
     Node { cluster: &'static str, task: TaskHandle },
@@ -336,8 +337,8 @@ fn is_small(answer: &Response) -> bool {
     has_few_keys && answer.encoded_len() <= SMALL_BYTES
 }
 
-/// The options of a request, from its metadata and its connection. As in etcd, a certificate does
-/// not identify the user of the JSON gateway.
+/// The options of a request, from its metadata and its connection. As in etcd, a client certificate
+/// identifies the user only for gRPC, not for the JSON gateway.
 fn options(metadata: &MetadataMap, extensions: &Extensions) -> Result<CallOptions, Status> {
     let requires_leader = metadata.get(LEADER_KEY).is_some_and(|value| value == LEADER_REQUIRED);
     let token = TOKEN_KEYS.iter().find_map(|key| metadata.get(*key));

@@ -1,5 +1,5 @@
-//! The Watch service. Each stream has its own session at the member, so that the member can choose
-//! the watch ids.
+//! The Watch service. Each gRPC stream is a separate client session at the member, so the member's
+//! watch ids can be passed through unchanged.
 
 use etcdpb::etcdserverpb as pb;
 use etcdpb::to_status;
@@ -33,8 +33,8 @@ impl pb::watch_server::Watch for Services {
         let answers = unfold(Some(duplex), async |duplex| {
             let mut duplex = duplex?;
             let answer = duplex.next().await;
-            let last = answer.is_err();
-            Some((answer, (!last).then_some(duplex)))
+            let is_last = answer.is_err();
+            Some((answer, (!is_last).then_some(duplex)))
         });
         Ok(tonic::Response::new(Box::pin(answers)))
     }

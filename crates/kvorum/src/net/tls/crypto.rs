@@ -16,7 +16,8 @@ pub(crate) struct TlsPolicy {
     pub(super) versions: Vec<&'static SupportedProtocolVersion>,
 }
 
-/// The provider from ring, which needs only a C compiler to build, extended with the curve P-521.
+/// The crypto provider of the crate `ring`, extended with the curve P-521. `ring` is used because
+/// it needs only a C compiler to build.
 fn provider() -> CryptoProvider {
     CryptoProvider {
         signature_verification_algorithms: *ALGORITHMS,
@@ -30,9 +31,9 @@ fn ring_provider() -> CryptoProvider {
     ring::default_provider()
 }
 
-/// The algorithms of ring, and some that it lacks. In TLS 1.2 a signature scheme does not determine
-/// the curve, and clients may use any that is offered. In TLS 1.3 the first algorithm of each
-/// scheme is used.
+/// The signature algorithms of `ring`, plus those in [`ecdsa`]. Each ECDSA scheme maps to several
+/// curves, because in TLS 1.2 a scheme determines only the hash. TLS 1.3 uses only the first
+/// algorithm of each scheme.
 static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
     let ring = ring_provider().signature_verification_algorithms;
     let mut mapping = ring.mapping.to_vec();

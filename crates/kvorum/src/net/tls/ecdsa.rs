@@ -1,4 +1,5 @@
-//! The variants of ECDSA that ring lacks: keys on P-521, and SHA-512 with keys on P-256 and P-384.
+//! The variants of ECDSA that the crate `ring` lacks: keys on P-521, and SHA-512 with keys on P-256
+//! and P-384.
 
 use std::fmt;
 use std::sync::Arc;
@@ -48,7 +49,7 @@ pub(super) static P384_SHA512: Verification = Verification {
     digest: &SHA512,
     verify: verify_on!(p384),
 };
-/// By default OpenSSL signs with SHA-256, even with a key on P-521.
+/// Needed because OpenSSL signs with SHA-256 by default, even with a P-521 key.
 pub(super) static P521_SHA256: Verification = Verification {
     curve: alg_id::ECDSA_P521,
     signature: alg_id::ECDSA_SHA256,

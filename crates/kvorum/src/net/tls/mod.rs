@@ -111,7 +111,7 @@ pub(crate) struct Tls {
     client_config: Mutex<Option<(Files, Arc<ClientConfig>)>>,
 }
 
-/// The contents of the files.
+/// The contents of the PEM files, which are compared to detect changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Files {
     certificate: Vec<u8>,
@@ -155,7 +155,8 @@ impl Tls {
         Ok(stream)
     }
 
-    /// Checks a certificate except for its signature, and returns its common name.
+    /// Checks a client's certificate for revocation and against the allowed names and hosts.
+    /// Returns its common name. The handshake has already verified the signature.
     fn check(&self, presented: &[CertificateDer<'_>], from: IpAddr) -> Result<Option<String>> {
         let Some(leaf) = presented.first() else { return Ok(None) };
         self.check_revoked(presented)?;
@@ -167,7 +168,7 @@ impl Tls {
                 "client certificate authentication failed: the common name {name:?} is not allowed"
             );
         }
-        // A certificate of version 1 cannot be parsed here. It contains no host.
+        // Parsing fails for X.509 version 1. Such a certificate names no host, so it matches none.
         let parsed = ParsedCertificate::try_from(leaf);
         let is_valid_for = |host: &str| {
             ServerName::try_from(host).is_ok_and(|host| {
@@ -218,7 +219,7 @@ impl Tls {
     /// are invalid, logs a warning and keeps the cached one.
     fn load_config<C>(
         &self,
-        last: &Mutex<Option<(Files, Arc<C>)>>,
+        cached: &Mutex<Option<(Files, Arc<C>)>>,
         certificate: &Path,
         key: &Path,
         make: impl Fn(&Files) -> Result<C>,
@@ -228,17 +229,17 @@ impl Tls {
             let (key, authority) = (pem::read(key)?, authority.map(pem::read).transpose()?);
             Ok(Files { certificate, key, authority })
         });
-        let mut last = last.lock().unwrap_or_else(PoisonError::into_inner);
-        let loaded = match (files, &mut *last) {
+        let mut cached = cached.lock().unwrap_or_else(PoisonError::into_inner);
+        let loaded = match (files, &mut *cached) {
             (Ok(files), Some((last_files, config))) if files == *last_files => {
                 return Ok(config.clone());
             }
             (Ok(files), _) => make(&files).map(|config| (files, Arc::new(config))),
             (Err(error), _) => Err(error),
         };
-        match (loaded, &*last) {
+        match (loaded, &*cached) {
             (Ok((files, config)), _) => {
-                *last = Some((files, config.clone()));
+                *cached = Some((files, config.clone()));
                 Ok(config)
             }
             (Err(error), Some((_, config))) => {

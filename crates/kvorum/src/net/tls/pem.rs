@@ -105,8 +105,8 @@ fn is_encrypted(text: &[u8]) -> bool {
     text.lines().any(|line| is_marker(line.trim_end()))
 }
 
-/// Describes the content of a file that is not PEM. `command` is the command of OpenSSL that
-/// converts such a file.
+/// Describes the content of a file that is not PEM. `command` is the OpenSSL subcommand to suggest
+/// for converting DER to PEM.
 fn describe_content(text: &[u8], command: &str) -> String {
     if text.trim_ascii().is_empty() {
         return "it is empty".into();
@@ -127,7 +127,7 @@ fn describe_content(text: &[u8], command: &str) -> String {
 
 /// Normalizes a PEM file: removes byte order marks and indentation, and converts UTF-16.
 pub(crate) fn text(file: &[u8]) -> Cow<'_, [u8]> {
-    // Bytes that are not text are kept, and the caller refuses them.
+    // Return undecodable bytes unchanged, so that the caller can report what the file contains.
     let text = decode(file).map_or(Cow::Borrowed(file), |text| Cow::Owned(text.into_bytes()));
     let is_indented = |line: &[u8]| line.first().is_some_and(|b| b" \t".contains(b));
     if text.first() == Some(&DER_SEQUENCE) || !text.split(|b| *b == b'\n').any(is_indented) {

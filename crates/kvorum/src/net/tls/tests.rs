@@ -73,7 +73,7 @@ impl Authority {
         params.signed_by(key, &issuer).expect("sign").der().to_vec()
     }
 
-    /// A certificate of version 3, and its key.
+    /// An X.509 version 3 certificate, and its key.
     fn version3(&self, name: &str, edit: Edit) -> (Vec<u8>, KeyPair) {
         let key = KeyPair::generate().expect("a key");
         (self.sign(&new_params(name, edit), &key), key)
@@ -187,7 +187,7 @@ async fn handshake_with(server: Settings, client: &Files, insecure: bool) -> Res
         tls.accept(accepted, from),
         connector.connect(ServerName::try_from(HOST)?, stream),
     );
-    // With TLS 1.2 both ends fail, but only one error has the reason.
+    // Report both errors: with TLS 1.2 both ends fail, but only one of them names the cause.
     match (server_result, client_result) {
         (Ok((_, name)), Ok(_)) => Ok(name.expect("a client certificate")),
         (Err(why), Err(other)) => bail!("{why:#}; {other}"),
@@ -220,7 +220,7 @@ async fn client_certificates_need_no_extensions() {
     }
 }
 
-/// `openssl req -x509` makes such certificates by default.
+/// Client and server may present a CA certificate, which `openssl req -x509` makes by default.
 #[tokio::test]
 async fn certificates_of_authorities_serve_both_ends() {
     let root = Authority::new("root");
@@ -463,7 +463,7 @@ fn keys_may_have_any_usual_form() {
         pem("PRIVATE KEY", pkcs8.as_bytes()),
         pem("EC PRIVATE KEY", &sec1),
         parameters + &pem("EC PRIVATE KEY", &sec1),
-        // Some programs confuse these two labels.
+        // Swapped labels, as some programs write them.
         pem("PRIVATE KEY", &sec1),
         pem("EC PRIVATE KEY", pkcs8.as_bytes()),
     ] {

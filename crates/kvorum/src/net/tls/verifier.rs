@@ -98,8 +98,8 @@ macro_rules! handshake_signature_methods {
 #[derive(Debug)]
 pub(super) struct ServerVerifier {
     provider: Arc<CryptoProvider>,
-    /// The trusted authorities. Without them, any server with the key of its certificate is
-    /// accepted.
+    /// The trusted authorities. `None` accepts any certificate, provided that the server has its
+    /// private key.
     authorities: Option<Authorities>,
 }
 

@@ -1,13 +1,13 @@
 //! Certificates of X.509 version 1, which `openssl x509 -req` makes if there is no file with
 //! extensions.
 //!
-//! Webpki refuses them, but Go's TLS and therefore etcd accept them from clients. They have no
-//! extensions, and so contain no host names, which servers need. This module makes all other checks
-//! that webpki makes: the signatures, the length of the chain, the constraints of the CAs, and
-//! the period of validity.
+//! Webpki refuses them, but Go's TLS and therefore etcd accept them from clients. Servers cannot
+//! use them, because host names are in an extension and version 1 has none. This module makes all
+//! other checks that webpki makes: the signatures, the length of the chain, the constraints of the
+//! CAs, and the period of validity.
 //!
-//! Some clients and servers use the certificate of an authority as their own, as `openssl req
-//! -x509` makes it. It is checked in the same way, because webpki refuses it and etcd accepts it.
+//! Some clients and servers present a CA certificate as their own, because `openssl req -x509`
+//! makes one by default. Webpki refuses that too and etcd accepts it, so it is also checked here.
 
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key};
@@ -62,7 +62,7 @@ impl<'a> Version1<'a> {
         now: UnixTime,
         algorithms: &Algorithms,
     ) -> Result<(), CertificateError> {
-        // Version 1 has no extensions. Any that exist would not be checked.
+        // Refuse extensions: version 1 does not allow them, and nothing here would check them.
         if !self.certificate.extensions().is_empty() {
             return Err(CertificateError::BadEncoding);
         }
@@ -158,8 +158,7 @@ impl Chain<'_> {
         let (issuer, mut error) =
             (der_content(certificate.issuer().as_raw())?, CertificateError::UnknownIssuer);
         for root in self.roots.roots.iter().filter(|root| *root.subject == *issuer) {
-            // These constraints may concern names, which a certificate without extensions does not
-            // have.
+            // Skip a root with name constraints, because this module does not check them.
             if root.name_constraints.is_some() {
                 error = CertificateError::UnhandledCriticalExtension;
                 continue;

@@ -8,7 +8,7 @@ use crate::args::{Args, Command};
 fn settings(flags: &[&str]) -> Result<Settings, String> {
     let args = ["kvorum", "server"].iter().chain(flags);
     let args = Args::try_parse_from(args).map_err(|error| error.to_string())?;
-    let Command::Server(server) = args.command else { panic!("a server") };
+    let Command::Server(server) = args.command else { panic!("expected `server`") };
     server.settings().map_err(|error| error.to_string())
 }
 
@@ -56,7 +56,7 @@ fn an_invitation_link_gives_the_relay_cluster_and_key() {
     assert_eq!((&*joined.cluster, joined.cluster_key), ("default", None));
     assert_eq!(join(&joined.relays), "http://h:1");
     assert!(joined.changes.joins && joined.changes.invitation.is_some());
-    assert!(joined.initial["a"].is_empty(), "it has no peer URL");
+    assert!(joined.initial["a"].is_empty(), "an invited member must have no peer URL");
     let link = format!("--join=http://h:1/#join={key}");
     let dialed = settings(&["--name=a", &link, "--initial-advertise-peer-urls=http://a:1"]);
     assert_eq!(join(&dialed.expect("valid flags").initial["a"]), "http://a:1");

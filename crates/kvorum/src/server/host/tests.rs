@@ -18,7 +18,7 @@ use crate::net::queue::Outgoing;
 use crate::net::task::CallOptions;
 use crate::server::disk::open_files;
 
-/// A time limit that no test reaches.
+/// A generous timeout, which only a failing test reaches.
 const WAIT: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Default)]
@@ -232,7 +232,7 @@ async fn all_requests_are_answered_while_the_stores_file_hangs() {
     }
 }
 
-/// Waits until a relay gets a report from the member.
+/// Acts as a relay, and waits until the member sends it a status report.
 async fn wait_for_report(node: &NodeHandle) {
     let mut link = node.open(LinkKind::Relay).await.expect("the node runs");
     let attached = Frame::Attached(Attached { bound: None }).encode();
