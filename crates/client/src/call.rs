@@ -1,4 +1,4 @@
-//! Calls, which are requests with exactly one answer.
+//! Tracks calls (requests with exactly one answer) and their timeouts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ pub(crate) struct Calls {
     calls: BTreeMap<CallId, Call>,
     /// The calls that have to be sent, in order.
     unsent: BTreeSet<CallId>,
-    /// The time at which each call ends. Invariant: each call has one timer, at [`Call::ends_at`].
+    /// When each call times out. Invariant: each call has one timer, at [`Call::ends_at`].
     timers: BTreeSet<(u64, CallId)>,
     /// Invariant: the sum of [`Call::bytes`].
     bytes: usize,
@@ -27,7 +27,7 @@ struct Call {
     bytes: usize,
     is_read: bool,
     deadline: u64,
-    /// How long the call waits for a session, in milliseconds.
+    /// How long the call waits for a session with a member, in milliseconds.
     connect_timeout: u64,
     /// Set while the call waits for a session.
     connect_deadline: Option<u64>,
@@ -87,8 +87,8 @@ impl Calls {
     }
 
     /// Handles the loss of the session. Returns the calls that fail now, each with whether it may
-    /// have taken effect. Writes that were sent always fail. Unless `retry_now` is set, so do calls
-    /// whose connect timeout has expired.
+    /// have taken effect. Writes that were sent always fail. Other calls are queued again, unless
+    /// `retry_now` is false and their connect timeout has expired.
     pub(crate) fn session_lost(&mut self, now: u64, retry_now: bool) -> Vec<(CallId, bool)> {
         let mut ended = Vec::new();
         for id in self.calls.keys().copied().collect::<Vec<_>>() {
@@ -104,7 +104,7 @@ impl Calls {
         ended
     }
 
-    /// Starts a call's connect timeout, unless it is running. Returns true if it has expired.
+    /// Starts a call's connect timer if it is not running yet. Returns true if it has expired.
     pub(crate) fn start_connect_timer(&mut self, now: u64, id: CallId) -> bool {
         let Some(call) = self.calls.get_mut(&id) else { return true };
         self.timers.remove(&(call.ends_at(), id));
@@ -125,8 +125,8 @@ impl Calls {
         }
     }
 
-    /// Ends the calls whose deadline has passed. Returns them with the reason, which is `cause`
-    /// if a call was waiting for a session.
+    /// Ends the calls whose deadline has passed. Returns each with its error: `cause` if the call
+    /// was still waiting for a session, and otherwise a timeout.
     pub(crate) fn expire(&mut self, now: u64, cause: Option<&Error>) -> Vec<(CallId, Error)> {
         let mut ended = Vec::new();
         while let Some(&(at, id)) = self.timers.first() {

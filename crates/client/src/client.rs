@@ -1,4 +1,5 @@
-//! The client: one link, its session, and the pending calls and streams.
+//! The client's state machine. It sends calls and watches over one link (a connection to a member
+//! or a relay), in a session: a numbered exchange of requests and answers with one member.
 
 use std::collections::VecDeque;
 
@@ -19,15 +20,15 @@ use crate::{MESSAGE_BYTES, STREAMS, WATCHES};
 const BACKOFF_MIN_MS: u64 = 50;
 const BACKOFF_MAX_MS: u64 = 1000;
 
-/// A client at one end of a link: the calls, watches and raw streams of all its callers.
+/// Multiplexes the calls, watches and raw watch streams of many callers over one link.
 pub struct Client {
-    up: bool,
+    is_link_up: bool,
     /// The highest session number used.
     last_session: u64,
-    /// The session of calls and watches.
+    /// The session that all calls and watches share.
     session: Option<Session>,
     /// The number of consecutive sessions that were lost before any answer.
-    losses: u32,
+    failed_sessions: u32,
     /// The time before which no new session is opened.
     backoff_until: Option<u64>,
     /// The reason why no member is reachable; `None` if none is known.
@@ -35,7 +36,7 @@ pub struct Client {
     calls: Calls,
     watches: Watches,
     streams: Streams,
-    /// Reassembly buffers for answers that arrive in pieces, by session.
+    /// Reassembly buffers for answers that are split into several frames (pieces), by session.
     pieces: LiteMap<u64, Vec<u8>>,
     out: VecDeque<Output>,
     /// The credentials of the user who has logged in, if there is one.
@@ -58,10 +59,10 @@ impl Client {
     /// A client whose link is down.
     pub fn new() -> Self {
         Self {
-            up: false,
+            is_link_up: false,
             last_session: 0,
             session: None,
-            losses: 0,
+            failed_sessions: 0,
             backoff_until: None,
             last_error: Some(Error::Unavailable("not connected yet".into())),
             calls: Calls::default(),
@@ -80,7 +81,7 @@ impl Client {
             Input::Down { reason } => self.link_down(now, reason),
             Input::Leave { reason } => self.leave(now, reason),
             Input::Message { session, body } => {
-                // A complete message replaces the pieces of an unfinished one.
+                // Discard any partly received answer of this session: it will not be completed.
                 self.pieces.remove(&session);
                 self.handle_message(now, session, body);
             }
@@ -129,7 +130,7 @@ impl Client {
         self.calls.start(now, call, body, request.is_read(), timeouts);
         // A new call ends the backoff, because a member may have connected meanwhile.
         self.backoff_until = None;
-        if !self.up && self.calls.start_connect_timer(now, call) {
+        if !self.is_link_up && self.calls.start_connect_timer(now, call) {
             self.calls.end(call);
             self.fail(call, self.connection_error());
         }
@@ -168,12 +169,13 @@ impl Client {
         self.out.retain(|out| !matches!(out, Output::Watch { watch: w, .. } if *w == watch));
     }
 
-    /// Opens a raw watch stream, which has a session of its own. Without a link it ends at once.
+    /// Opens a raw watch stream, which has its own session and is not resumed after a failure. If
+    /// the link is down, the stream fails at once.
     pub fn open(&mut self) -> StreamId {
         let stream = StreamId(self.next_session());
         let error = if self.streams.len() >= STREAMS {
             Error::TooManyRequests
-        } else if !self.up {
+        } else if !self.is_link_up {
             self.connection_error()
         } else {
             self.streams.start(stream);
@@ -212,8 +214,8 @@ impl Client {
     /// The time at which to pass [`Input::Wake`], unless another input comes first.
     #[must_use]
     pub fn wake_at(&self) -> Option<u64> {
-        let pause = self.backoff_until.filter(|_| self.up && self.has_unsent());
-        [self.calls.wake_at(), pause].into_iter().flatten().min()
+        let retry_at = self.backoff_until.filter(|_| self.is_link_up && self.has_unsent());
+        [self.calls.wake_at(), retry_at].into_iter().flatten().min()
     }
 
     /// The current connection error: the link is down, or no member is reachable over it.
@@ -223,18 +225,18 @@ impl Client {
     }
 
     fn link_up(&mut self, now: u64) {
-        if self.up {
+        if self.is_link_up {
             self.link_down(now, "the connection was replaced by a new one");
         }
-        self.up = true;
+        self.is_link_up = true;
         self.last_error = None;
     }
 
     fn link_down(&mut self, now: u64, reason: &str) {
-        self.up = false;
+        self.is_link_up = false;
         self.pieces.clear();
         self.session = None;
-        self.losses = 0;
+        self.failed_sessions = 0;
         self.backoff_until = None;
         let error = Error::Unavailable(reason.to_owned());
         self.last_error = Some(error.clone());
@@ -244,8 +246,8 @@ impl Client {
             self.out.push_back(Output::Stream { stream, result: Err(error.clone()) });
         }
         self.watches.session_lost();
-        for (call, may_be_done) in self.calls.session_lost(now, false) {
-            let error = if may_be_done { Error::TimeoutConnectionLost } else { error.clone() };
+        for (call, may_be_applied) in self.calls.session_lost(now, false) {
+            let error = if may_be_applied { Error::TimeoutConnectionLost } else { error.clone() };
             self.fail(call, error);
         }
     }
@@ -292,7 +294,8 @@ impl Client {
         }
         let buffer = self.pieces.entry(session).or_default();
         if buffer.len() + body.len() > limits::ANSWER_BYTES {
-            // Only a faulty member exceeds the limit. The truncated answer will fail to decode.
+            // Only a faulty member exceeds the limit. Drop the data to bound memory; the rest of
+            // the answer will then fail to decode.
             buffer.clear();
         }
         buffer.extend_from_slice(body);
@@ -305,7 +308,7 @@ impl Client {
     fn mark_alive(&mut self) {
         if let Some(session) = self.session.as_mut().filter(|session| !session.alive) {
             session.alive = true;
-            self.losses = 0;
+            self.failed_sessions = 0;
             self.last_error = None;
             self.calls.connected();
         }
@@ -335,18 +338,18 @@ impl Client {
     /// Handles the loss of the session, or a failure to open it.
     fn session_lost(&mut self, now: u64, error: Error) {
         let Some(session) = self.session.take() else { return };
-        // Messages that were in flight when the session was lost may have opened it again at
-        // another member. It has to end there as well.
+        // End the session explicitly: a relay may have reopened it at another member for
+        // messages that were still in flight.
         self.send(session.number, &ClientMessage::End(End {}));
-        self.losses = if session.alive { 0 } else { self.losses.saturating_add(1) };
+        self.failed_sessions =
+            if session.alive { 0 } else { self.failed_sessions.saturating_add(1) };
         // Another member may be available, so retry at once after a session that worked, and after
         // the first failed attempt.
-        let retry_now = self.losses <= 1;
+        let retry_now = self.failed_sessions <= 1;
         self.last_error = Some(error.clone());
         self.watches.session_lost();
-        // A write that was sent in the session may have happened, whatever the reason for the loss.
-        // So its error needs the code `Unavailable`, because etcd's other errors mean that nothing
-        // has happened.
+        // Report the code `Unavailable`, because a write that was sent may have taken effect.
+        // etcd's other codes would tell the caller that it did not.
         let error = match error.code() {
             Code::Unavailable => error,
             _ => Error::TimeoutConnectionLost,
@@ -354,7 +357,8 @@ impl Client {
         for (call, _) in self.calls.session_lost(now, retry_now) {
             self.fail(call, error.clone());
         }
-        self.backoff_until = (!retry_now).then(|| now.saturating_add(backoff(self.losses)));
+        self.backoff_until =
+            (!retry_now).then(|| now.saturating_add(backoff(self.failed_sessions)));
     }
 
     fn expire(&mut self, now: u64) {
@@ -365,7 +369,10 @@ impl Client {
 
     /// Sends queued requests, unless the link is down or the client is backing off.
     fn flush(&mut self, now: u64) {
-        if !self.up || self.backoff_until.is_some_and(|until| now < until) || !self.has_unsent() {
+        if !self.is_link_up
+            || self.backoff_until.is_some_and(|until| now < until)
+            || !self.has_unsent()
+        {
             return;
         }
         self.backoff_until = None;
@@ -423,9 +430,9 @@ impl Client {
     }
 }
 
-/// The delay after `losses` consecutive sessions that were lost before any answer.
-fn backoff(losses: u32) -> u64 {
-    let doublings = losses.saturating_sub(2).min(10);
+/// The delay after `failed_sessions` consecutive sessions that were lost before any answer.
+fn backoff(failed_sessions: u32) -> u64 {
+    let doublings = failed_sessions.saturating_sub(2).min(10);
     (BACKOFF_MIN_MS << doublings).min(BACKOFF_MAX_MS)
 }
 

@@ -1,4 +1,5 @@
-//! The inputs and outputs of the client: its interface to the host.
+//! The client's interface to its host, the code that owns the link (a connection to a member or a
+//! relay) and the timer.
 
 use api::Error;
 use api::session::Response;
@@ -12,7 +13,7 @@ pub struct CallId(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WatchId(pub i64);
 
-/// A raw watch stream of this client. It ends with its session.
+/// A raw watch stream of this client. Unlike a watch, it is not resumed if its session is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StreamId(pub u64);
 
@@ -28,7 +29,7 @@ pub struct Timeouts {
 /// An event of the link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Input<'a> {
-    /// The link can carry frames: the port is open, or the relay has sent `Attached`.
+    /// The link can carry frames: the Worker's port is open, or the relay has accepted the client.
     Up,
     /// The link is down, and every session on it is lost.
     Down {
@@ -48,7 +49,7 @@ pub enum Input<'a> {
         /// The body, unchecked.
         body: &'a [u8],
     },
-    /// A `Frame::Piece` has arrived.
+    /// A `Frame::Piece` has arrived: one part of an answer that is too large for one frame.
     Piece {
         /// The session.
         session: u64,
@@ -65,8 +66,8 @@ pub enum Input<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use = "an output that is not carried out is lost"]
 pub enum Output {
-    /// Send a `Frame::Client`. This is returned only while the link is up, and after
-    /// [`Input::Leave`] for the old link.
+    /// Send a `Frame::Client`. This is returned only while the link is up, with one exception:
+    /// after [`Input::Leave`] it carries the last messages for the old link.
     Send {
         /// The session.
         session: u64,

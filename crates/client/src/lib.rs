@@ -1,8 +1,8 @@
-//! The client side of sessions with members, sans-IO.
+//! A sans-IO client. It talks to members in *sessions*: numbered exchanges of requests and answers.
 //!
-//! One [`Client`] uses one link, which is a Worker's port or a WebSocket to a hub, and many callers
-//! share it. The client numbers its sessions itself. The host puts their messages into
-//! `Frame::Client`, and takes the answers from `Frame::Server`.
+//! Many callers share one [`Client`], which uses one *link*: a Worker's port or a WebSocket to a
+//! hub. The *host* is the code that owns the link. It wraps requests in `Frame::Client`, and
+//! unwraps answers from `Frame::Server`.
 //!
 //! The host passes events of the link as [`Input`], and does what [`Output`] asks for. Callers use
 //! the methods of [`Client`]. After each input or method, call [`Client::poll`] until it returns

@@ -21,9 +21,9 @@ pub(crate) struct Streams(LiteMap<StreamId, Stream>);
 
 #[derive(Default)]
 pub(crate) struct Stream {
-    /// Watches that are being created, in order, each with whether its caller accepts fragments.
+    /// For each unanswered create request, in order: whether the caller accepts fragments.
     creating: VecDeque<bool>,
-    /// Watches whose caller accepts no fragments, with the fragments of their next answer.
+    /// Reassembly buffers by watch id, for the watches whose caller does not accept fragments.
     reassembly: LiteMap<i64, Fragments>,
 }
 
@@ -68,7 +68,7 @@ impl Streams {
 }
 
 impl Stream {
-    /// Makes a create request ask for fragments, and records whether the caller did.
+    /// Makes a create request ask for fragments, and records whether the caller asked for them.
     pub(crate) fn prepare_request(&mut self, mut request: WatchRequest) -> WatchRequest {
         if let WatchRequest::Create(create) = &mut request {
             let fragment = std::mem::replace(&mut create.fragment, true);

@@ -1,4 +1,4 @@
-//! Golden scripts: commands for a client, with all its outputs and changes of its timer.
+//! Runs golden scripts against a client. It prints each output, and each change of the timer.
 //!
 //! ```text
 //! up
@@ -100,7 +100,7 @@ enum Command {
     Lost { session: u64, reason: String },
     /// The session is lost because the member is overloaded.
     Busy { session: u64 },
-    /// A member sends something unreadable.
+    /// A member sends a message that cannot be decoded.
     Garbage { session: u64 },
     /// Prints the current connection error.
     Trouble,

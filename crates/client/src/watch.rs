@@ -1,4 +1,4 @@
-//! Watches that outlive their sessions.
+//! Watches that resume after their session with a member is lost, with no gap and no duplicate.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -22,11 +22,11 @@ struct Watch {
     create: WatchCreateRequest,
     /// The first revision that the caller has not seen; 0 if the watch starts with the next change,
     /// whose revision is not known yet.
-    next: i64,
+    next_revision: i64,
     /// Whether the caller has received the `created` response.
     created: bool,
     /// The events of a revision that may be incomplete. Invariant: all belong to one revision,
-    /// which is `next` or later.
+    /// which is `next_revision` or later.
     held: Vec<Event>,
 }
 
@@ -53,10 +53,10 @@ impl Watches {
 
     pub(crate) fn start(&mut self, id: WatchId, mut create: WatchCreateRequest) {
         create.watch_id = id.0;
-        // The client joins the fragments for the caller.
+        // Always request fragments, because encoding a huge response would block the member.
         create.fragment = true;
-        let next = create.start_revision;
-        self.watches.insert(id, Watch { create, next, created: false, held: Vec::new() });
+        let next_revision = create.start_revision;
+        self.watches.insert(id, Watch { create, next_revision, created: false, held: Vec::new() });
         self.pending.insert(id);
     }
 
@@ -69,7 +69,8 @@ impl Watches {
         let id = self.pending.pop_first()?;
         let watch = self.watches.get(&id)?;
         self.creating.push_back(id);
-        let create = WatchCreateRequest { start_revision: watch.next, ..watch.create.clone() };
+        let create =
+            WatchCreateRequest { start_revision: watch.next_revision, ..watch.create.clone() };
         Some(WatchRequest::Create(create))
     }
 
@@ -124,11 +125,11 @@ impl Watch {
     /// Reduces the response to new events of complete revisions. Returns whether to deliver it.
     fn filter_response(&mut self, response: &mut WatchResponse) -> bool {
         let fragment = std::mem::take(&mut response.fragment);
-        let is_new = response.created && !self.created;
-        let progress = !response.created && response.events.is_empty() && !fragment;
-        let behind = response.header.revision.saturating_add(1) < self.next;
+        let is_first_created = response.created && !self.created;
+        let is_progress = !response.created && response.events.is_empty() && !fragment;
+        let is_lagging = response.header.revision.saturating_add(1) < self.next_revision;
         self.created |= response.created;
-        if response.created && self.next == 0 {
+        if response.created && self.next_revision == 0 {
             self.advance_past(response.header.revision);
         }
         response.events = self.complete_events(std::mem::take(&mut response.events), fragment);
@@ -136,23 +137,23 @@ impl Watch {
             self.advance_past(last.kv.mod_revision);
             return true;
         }
-        if progress {
+        if is_progress {
             self.advance_past(response.header.revision);
         }
         // Progress from a lagging member is dropped, so that the caller's revision never decreases.
-        is_new || (progress && !behind)
+        is_first_created || (is_progress && !is_lagging)
     }
 
     /// Records that the caller has seen everything up to this revision.
     fn advance_past(&mut self, revision: i64) {
-        self.next = self.next.max(revision.saturating_add(1));
+        self.next_revision = self.next_revision.max(revision.saturating_add(1));
     }
 
     /// Returns the new events of complete revisions. Holds back the events of the last revision if
     /// more fragments may follow.
     fn complete_events(&mut self, events: Vec<Event>, fragment: bool) -> Vec<Event> {
-        let next = self.next;
-        self.held.extend(events.into_iter().filter(|event| event.kv.mod_revision >= next));
+        let next_revision = self.next_revision;
+        self.held.extend(events.into_iter().filter(|event| event.kv.mod_revision >= next_revision));
         let Some(last) = self.held.last().filter(|_| fragment) else {
             return std::mem::take(&mut self.held);
         };

@@ -1,4 +1,4 @@
-//! Tests every limit of the client at its edge. The limit on messages is in `scripts/calls.txt`.
+//! Tests every limit of the client at its boundary. `scripts/calls.txt` tests the message size.
 
 use api::error::Error;
 use api::kv::{KeyValue, PutRequest, RangeRequest};
@@ -97,7 +97,7 @@ fn streams() {
     assert_eq!(drain(&mut client), []);
 }
 
-/// Sends fragments of one revision, of nearly 4 MiB each, up to `bytes` bytes of values.
+/// Starts a watch, and feeds it `bytes` bytes of a single revision in fragments of 4 MB.
 fn one_revision(client: &mut Client, bytes: usize) -> Vec<Output> {
     let watch_id = client.watch(0, WatchCreateRequest::default()).0;
     receive_fragments(client, watch_id, bytes)
@@ -114,9 +114,9 @@ fn receive_fragments(client: &mut Client, watch_id: i64, bytes: usize) -> Vec<Ou
     drain(client);
     let created = WatchResponse { watch_id, created: true, ..WatchResponse::default() };
     receive(client, created);
-    let piece = 4_000_000;
-    for _ in 0..bytes / piece {
-        let value = Bytes::from(vec![0; piece]);
+    let fragment_bytes = 4_000_000;
+    for _ in 0..bytes / fragment_bytes {
+        let value = Bytes::from(vec![0; fragment_bytes]);
         let kv = KeyValue { mod_revision: 2, value, ..KeyValue::default() };
         let events = vec![Event { kind: EventType::Put.into(), kv, prev_kv: None }];
         receive(client, WatchResponse { watch_id, events, fragment: true, ..Default::default() });
@@ -132,7 +132,7 @@ fn receive(client: &mut Client, response: WatchResponse) {
 #[test]
 fn bytes_of_one_revision() {
     let out = one_revision(&mut connected_client(), HELD_BYTES);
-    assert!(matches!(out[..], [Output::Watch { .. }]), "the response only confirms the creation");
+    assert!(matches!(out[..], [Output::Watch { .. }]), "expected only the `created` response");
 
     let out = one_revision(&mut connected_client(), HELD_BYTES + 4_000_000);
     let [_, Output::Send { body, .. }, Output::Watch { response, .. }] = &out[..] else {
@@ -143,7 +143,7 @@ fn bytes_of_one_revision() {
     assert!(response.canceled);
 
     let out = one_revision_of_a_stream(&mut connected_client(), ANSWER_BYTES);
-    assert!(matches!(out[..], [Output::Stream { .. }]), "the response only confirms the creation");
+    assert!(matches!(out[..], [Output::Stream { .. }]), "expected only the `created` response");
 
     let out = one_revision_of_a_stream(&mut connected_client(), ANSWER_BYTES + 4_000_000);
     let [_, Output::Send { body, .. }, Output::Stream { result: Err(error), .. }] = &out[..] else {
@@ -169,7 +169,7 @@ fn answers_in_parts() {
     client.handle(1, Input::Piece { session, last: true, body: back });
     assert_eq!(drain(&mut client), [Output::Answer { call, result: Err(Error::NoLeader) }]);
 
-    // After a lost link no piece remains, and the read is sent again.
+    // When the connection is lost, the partial answer is discarded and the read is sent again.
     let call = client.call(2, &get, Timeouts { total: 10, wait: 10 });
     drain(&mut client);
     client.handle(3, Input::Piece { session, last: false, body: front });

@@ -18,7 +18,7 @@ use proptest::prelude::*;
 enum Step {
     /// Adds a revision with this number of events.
     Write(usize),
-    /// Starts a watch from a revision on, or from now on.
+    /// Starts a watch at this revision; 0 starts it at the next change.
     Watch(i64),
     /// Ends one of the watches.
     Unwatch(usize),
@@ -61,7 +61,7 @@ fn step() -> impl Strategy<Value = Step> {
 struct ServerWatch {
     /// The next event to send, as an index into the history.
     next: usize,
-    /// The end of an answer that is sent in fragments.
+    /// The history index just past the revision that is being sent in fragments.
     revision_end: usize,
 }
 
@@ -79,6 +79,7 @@ struct World {
     up: bool,
     client: Client,
     history: Vec<Event>,
+    /// The number of revisions by which the member of the next session lags.
     behind: usize,
     member: Option<Member>,
     /// For each watch, its first revision (once known) and the events received.
@@ -147,7 +148,7 @@ impl World {
     fn serve(&mut self, nth: usize, events: usize) {
         let Some(member) = &mut self.member else { return };
         let Some((id, served)) = member.watches.iter_mut().nth(nth) else { return };
-        let end = |n: usize| {
+        let end_of_revision = |n: usize| {
             let last = self.history[n - 1].kv.mod_revision;
             n + self.history[n..].iter().take_while(|e| e.kv.mod_revision == last).count()
         };
@@ -159,10 +160,10 @@ impl World {
         if to > served.next {
             response.events = self.history[served.next..to].to_vec();
             served.next = to;
-            served.revision_end = end(to);
+            served.revision_end = end_of_revision(to);
             response.fragment = to < served.revision_end;
         } else if served.next < available || served.next < served.revision_end {
-            // A member reports progress only to a watch that has no events to get.
+            // Send nothing: a member reports progress only to a watch that has caught up.
             return;
         }
         member.in_flight.push_back(response);
@@ -253,7 +254,7 @@ impl World {
         }
         events.extend(response.events);
         // The events have no gap, no duplicate and no incomplete revision.
-        let first = first.expect("events before it was created");
+        let first = first.expect("`created` precedes all events");
         let from = self.history.partition_point(|e| e.kv.mod_revision < first);
         let expected = &self.history[from..];
         assert_eq!(events[..], expected[..events.len()]);

@@ -1,5 +1,6 @@
-//! Binds the name of a room to the first cluster that forms under it. The binding is durable, and
-//! lasts until a console releases the name with `Rebind`.
+//! Binds a cluster name to the id of the first cluster that forms (bootstraps) under that name. All
+//! connections that use the name make up a *room*. The binding is durable, and lasts until a
+//! console (a client such as the page) releases the name with `Rebind`.
 //!
 //! ```text
 //!             a formed member registers           Saved
@@ -15,8 +16,9 @@
 //! formed is admitted, and its peers accept or refuse it. While a change is being saved,
 //! registrations are queued.
 //!
-//! `Rebind` lists the members that the console's page runs. Any client in the room could list their
-//! names and boots, so a member counts only if its connection presented the same page's secret.
+//! `Rebind` lists the members that the console's page runs, by name and boot (one run of a member).
+//! Any client in the room could forge this list. So each page presents a secret on all its
+//! connections, and a listed member counts only if it presented the same secret as the console.
 
 use std::collections::BTreeSet;
 
@@ -145,9 +147,10 @@ impl Room {
                 "member {name:?} of this cluster runs elsewhere; stop it there first"
             ));
         }
-        // At a public hub anybody can register as a console.
-        let is_of_other_cluster = self.public && self.bound.is_some() && owners().next().is_none();
-        is_of_other_cluster.then(|| {
+        // At a public hub anybody can register as a console, so the page must prove ownership by
+        // running at least one member of the bound cluster.
+        let lacks_proof = self.public && self.bound.is_some() && owners().next().is_none();
+        lacks_proof.then(|| {
             "on a public hub, only a page that runs a cluster's members can release its name".into()
         })
     }
@@ -209,7 +212,8 @@ impl Room {
         match self.saving.take() {
             None => return,
             Some(BindingChange::Bind(_)) => {
-                // These members would request the same change again, and it would fail again.
+                // Refuse the waiting members of formed clusters: registering them would retry the
+                // save that has just failed.
                 let formed = |(_, identity): &(u64, MemberIdentity)| identity.formed.is_some();
                 let (formed, rest) =
                     std::mem::take(&mut self.waiting).into_iter().partition(formed);
@@ -229,7 +233,7 @@ impl Room {
         self.admit_waiting(out);
     }
 
-    /// Registers the waiting members in order. One of them may cause the next change.
+    /// Registers the waiting members in order. One of them may start another binding change.
     fn admit_waiting(&mut self, out: &mut Outputs) {
         for (conn, identity) in std::mem::take(&mut self.waiting) {
             if let Err(refusal) = self.register(conn, identity, out) {

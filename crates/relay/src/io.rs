@@ -1,4 +1,5 @@
-//! The inputs and outputs of the relay: its interface to the host.
+//! The relay's interface to its host, the code that owns the sockets and the disk. Two kinds of
+//! clients connect to a relay: members, and consoles (API clients such as the page).
 
 use std::collections::BTreeMap;
 
@@ -9,12 +10,12 @@ use api::identity::ClusterId;
 /// The configuration of a relay.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Config {
-    /// The build of the pages that this relay serves. Pages of other builds are told to reload. If
-    /// it is empty, all pages are accepted.
+    /// The build id of the page that the host serves. Pages with another build id are told to
+    /// reload. If it is empty, all pages are accepted.
     pub build: String,
     /// The public URL of the page, for error messages.
     pub page: String,
-    /// The names that are already bound to clusters, as the host has saved them.
+    /// The saved bindings: for each cluster name, the id of the cluster that owns it.
     pub bindings: BTreeMap<String, ClusterId>,
     /// Whether anybody can register as a console. Then only a page that runs members of a cluster
     /// can release the cluster's name.
@@ -31,8 +32,8 @@ pub enum AccessPolicy {
     /// Like [`All`](Self::All), for a page that presents this secret on all its connections. The
     /// secret proves which members run in the same page as a console.
     Page(u128),
-    /// Like [`All`](Self::All), at the relay of a server. The name belongs to the server's own
-    /// cluster, so clients can neither bind nor release it.
+    /// Like [`All`](Self::All), at the relay of a server. The cluster name belongs to the server's
+    /// own cluster, so clients can neither bind nor release it.
     OfServer,
     /// Only consoles, which cannot release the cluster's name. A server's relay uses this while its
     /// cluster has no members behind relays and no invitations.

@@ -1,20 +1,21 @@
-//! Rooms that forward frames between members that cannot dial each other, sans-IO.
+//! A sans-IO relay, which forwards frames (messages) between members that cannot dial each other.
 //!
-//! A room belongs to one cluster name. Its members learn of each other, and exchange frames.
-//! Consoles get the reports of the members, and have sessions with them. The relay routes frames by
-//! their headers. Frames may be lost or duplicated, which members and consoles handle themselves.
+//! All connections that register with the same cluster name form a *room*. The members in a room
+//! learn of each other, and exchange frames. *Consoles* (clients such as the page) send requests to
+//! the members, and receive their status reports. The relay routes frames by their headers. Frames
+//! may be lost or duplicated, which members and consoles handle themselves.
 //!
 //! ```text
 //!  host ──Input──► Relay ──Output──► host      call `poll` until `None` after each input
 //!
-//!  relay.rs     connections, limits, and the first frame of each
-//!  room.rs      the members in a room; frames between them; reports
-//!  binding.rs   which cluster owns the name, and which members may join
-//!  session.rs   consoles, and the members that serve them
+//!  relay.rs     accepts connections, enforces limits, and assigns connections to rooms
+//!  room.rs      forwards frames between members, and their status reports to consoles
+//!  binding.rs   binds a room's name to one cluster, and admits members
+//!  session.rs   forwards the requests of consoles to members, and the answers back
 //! ```
 //!
-//! The host numbers the connections. It closes a connection that does not register within a few
-//! seconds, because the relay has no clock. It queues at most
+//! The *host* is the code that owns the sockets, and numbers them. It closes a connection that does
+//! not register within a few seconds, because the relay has no clock. It queues at most
 //! [`LINK_QUEUE_BYTES`](api::limits::LINK_QUEUE_BYTES) for each connection, reports [`Input::Full`]
 //! well before that limit, and [`Input::Slow`] above it. It saves a binding durably before it
 //! reports [`Input::Saved`].

@@ -1,4 +1,5 @@
-//! The connections of the relay, and the rooms that they are in.
+//! Accepts connections of members and consoles (clients such as the page), and groups them into
+//! *rooms*, one for each cluster name.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +26,7 @@ pub struct Relay {
     page: String,
     public: bool,
     only: Option<String>,
-    /// The durable bindings. Invariant: a room's `bound` equals the binding of its name.
+    /// The cluster that owns each name, as saved on disk. Invariant: equals each room's `bound`.
     bindings: BTreeMap<String, ClusterId>,
     rooms: BTreeMap<String, Room>,
     conns: BTreeMap<u64, ConnState>,
@@ -69,7 +70,7 @@ impl Relay {
             Input::Saved { name } => self.saved(&name, Ok(())),
             Input::NotSaved { name, reason } => self.saved(&name, Err(reason)),
         }
-        // These connections have already left their rooms.
+        // Forget the connections that were just closed. They have already left their rooms.
         for conn in self.out.take_ended() {
             self.conns.remove(&conn);
         }
@@ -146,8 +147,8 @@ impl Relay {
             let room = Room::new(cluster.clone(), bound, self.page.clone(), self.public);
             self.rooms.insert(cluster.clone(), room);
         }
-        // The connection is recorded before the room decides: if the room refuses the client,
-        // `remove_conn` removes the connection again.
+        // Record the connection first, so that `remove_conn` finds the room and cleans it up if the
+        // client is refused below.
         self.conns.insert(conn, ConnState::Registered(cluster.clone()));
         let room = self.rooms.get_mut(&cluster).expect("the room was created above");
         room.policies.insert(conn, policy);
@@ -162,7 +163,7 @@ impl Relay {
     }
 
     /// Evicts the binding of a disconnected cluster, so that a public hub can always accept new
-    /// clusters. If the cluster reconnects, it binds its name again: other users do not know it.
+    /// clusters. The evicted cluster can bind its name again, as other users do not know the name.
     fn evict_idle_binding(&mut self) {
         let idle = self.bindings.keys().find(|name| !self.rooms.contains_key(*name)).cloned();
         if let Some(name) = idle {

@@ -1,4 +1,4 @@
-//! The room of one cluster name: its connections, and the frames between them.
+//! A *room* holds all connections that use one cluster name, and forwards frames between them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,11 +13,11 @@ use crate::io::AccessPolicy;
 use crate::outputs::{Outputs, Refusal};
 use crate::session::{ConsoleSessions, MemberSessions};
 
-/// The members and consoles that are connected under one cluster name. A console is a connection
-/// of clients, such as a page or a hub, that has no member of its own.
+/// The members and consoles that are connected under one cluster name. A console is a client that
+/// is not a member, such as the page.
 ///
-/// Its methods are in three files: this one handles connections, reports, and frames between
-/// members; `binding` admits members; `session` handles the sessions of consoles with members.
+/// Its methods are in three files: this one handles connections, status reports, and frames between
+/// members; `binding` admits members; `session` forwards the requests of consoles to members.
 #[derive(Default)]
 pub(crate) struct Room {
     pub(crate) name: String,
@@ -43,7 +43,7 @@ pub(crate) struct Room {
 /// A connected member.
 pub(crate) struct Member {
     pub(crate) identity: MemberIdentity,
-    /// The member's latest report, decoded and encoded.
+    /// The member's latest status report, and its encoded frame for new consoles.
     pub(crate) report: Option<(MemberReport, Bytes)>,
     pub(crate) sessions: MemberSessions,
     /// Whether the queue of its connection is nearly full. Consoles then cannot send it anything.
@@ -147,8 +147,8 @@ impl Room {
         }
     }
 
-    /// Updates the identity of a member that registers again because its cluster has formed. Only
-    /// the ids of its cluster and of itself may be new.
+    /// Updates the identity of a member that registers again because its cluster has formed
+    /// (bootstrapped). Only the cluster id and the raft id may change.
     fn register_again(
         &mut self,
         conn: u64,
@@ -164,7 +164,7 @@ impl Room {
         if !same || (old.formed.is_some() && new.formed != old.formed) {
             return Err(Refusal::malformed("a member registered again with another identity"));
         }
-        // The member may use its new ids at once, even while the binding is being saved.
+        // Update the identity now, so that frames with the new ids pass while `saving` is set.
         if let Some(member) = self.members.get_mut(&conn) {
             member.identity = new.clone();
         }
@@ -182,7 +182,7 @@ impl Room {
         member.or_else(|| waiting().map(|(_, identity)| identity))
     }
 
-    /// Admits a member, and informs it and the others of each other.
+    /// Admits a member: announces it to the room, and sends it the list of the other members.
     pub(crate) fn admit(
         &mut self,
         conn: u64,
@@ -215,8 +215,8 @@ impl Room {
         Ok(())
     }
 
-    /// The older connections of a member: those with the same boot, and the same data directory or
-    /// raft id.
+    /// The older connections of a member: those with the same boot (one run of a member), and the
+    /// same data directory or raft id.
     fn older_connections(&self, conn: u64, new: &MemberIdentity) -> Vec<u64> {
         let same = |old: &MemberIdentity| {
             let directory = old.name == new.name && old.incarnation == new.incarnation;
@@ -282,8 +282,8 @@ impl Room {
         for (other, member) in &mut self.members {
             if *other != conn && is_receiver(&member.identity, route) {
                 out.send_encoded(*other, bytes.clone());
-                // Frames routed by name are handshakes. Their last frame gets no answer, and the
-                // members may then switch to a direct link.
+                // Expect no answer to handshake frames, which are routed by name: the last one is
+                // never answered, and the members may then switch to a direct connection.
                 let expects_answer = matches!(route, Route::Members { .. });
                 if expects_answer && member.liveness == Liveness::Responsive {
                     member.liveness = Liveness::AnswerPending;

@@ -1,7 +1,7 @@
-//! The sessions that consoles have with members.
+//! Forwards requests from consoles (clients such as the page) to members, and the answers back.
 //!
-//! Each console numbers its sessions itself. The member gets another number, which is unique for
-//! its connection.
+//! A *session* is the exchange between one console and one member. Each console numbers its own
+//! sessions, so the relay translates these numbers into numbers that are unique for the member.
 //!
 //! ```text
 //!  console 7            room                      member 3
@@ -39,7 +39,7 @@ pub(crate) struct MemberSessions {
     /// Maps the member's session numbers to the console's connection and session number.
     routes: BTreeMap<u64, (u64, u64)>,
     /// The highest number used. Numbers are never reused.
-    last: u64,
+    last_session: u64,
 }
 
 impl Room {
@@ -51,11 +51,11 @@ impl Room {
         body: &[u8],
         out: &mut Outputs,
     ) {
-        let ends = body == END;
+        let is_end = body == END;
         let Some(routes) = self.consoles.get_mut(&console) else { return };
         let route = match routes.get(&session) {
             Some(route) => *route,
-            None if ends => return,
+            None if is_end => return,
             None if routes.len() >= limits::CONSOLE_SESSIONS => {
                 return out.session_lost(console, session, Error::TooManyRequests);
             }
@@ -64,17 +64,17 @@ impl Room {
                 Err(error) => return out.session_lost(console, session, error),
             },
         };
-        let (member, number) = route;
-        if self.is_full(member) && !ends {
-            // This message is dropped, so the session has to end: later messages must not be
-            // processed without it. Earlier ones may have taken effect, so etcd's error "too many
-            // requests" would be wrong.
-            out.send(member, &Frame::Client { session: number, body: END });
+        let (member, member_session) = route;
+        if self.is_full(member) && !is_end {
+            // Drop the message and end the session, so that later messages cannot run without it.
+            // Report a lost connection: "too many requests" would imply that earlier requests in
+            // flight had no effect.
+            out.send(member, &Frame::Client { session: member_session, body: END });
             self.end_session(console, session);
             return out.session_lost(console, session, Error::TimeoutConnectionLost);
         }
-        out.send(member, &Frame::Client { session: number, body });
-        if ends {
+        out.send(member, &Frame::Client { session: member_session, body });
+        if is_end {
             self.end_session(console, session);
         }
     }
@@ -86,9 +86,9 @@ impl Room {
         }
         let member = self.members.get_mut(&conn).expect("the chosen member is connected");
         let sessions = &mut member.sessions;
-        sessions.last += 1;
-        sessions.routes.insert(sessions.last, (console, session));
-        let route = (conn, sessions.last);
+        sessions.last_session += 1;
+        sessions.routes.insert(sessions.last_session, (console, session));
+        let route = (conn, sessions.last_session);
         if let Some(routes) = self.consoles.get_mut(&console) {
             routes.insert(session, route);
         }
@@ -119,9 +119,9 @@ impl Room {
 
     fn end_session(&mut self, console: u64, session: u64) {
         let route = self.consoles.get_mut(&console).and_then(|routes| routes.remove(&session));
-        let Some((conn, number)) = route else { return };
+        let Some((conn, member_session)) = route else { return };
         if let Some(member) = self.members.get_mut(&conn) {
-            member.sessions.routes.remove(&number);
+            member.sessions.routes.remove(&member_session);
         }
     }
 
@@ -130,28 +130,28 @@ impl Room {
     pub(crate) fn forward_answer(
         &mut self,
         conn: u64,
-        number: u64,
+        member_session: u64,
         body: &[u8],
         out: &mut Outputs,
     ) {
         let Some(member) = self.members.get(&conn) else { return };
-        let Some(&(console, session)) = member.sessions.routes.get(&number) else { return };
+        let Some(&(console, session)) = member.sessions.routes.get(&member_session) else { return };
         out.send(console, &Frame::Server { session, body });
         if body.first() == Some(&LOST) {
             self.end_session(console, session);
         }
     }
 
-    /// Like [`forward_answer`](Self::forward_answer), for one piece of an answer.
+    /// Like [`forward_answer`](Self::forward_answer), for one frame of a multi-frame answer.
     pub(crate) fn forward_piece(
         &self,
         conn: u64,
-        number: u64,
+        member_session: u64,
         (last, body): (bool, &[u8]),
         out: &mut Outputs,
     ) {
         let Some(member) = self.members.get(&conn) else { return };
-        let Some(&(console, session)) = member.sessions.routes.get(&number) else { return };
+        let Some(&(console, session)) = member.sessions.routes.get(&member_session) else { return };
         out.send(console, &Frame::Piece { session, last, body });
     }
 
@@ -173,16 +173,16 @@ impl Room {
     /// Removes a console, and ends its sessions at the members.
     pub(crate) fn remove_console(&mut self, console: u64, out: &mut Outputs) {
         let Some(routes) = self.consoles.remove(&console) else { return };
-        for (conn, number) in routes.into_values() {
+        for (conn, member_session) in routes.into_values() {
             if let Some(member) = self.members.get_mut(&conn) {
-                member.sessions.routes.remove(&number);
-                out.send(conn, &Frame::Client { session: number, body: END });
+                member.sessions.routes.remove(&member_session);
+                out.send(conn, &Frame::Client { session: member_session, body: END });
             }
         }
     }
 }
 
-/// A rank of how well a member can serve; lower is better.
+/// Ranks a member for new sessions by its last reported role; lower is better.
 fn preference(member: &Member) -> u8 {
     let formed = member.identity.formed.is_some();
     match member.report.as_ref().map(|(report, _)| report) {

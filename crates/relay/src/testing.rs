@@ -1,9 +1,10 @@
-//! Golden scripts: commands for a relay, with all its outputs.
+//! Runs golden scripts against a relay, and prints each output. In a script, `inc` is the id of a
+//! member's data directory, `boot` the id of its current run, and `formed` its cluster and raft id.
 //!
 //! ```text
-//! relay build=b1 default=c1         a new relay, with the bound names
+//! relay build=b1 default=c1         a new relay; the name `default` is bound to cluster c1
 //! register 1 member=1 inc=7 boot=1.9 formed=c1.a1
-//! register 5                        a console; page=7 sets the secret of its page
+//! register 5                        a console (a client such as the page)
 //! ---
 //! 1 <- Attached, bound to c1
 //! ```
@@ -45,7 +46,7 @@ enum Command {
         #[arg(key)]
         invites: Option<bool>,
     },
-    /// Registers a member; without `member`, a console.
+    /// Registers a member; without `member`, a console. `page` is the secret of the client's page.
     Register {
         conn: u64,
         #[arg(key)]
@@ -77,9 +78,9 @@ enum Command {
     Room { conn: u64 },
     /// The host asks the relay to check for unresponsive members.
     Look,
-    /// Peer frame routed by names.
+    /// A frame between members, addressed by member name.
     Names { conn: u64, from: String, to: String, body: String },
-    /// Peer frame routed by members, as `CLUSTER.ID` and boots.
+    /// A frame between members, addressed by `CLUSTER.ID` and boot.
     Members {
         conn: u64,
         body: String,
@@ -92,7 +93,7 @@ enum Command {
         #[arg(key)]
         to_boot: String,
     },
-    /// A member's report.
+    /// A member's status report.
     Report {
         conn: u64,
         role: String,

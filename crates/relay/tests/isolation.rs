@@ -14,12 +14,12 @@ use relay::{AccessPolicy, Config, Input, Output, Relay};
 const STRANGER: u64 = 99;
 const STRANGER_NAME: &str = "stranger";
 
-/// An action of the stranger. It sends frames of every kind, with names and numbers of the others,
-/// damaged frames, and random bytes.
+/// An action of the stranger. It sends frames of every kind, frames that impersonate the others,
+/// truncated frames, and random bytes.
 #[derive(Clone, Debug)]
 enum Action {
     Open,
-    /// Registers for the others' room, so that its later frames are not all dropped.
+    /// Registers with the others' cluster name, so that its later frames are not all dropped.
     Join(Vec<u8>),
     Close,
     Frame(Vec<u8>),
@@ -126,8 +126,9 @@ fn member_identity(number: u64) -> MemberIdentity {
     }
 }
 
-/// The inputs of the others in steps: two formed members and a console in room `a`.
-fn others() -> Vec<Vec<Input>> {
+/// The inputs of the well-behaved clients, step by step: two members of cluster `a`, and a console
+/// (a client such as the page).
+fn well_behaved_inputs() -> Vec<Vec<Input>> {
     let frame = |conn, frame: Frame<'_>| Input::Frame { conn, bytes: frame.encode().into() };
     let register = |conn, who| {
         let register = Register { cluster: "a".into(), build: String::new(), who };
@@ -190,7 +191,7 @@ fn run(actions: &[Vec<Action>]) -> Vec<Output> {
     let bindings = [("a".to_owned(), ClusterId(1))].into();
     let mut relay = Relay::new(Config { bindings, ..Config::default() });
     let mut outputs = Vec::new();
-    for (step, inputs) in others().into_iter().enumerate() {
+    for (step, inputs) in well_behaved_inputs().into_iter().enumerate() {
         for input in inputs {
             relay.handle(with_request_session(input, &outputs));
             drain(&mut relay, &mut outputs);

@@ -1,4 +1,5 @@
-//! Tests every limit of the relay at its edge.
+//! Tests every limit of the relay at its boundary. A *room* holds the connections of one cluster
+//! name, and a *console* is a client such as the page.
 
 use std::collections::BTreeMap;
 
@@ -125,7 +126,8 @@ fn a_public_hub_rebinds_a_name_for_the_page_that_runs_its_members() {
     let ClientKind::Member(unformed) = member(1) else { unreachable!() };
     let member = MemberIdentity { formed: Some((ClusterId(7), RaftId(1))), ..unformed };
     let hosted = vec![(member.name.clone(), member.boot)];
-    // The console and the member of one page, which both present its secret.
+    // Connect a console and then a member, both with the same page secret. The rebind is refused
+    // until the member is connected.
     for (conn, who) in [(1, ClientKind::Console), (2, ClientKind::Member(member))] {
         if conn == 2 {
             let sent = frame(&mut relay, 1, &Frame::Rebind { hosted: hosted.clone() });
@@ -149,7 +151,8 @@ fn an_answer_in_pieces_reaches_its_console() {
     let sent = frame(&mut relay, 2, &Frame::Client { session: 7, body: b"get" });
     let [Output::Send { conn: 1, frame: bytes }] = &sent[..] else { panic!("{sent:?}") };
     let Ok(Frame::Client { session, .. }) = Frame::decode(bytes) else { panic!("{bytes:?}") };
-    // A piece does not end the session, even if it starts with the same byte as `Lost`.
+    // A piece (one frame of a long answer) must not end the session, even if it starts with the
+    // same byte as an encoded `ServerMessage::Lost`.
     for (last, body) in [(false, b"\x1aone"), (true, b"\x1atwo")] {
         let passed = frame(&mut relay, 1, &Frame::Piece { session, last, body });
         let expected = Frame::Piece { session: 7, last, body }.encode();
