@@ -1,5 +1,6 @@
-//! Serves clients that send etcd's own requests, which the host passes on unchanged: JSON with a
-//! gateway path, or protobuf with a gRPC path. Each client has one session, and numbers its calls.
+//! Translates etcd API requests for the node. The JavaScript host passes them on unchanged: as JSON
+//! with a gateway path, or as protobuf with a gRPC path. Each client has a session number, and
+//! numbers its calls.
 //!
 //! ```text
 //!  ask(session, 7, "/v3/kv/put", {"key":"Zm9v"}) ─► ClientMessage ─► node
@@ -78,12 +79,12 @@ impl Callers {
             return Ok(Dispatch::Node(ClientMessage::Watch(request.into())));
         }
         let name = match method.rsplit('/').next().unwrap_or_default() {
-            // etcd's `Hash` is that of its database file. Here it is the hash of all versions of
-            // all keys.
+            // etcd's `Hash` covers its database file. Here it is an alias of `HashKV`.
             "Hash" => "HashKV",
             name => name,
         };
-        // The node trusts all sessions of its host, but only the sidecar may send `Follow`.
+        // Reject `Follow` here, because the node would trust it. Only the code that replicates
+        // another cluster may send it.
         let request =
             Request::named(name, body).filter(|request| !matches!(request, Request::Follow(_)));
         let request = request.ok_or_else(|| unknown_method(method))?;
@@ -107,11 +108,11 @@ impl Callers {
     /// Sends the answer to a call, or a watch event, to the client.
     pub(crate) fn answer(
         &mut self,
-        (number, id): Caller,
+        (session_id, id): Caller,
         result: Result<Vec<u8>, Error>,
         host: &Host,
     ) {
-        let Some(session) = self.0.get_mut(&number) else { return };
+        let Some(session) = self.0.get_mut(&session_id) else { return };
         let format = match id {
             NO_CALL => session.watch_format,
             id => match session.calls.remove(&id) {
@@ -120,31 +121,31 @@ impl Callers {
             },
         };
         match result {
-            Ok(message) => send_answer(host, (number, id), format, message),
-            Err(error) => send_error(host, (number, id), &error),
+            Ok(message) => send_answer(host, (session_id, id), format, message),
+            Err(error) => send_error(host, (session_id, id), &error),
         }
     }
 
     /// Delivers a message of the node. Returns the message if its session is not in this table.
     pub(crate) fn deliver(
         &mut self,
-        number: u64,
+        session_id: u64,
         message: ServerMessage,
         host: &Host,
     ) -> Option<ServerMessage> {
-        if !self.0.contains_key(&number) {
+        if !self.0.contains_key(&session_id) {
             return Some(message);
         }
         match message {
             ServerMessage::Response(Answer { id, result }) => {
-                self.answer((number, id), result.map(|response| response.to_message()), host);
+                self.answer((session_id, id), result.map(|response| response.to_message()), host);
             }
             ServerMessage::Watch(response) => {
-                self.answer((number, NO_CALL), Ok(response.encode_to_vec()), host);
+                self.answer((session_id, NO_CALL), Ok(response.encode_to_vec()), host);
             }
             ServerMessage::Lost(error) => {
-                self.0.remove(&number);
-                send_error(host, (number, NO_CALL), &error);
+                self.0.remove(&session_id);
+                send_error(host, (session_id, NO_CALL), &error);
             }
             ServerMessage::Nothing => {}
         }
@@ -227,7 +228,7 @@ impl Member {
         self.begin_call(now, caller, dispatch, token);
     }
 
-    /// Cancels a call whose caller no longer waits. If it waits for a lock, it leaves the queue.
+    /// Cancels a call whose caller no longer waits. A lock call gives up its place in the queue.
     pub fn cancel(&mut self, session: f64, id: f64) {
         let caller = (session as u64, id as u64);
         self.callers.forget(caller);

@@ -33,7 +33,7 @@ extern "C" {
     #[wasm_bindgen(method, getter)]
     fn invitation(this: &Options) -> Option<String>;
 
-    /// Whether the member is permanent if it joins by an invitation; by default it is a guest.
+    /// Whether an invited member is permanent. By default it is a guest, which may leave any time.
     #[wasm_bindgen(method, getter)]
     fn permanent(this: &Options) -> Option<bool>;
 
@@ -57,7 +57,7 @@ extern "C" {
     #[wasm_bindgen(method, getter)]
     pub(crate) fn archives(this: &Options) -> Option<bool>;
 
-    /// The build of the page; optional.
+    /// The page's build id, which lets a relay detect an outdated page; optional.
     #[wasm_bindgen(method, getter)]
     fn build(this: &Options) -> Option<String>;
 

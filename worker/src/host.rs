@@ -1,4 +1,4 @@
-//! The interface that a host implements for its member.
+//! The callbacks of the host: the JavaScript code that runs a member and does its I/O.
 
 use wasm_bindgen::prelude::*;
 
@@ -7,8 +7,8 @@ extern "C" {
     /// The host's callbacks. They must not call back into the member.
     pub type Host;
 
-    /// Sends a frame on a link, if the link is open. Returns true if its queue is so full that the
-    /// member should send nothing large until `linkRoom` is called.
+    /// Sends a frame on a link (a connection to a peer or a relay), if it is open. Returns true if
+    /// the send queue is nearly full: the member then sends nothing large until `linkRoom`.
     #[wasm_bindgen(method)]
     pub(crate) fn send(this: &Host, link: u32, frame: Vec<u8>) -> bool;
 
@@ -30,7 +30,7 @@ extern "C" {
     #[wasm_bindgen(method, js_name = answerBytes)]
     pub(crate) fn answer_bytes(this: &Host, session: f64, id: f64, message: Vec<u8>);
 
-    /// Passes a `ToSidecar` to the member's sidecar.
+    /// Passes a `ToSidecar` to the sidecar, which follows another cluster or writes an archive.
     #[wasm_bindgen(method, js_name = toSidecar)]
     pub(crate) fn to_sidecar(this: &Host, message: Vec<u8>);
 
@@ -39,7 +39,7 @@ extern "C" {
     #[wasm_bindgen(method)]
     pub(crate) fn report(this: &Host, report: JsValue);
 
-    /// Reports that the member belongs to this cluster.
+    /// Reports the id of the member's cluster, once that cluster has formed.
     #[wasm_bindgen(method)]
     pub(crate) fn formed(this: &Host, cluster: u64);
 

@@ -1,4 +1,5 @@
-//! The node as a wasm module for all JavaScript hosts.
+//! One cluster member as a wasm module. Its *host* is the JavaScript code that provides connections
+//! (*links*), files and timers: in a browser, in Node or in a Durable Object.
 //!
 //! A host creates a [`Disk`] from its [`Files`] or in memory, starts a [`Member`] with it, and
 //! passes events to the member. The member calls the methods of [`Host`]. The host does not

@@ -13,8 +13,8 @@ use api::watch::{WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Error, Result};
 use litemap::LiteMap;
 
-/// The session that all calls share. Each watch has a session with a higher number. The host's
-/// sessions are lower, because they are safe integers in JavaScript.
+/// The session number that all calls share. Each watch gets a higher number. These cannot collide
+/// with the session numbers of JavaScript clients, which are below 2^53.
 const CALL_SESSION: u64 = 1 << 53;
 
 /// The requests of recipes and their answers.
@@ -31,7 +31,7 @@ struct State {
     watches: LiteMap<u64, Waiting<VecDeque<Result<WatchResponse>>>>,
     /// The recipes that have received an answer, and need to be polled.
     woken: Vec<u64>,
-    /// The answers of the current recipe for its caller.
+    /// The answers that the recipe being polled has produced for its caller.
     answers: Vec<Result<Vec<u8>>>,
 }
 
@@ -50,7 +50,7 @@ impl LocalClient {
         session >= CALL_SESSION
     }
 
-    /// Handles a message of the member in one of these sessions.
+    /// Stores a message from the node, and marks the recipe that waits for it as woken.
     pub(crate) fn deliver(&self, session: u64, message: ServerMessage) {
         let state = &mut *self.state();
         match message {
@@ -87,7 +87,7 @@ impl LocalClient {
         self.state().woken.pop()
     }
 
-    /// Takes the answers of the current recipe for its caller.
+    /// Takes the answers that the recipe just polled has produced for its caller.
     pub(crate) fn take_answers(&self) -> Vec<Result<Vec<u8>>> {
         std::mem::take(&mut self.state().answers)
     }

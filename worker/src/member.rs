@@ -1,4 +1,4 @@
-//! A member, consisting of a node, its log and its store.
+//! A member as its JavaScript host sees it: the sans-IO node, with its log and its store.
 
 use std::collections::VecDeque;
 
@@ -19,7 +19,8 @@ use crate::local_client::LocalClient;
 use crate::panic;
 use crate::recipes::Recipes;
 
-/// Limits on one step of a background job, so that no call takes longer than 50 ms.
+/// The rows per step of a background job, and the steps per store transaction. Both are small, so
+/// that no call blocks the host for more than 50 ms.
 const STEP_ROWS: usize = 200;
 const JOB_STEPS: usize = 4;
 
@@ -40,8 +41,8 @@ pub enum Work {
 
 /// A running member. All methods take the host's time in milliseconds.
 ///
-/// Most methods only record an event. Call `turn` after one or more of them. Their log entries then
-/// share a write and a message to each peer.
+/// Most methods only record an event, and `turn` processes all recorded events. This batches their
+/// log entries into one disk write, and one message to each peer.
 #[wasm_bindgen]
 pub struct Member {
     node: Node,
@@ -52,7 +53,7 @@ pub struct Member {
     pub(crate) recipes: Recipes,
     /// The queue of passwords to hash.
     hashings: VecDeque<Hashing>,
-    /// The last batch that was passed to the journal, and the last one that is synced.
+    /// The numbers of the last log batch that was queued for writing, and of the last synced one.
     queued_batch: u64,
     synced_batch: u64,
     torn: Option<String>,
@@ -81,7 +82,7 @@ impl Member {
         if options.is_branch() == Some(true) {
             node.freeze_leases();
         }
-        let last = recovered.next - 1;
+        let last_batch = recovered.next - 1;
         let torn = recovered.torn.map(|torn| torn.to_string());
         let mut member = Self {
             node,
@@ -91,8 +92,8 @@ impl Member {
             callers: Callers::default(),
             recipes: Recipes::default(),
             hashings: VecDeque::new(),
-            queued_batch: last,
-            synced_batch: last,
+            queued_batch: last_batch,
+            synced_batch: last_batch,
             torn,
         };
         member.drain(now);
@@ -105,8 +106,8 @@ impl Member {
         self.torn.clone()
     }
 
-    /// Reports an open link, which the host has numbered. It leads to a peer if `peer` is set, and
-    /// otherwise to a relay. `own` is set if the host itself runs that relay.
+    /// Reports a new link (connection), which the host has numbered. It leads to a peer if `peer`
+    /// is set, and otherwise to a relay. `own` is set if the host itself runs that relay.
     #[wasm_bindgen(js_name = linkUp)]
     pub fn link_up(&mut self, now: f64, link: LinkId, peer: bool, own: bool) {
         let kind = match (peer, own) {
@@ -139,7 +140,8 @@ impl Member {
         self.handle_client_message(now, session, ClientMessage::decode(body).unwrap_or_default());
     }
 
-    /// Handles an encoded `FromSidecar`. It is assumed valid: the sidecar is of the same build.
+    /// Handles an encoded `FromSidecar` from the sidecar, which follows another cluster or writes
+    /// an archive. The message is assumed valid, because both modules are built together.
     pub fn sidecar(&mut self, now: f64, message: &[u8]) {
         self.handle(now, Input::Sidecar(FromSidecar::decode(message).unwrap_or_default()));
     }
@@ -205,7 +207,7 @@ impl Member {
         match self.store_worker.step() {
             Ok(Progress::Done(done)) => {
                 self.handle(now, Input::Done(done));
-                // If there is another job, `wantWork` was called for it.
+                // If the node starts another job, the host gets a new `wantWork` call.
                 Work::Done
             }
             Ok(Progress::More) => Work::More,
@@ -225,7 +227,7 @@ impl Member {
         self.node.handle(millis(now), input);
     }
 
-    /// Handles the outputs of the node, and forwards the requests of recipes.
+    /// Handles the outputs of the node, and runs recipes (locks, elections, health checks).
     fn drain(&mut self, now: f64) {
         loop {
             self.drain_node(now);
@@ -275,7 +277,7 @@ impl Member {
                 }
                 Output::Sidecar(message) => self.host.to_sidecar(message.encode_to_vec()),
                 Output::Report(report) => self.host.report(to_js(&report)),
-                // The relay reports the other members, so this is not needed here.
+                // Ignore the peer list: the host finds the other members through a relay.
                 Output::Peers { .. } => {}
                 Output::Formed(cluster) => self.host.formed(cluster.0),
                 Output::Left => self.host.left(),

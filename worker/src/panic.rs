@@ -15,7 +15,7 @@ pub(crate) fn install_hook() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         std::panic::set_hook(Box::new(|panic| {
-            // The cell is already borrowed only if the panic came from this module.
+            // Use `try_borrow_mut`, so that a panic inside `last_panic` does not panic again.
             LAST.with(|last| drop(last.try_borrow_mut().map(|mut l| *l = Some(panic.to_string()))));
         }));
     });

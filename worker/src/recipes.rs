@@ -88,7 +88,7 @@ impl Recipes {
         self.running.retain(|_, (caller, _)| !is_target(caller));
     }
 
-    /// Continues the calls for which the member has answered. Returns the answers for callers.
+    /// Polls the recipes that the node has answered. Returns the answers for their callers.
     pub(crate) fn advance(&mut self) -> Vec<(Caller, Result<Vec<u8>>)> {
         while let Some(recipe) = self.client.pop_woken() {
             self.step(recipe);
@@ -98,7 +98,7 @@ impl Recipes {
 
     fn step(&mut self, recipe: u64) {
         let Some((caller, task)) = self.running.get_mut(&recipe) else { return };
-        // The waker does nothing, because an answer of the member wakes the recipe by its number.
+        // No waker is needed: `LocalClient` records which recipes to poll when answers arrive.
         let is_done = task.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready();
         self.answers.extend(self.client.take_answers().into_iter().map(|answer| (*caller, answer)));
         if is_done {

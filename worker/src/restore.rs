@@ -19,8 +19,8 @@ pub fn is_new(options: &Options, disk: &Disk) -> Result<bool, JsError> {
 
 /// Writes a backup to the empty directory of the member in `options`. `backup` is a
 /// `HistoryPartResponse` with all rows. All members of the new cluster must restore the same
-/// backup. The host must have opened the first files of the log and the store. Does nothing if the
-/// directory is already in use, and throws on failure.
+/// backup. The first log file and store file must be open already, because this function cannot
+/// wait for them. Does nothing if the directory already holds a member's data; throws on failure.
 #[wasm_bindgen]
 pub fn restore(options: &Options, disk: &Disk, backup: &[u8]) -> Result<(), JsError> {
     let config = options.config().map_err(|error| JsError::new(&error))?;

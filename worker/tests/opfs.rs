@@ -36,7 +36,7 @@ extern "C" {
 async fn open_empty(name: &str) -> OpfsFiles {
     let options = FileSystemRemoveOptions::new();
     options.set_recursive(true);
-    // The directory does not exist the first time.
+    // Ignore the error: on the first run there is no directory to remove.
     let _ = JsFuture::from(root().await.remove_entry_with_options(name, &options)).await;
     open_directory(name).await
 }
@@ -129,7 +129,7 @@ async fn files_open_asynchronously_and_are_removed_after_closing() {
     assert_eq!(file.read_at(0, &mut bytes), Ok(3), "a removed file is readable while open");
     drop(file);
     assert_eq!(disk.names().expect("list the files"), [FIRST_FILE]);
-    // A file with the same name that is created immediately is another file.
+    // A file that is recreated at once under the same name must be empty.
     let file = loop {
         match disk.open("store-00000001").expect("open the file") {
             Some(file) => break file,
@@ -232,7 +232,7 @@ async fn a_member_keeps_what_it_acknowledged() {
 async fn flushed_data_is_recovered() {
     let files = open_empty("store-test").await;
     let (mut member, recorder, mut now) = start(&disk(&files));
-    // The size of all values exceeds the limit for changes in memory.
+    // Write more than the member keeps in memory, so that it flushes to a store file.
     let value = Bytes::from(vec![7; 60_000]);
     for id in 1..=30 {
         let (key, value) = (format!("key{id:02}").into(), value.clone());

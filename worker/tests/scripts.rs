@@ -31,7 +31,7 @@ fn log_on_files() {
     check(storage::testing::SCRIPTS, storage::testing::run);
 }
 
-/// Random simulations must have the same traces as natively.
+/// Random simulations must produce the same traces in wasm as in a native build.
 #[wasm_bindgen_test]
 fn runs() {
     assert!(sim::vopr::TRACES.lines().count() >= 4);

@@ -1,7 +1,7 @@
-//! The storage of a member: files of its host, or memory.
+//! A member's storage in wasm: files that the JavaScript host provides, or memory.
 //!
-//! A JavaScript handle belongs to one thread, but the store requires files that can move between
-//! threads. So the handles are in a table of this thread, and a file is an index in it.
+//! The store requires files to be `Send`, and JavaScript handles are not. So the handles are kept
+//! in a thread-local table, and a file holds only an index into it.
 
 use std::cell::RefCell;
 
@@ -176,30 +176,30 @@ impl Drop for HandleIndex {
 }
 
 impl File for DiskFile {
-    fn read_at(&self, at: u64, into: &mut [u8]) -> Result<usize, FileError> {
+    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<usize, FileError> {
         match self {
-            Self::Memory(file) => file.read_at(at, into),
+            Self::Memory(file) => file.read_at(offset, into),
             Self::Handle(index) => index.with(|handle| {
-                let bytes = handle.read_with_u8_array_and_options(into, &options(at))?;
+                let bytes = handle.read_with_u8_array_and_options(into, &options(offset))?;
                 Ok(bytes as usize)
             }),
         }
     }
 
-    fn write_at(&self, at: u64, bytes: &[u8]) -> Result<(), FileError> {
+    fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), FileError> {
         let index = match self {
-            Self::Memory(file) => return file.write_at(at, bytes),
+            Self::Memory(file) => return file.write_at(offset, bytes),
             Self::Handle(index) => index,
         };
-        // The file gets a view of this module's memory, which does not grow during the call. This
-        // avoids a copy.
+        // Pass a view of wasm memory to avoid a copy. The view stays valid, because the memory
+        // cannot grow during the call.
         let written = index.with(|handle| {
-            let written = handle.write_with_u8_array_and_options(bytes, &options(at))?;
+            let written = handle.write_with_u8_array_and_options(bytes, &options(offset))?;
             Ok(written as usize)
         })?;
         match written == bytes.len() {
             true => Ok(()),
-            // If the quota is reached, the write is incomplete, and the next one fails.
+            // A short write means that the browser's storage quota is reached.
             false => Err(FileError::no_space(format!(
                 "the browser wrote {written} of {} bytes",
                 bytes.len()
@@ -229,9 +229,9 @@ impl File for DiskFile {
     }
 }
 
-fn options(at: u64) -> FileSystemReadWriteOptions {
+fn options(offset: u64) -> FileSystemReadWriteOptions {
     let options = FileSystemReadWriteOptions::new();
-    options.set_at(at as f64);
+    options.set_at(offset as f64);
     options
 }
 

@@ -1,5 +1,5 @@
-//! The crate `sidecar` as a wasm module, which a host in JavaScript loads only if its member
-//! follows another cluster or writes an archive.
+//! The sidecar as a wasm module. The sidecar runs beside a member, and follows another cluster or
+//! writes an archive. The JavaScript host loads this module only if it needs one of these tasks.
 //!
 //! ```text
 //!  Member (wasm) ◄─ bytes ─► host.js ◄─ bytes ─► Sidecar ─► upstream.js: etcd's JSON gateway
@@ -82,18 +82,18 @@ impl Sidecar {
         Ok(Self { follow, archive, restore: restore.flatten(), restore_is_relative, running: None })
     }
 
-    /// Reads the initial data of a new cluster from the archive. Resolves to `[backup, token,
-    /// revision]` for the node's `restore`, or to an empty array if there is nothing to restore.
+    /// Reads the initial data of a new cluster from the archive. Resolves to `[backup, cluster
+    /// token, revision]`, or to an empty array if there is nothing to restore.
     /// `is_alone` is whether the cluster has a single member.
     pub fn restore(&self, is_alone: bool) -> Promise {
         if self.restore_is_relative && !is_alone {
             let text = "members must restore the same point: give a revision or a time, not an age";
             return Promise::reject(&JsError::new(text).into());
         }
-        let (settings, at) = (self.archive.clone(), self.restore);
+        let (settings, restore_point) = (self.archive.clone(), self.restore);
         future_to_promise(async move {
             let Some(settings) = settings else { return Ok(Array::new().into()) };
-            let found = restore(&settings.archive, at, is_alone).await;
+            let found = restore(&settings.archive, restore_point, is_alone).await;
             Ok(found.map_err(|error| JsError::new(&format!("{error:#}")))?.into())
         })
     }
@@ -114,7 +114,7 @@ impl Sidecar {
         }
     }
 
-    /// Archives the last changes, before the member leaves.
+    /// Archives the last changes, before the member shuts down.
     pub fn finish(&self) -> Promise {
         let running = self.running.clone();
         future_to_promise(async move {
@@ -128,14 +128,16 @@ impl Sidecar {
 
 async fn restore(
     archive: &Archive,
-    at: Option<RestorePoint>,
+    restore_point: Option<RestorePoint>,
     is_alone: bool,
 ) -> anyhow::Result<Array> {
-    let Some((cluster, at)) = archive.to_restore(at, is_alone).await?.zip(at) else {
+    let Some((cluster, restore_point)) =
+        archive.to_restore(restore_point, is_alone).await?.zip(restore_point)
+    else {
         return Ok(Array::new());
     };
     let Rebuilt { moment, compact_revision, rows, unversioned } =
-        archive.rebuild(&cluster, at).await?;
+        archive.rebuild(&cluster, restore_point).await?;
     let (leases, auth) = (unversioned.leases, Some(unversioned.auth));
     let backup = HistoryPartResponse { rows, compact_revision, leases, auth, ..<_>::default() };
     let backup = Uint8Array::from(&*backup.encode_to_vec());

@@ -1,4 +1,4 @@
-//! Prints the sidecar's warnings to JavaScript's console.
+//! A `tracing` subscriber that prints warnings and errors with JavaScript's `console.warn`.
 
 use std::fmt::Debug;
 
@@ -14,7 +14,7 @@ extern "C" {
 }
 
 pub(crate) fn start() {
-    // This fails if an earlier sidecar in this module has set the subscriber.
+    // Ignore the error: it only means that an earlier call has set the subscriber.
     let _ = tracing::subscriber::set_global_default(Console);
 }
 
@@ -29,7 +29,7 @@ impl Subscriber for Console {
         event.record(&mut |_: &Field, text: &dyn Debug| warn(&format!("kvorum: {text:?}")));
     }
 
-    // The sidecar has no spans.
+    // The remaining methods do nothing, because no spans are used.
     fn new_span(&self, _: &Attributes<'_>) -> Id {
         Id::from_u64(1)
     }

@@ -1,4 +1,5 @@
-//! The sidecar's options. Their values have the same syntax as the flags of a server.
+//! Parses the options for following a cluster and for archiving. Their values have the same syntax
+//! as the flags of a server.
 
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ extern "C" {
     /// The cluster to follow.
     pub type FollowOptions;
 
-    /// The transport.
+    /// The HTTP transport to that cluster.
     #[wasm_bindgen(method, getter)]
     fn upstream(this: &FollowOptions) -> Upstream;
 

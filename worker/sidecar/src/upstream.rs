@@ -48,7 +48,7 @@ extern "C" {
 pub(crate) struct JsUpstream(pub(crate) SendWrapper<Upstream>);
 
 impl JsUpstream {
-    /// Begins the call of this name; `None` if the gateway has no such call.
+    /// Sends a request to the gRPC method `name`; `None` if the gateway has no such method.
     fn open(&self, name: &str, message: &[u8], token: &str) -> Option<Stream> {
         let call = gateway::calls().find(|call| {
             call.method

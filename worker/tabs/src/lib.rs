@@ -25,9 +25,8 @@ extern "C" {
     fn close(this: &Host, conn: u32, code: u16, reason: &str);
 }
 
-/// The relay of a browser. It remembers which cluster owns a name only while a tab is open. This is
-/// enough, because the directories of all members are in this browser and contain the same
-/// information.
+/// The relay of a browser. It keeps the binding of each name to a cluster id only in memory. This
+/// is enough, because all members are in this browser, and their data directories hold that id.
 #[wasm_bindgen]
 pub struct Tabs {
     relay: Relay,
@@ -43,14 +42,14 @@ impl Tabs {
         Self { relay: Relay::new(Config { page, ..Config::default() }), host }
     }
 
-    /// Reports a new connection. `page` is the secret of its page, 128 bits in hexadecimal. The
-    /// host must not reuse connection numbers.
+    /// Reports a new connection. `page` is a secret of 128 bits, in hexadecimal, that all
+    /// connections of one page share. The host must not reuse connection numbers.
     pub fn opened(&mut self, conn: u32, page: &str) {
         let policy = u128::from_str_radix(page, 16).map_or(AccessPolicy::All, AccessPolicy::Page);
         self.handle(Input::Opened { conn: conn.into(), policy });
     }
 
-    /// Reports a connection on which only consoles may register.
+    /// Reports a connection on which only consoles (clients such as the page) may register.
     #[wasm_bindgen(js_name = consoleOpened)]
     pub fn console_opened(&mut self, conn: u32) {
         self.handle(Input::Opened { conn: conn.into(), policy: AccessPolicy::Consoles });
@@ -76,7 +75,7 @@ impl Tabs {
                 Output::Close { conn, code, reason } => {
                     self.host.close(conn as u32, code as u16, &reason);
                 }
-                // The members' directories contain the binding, so it need not be saved.
+                // Confirm without saving: the members' data directories hold the cluster id.
                 Output::SaveBinding { name, .. } => self.relay.handle(Input::Saved { name }),
             }
         }
