@@ -7,7 +7,7 @@
  * @returns {(wasm?: import('./index.js').OpenOptions['wasm']) => Promise<WebAssembly.Module>}
  */
 export function compiledOnce(load) {
-  /** @type {{ from: unknown, module: Promise<WebAssembly.Module> } | undefined} */
+  /** @type {{ source: unknown, module: Promise<WebAssembly.Module> } | undefined} */
   let latest;
   return (wasm) => {
     const source = typeof wasm === 'object' && 'href' in wasm ? wasm.href : wasm;
@@ -16,7 +16,7 @@ export function compiledOnce(load) {
       ? WebAssembly.compile(/** @type {BufferSource} */ (source)) : load(source);
     const entry = { source, module };
     latest = entry;
-    // If this fails, the next call tries again.
+    // Do not cache a failure, so that the next call tries again.
     module.catch(() => {
       if (latest === entry) latest = undefined;
     });
