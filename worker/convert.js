@@ -68,8 +68,8 @@ async function openHandle(files, name) {
 }
 
 /**
- * Files that remain open during a conversion. The conversion closes, reopens and removes files
- * synchronously, which OPFS does not support.
+ * Keeps all files open during a conversion, and only simulates closing, reopening and removing them.
+ * The conversion does these steps synchronously, which OPFS does not support.
  * @implements {Files}
  */
 class OpenFiles {

@@ -8,7 +8,8 @@
 const MEMORY_BYTES = 512 * 1024 * 1024;
 const WRITE = { mode: 'readwrite' };
 
-// `choose`, `allow` and `forget` return the new folder name, or undefined if the user cancels.
+// `choose`, `allow` and `forget` return the name of the folder that is now in use ('' for none), or
+// undefined if the user cancels.
 
 /** @param {string} cluster */
 export async function choose(cluster) {
@@ -29,7 +30,7 @@ export async function forget(cluster) {
   return '';
 }
 
-/** Restores from a folder that the user picks: see `Sidecar.restore`. @param {string} at */
+/** Reads a backup at a revision or time from a folder that the user picks. @param {string} at */
 export async function read(at) {
   const handle = await pick({});
   if (!handle) return undefined;
@@ -39,7 +40,7 @@ export async function read(at) {
   return found;
 }
 
-/** The sidecar for a member. It does nothing if no folder is chosen. @param {string} cluster */
+/** Creates a member's archiver, which is idle if no folder is chosen. @param {string} cluster */
 export async function openSidecar(cluster) {
   return createSidecar(await withFolders((folders) => folders.get(cluster)));
 }
@@ -98,7 +99,7 @@ class Folder {
 
   /** @param {string} name @param {Uint8Array<ArrayBuffer>} bytes */
   async create(name, bytes) {
-    // An old leader and a new one may write at the same time.
+    // Take a lock, because an old leader and a new one may create the same file at once.
     return navigator.locks.request(`kvorum-archive/${name}`, async () => {
       const [directory, last] = await this.#parent(name, true);
       const file = await directory.getFileHandle(last, { create: true });

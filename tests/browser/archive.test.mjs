@@ -1,4 +1,5 @@
-// A page without a server archives into a folder, or offers backups.
+// Backups of a cluster that runs only in the browser: a continuous archive in a local folder, and
+// a prompt to download a backup.
 
 import { readdir } from 'node:fs/promises';
 
@@ -8,21 +9,21 @@ import { until } from './lib/until.mjs';
 
 const press = (tab, name) => tab.page.getByRole('button', { name, exact: true }).click();
 
-/** No driver can operate the dialog for folders. This answers it with a folder of the site's storage. */
-const answerPicker = ({ page }) => page.evaluate(() => {
+/** Stubs the folder picker, which Playwright cannot operate, to return a folder in OPFS. */
+const stubFolderPicker = ({ page }) => page.evaluate(() => {
   window.showDirectoryPicker = async () => (
     (await navigator.storage.getDirectory()).getDirectoryHandle('picked', { create: true }));
 });
 
-scene('a page archives into a folder, and rewinds to a moment in it', async (stage) => {
+scene('a page archives into a folder, and restores an earlier revision from it', async (stage) => {
   const hub = await stage.hub();
   const tab = await (await stage.browser(hub)).open('/');
   await tab.leader();
-  await answerPicker(tab);
+  await stubFolderPicker(tab);
   await press(tab, 'Choose a folder');
   await tab.says('[data-field=archived]', /Every change older than/);
 
-  // The next visit and the next leader continue the archive.
+  // Archiving must continue after a reload and after a leader change.
   await tab.page.reload();
   await tab.press(await tab.leader(), 'Stop');
   await tab.leader({ running: 2 });
@@ -31,14 +32,14 @@ scene('a page archives into a folder, and rewinds to a moment in it', async (sta
   await hub.etcdctl.run('del', 'a');
   await archived(hub);
 
-  await answerPicker(tab);
+  await stubFolderPicker(tab);
   await tab.page.getByLabel('Moment').fill('2');
   await press(tab, 'Rewind');
   await press(tab, 'Restore it');
   await tab.row('a', 'kept');
   await archived(hub);
   await press(tab, 'Stop archiving');
-  await until('the archive to end', async () => !/archived/.test(await hub.etcdctl.run('endpoint', 'status')));
+  await until('archiving to stop', async () => !/archived/.test(await hub.etcdctl.run('endpoint', 'status')));
 }, { chromium: 'only Chromium lets a page pick a folder' });
 
 scene('a page offers a backup when there are changes', async (stage) => {

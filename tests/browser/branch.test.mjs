@@ -1,4 +1,5 @@
-// Branches: a copy of a server's keys in a tab, whose changes go back as one transaction.
+// Tests branches. A branch is a copy of a server's keys in a tab. The user edits the copy, and
+// applies the edits to the server as one transaction.
 
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -24,24 +25,24 @@ async function run(etcdctl, ...lines) {
   for (const line of lines) await etcdctl.run(...line.split(' '));
 }
 
-/** Changes a key of the list, and waits until the branch shows that. */
+/** Edits a key in the page, and waits until the branch lists the change. */
 async function change(tab, key, value) {
   await tab.edit(key);
   await tab.put(key, value);
   await tab.says('[data-change] .new', new RegExp(value));
 }
 
-async function branch(tab, folder, at = '') {
+async function createBranch(tab, folder, asOf = '') {
   await tab.page.getByLabel('Folder').fill(folder);
-  await tab.page.getByLabel('As of').fill(at);
+  await tab.page.getByLabel('As of').fill(asOf);
   await press(tab, 'Try it here');
 }
 
-scene('a branch sends its changes back, names conflicts, and can be kept', async (stage) => {
+scene('a branch applies its edits to the server, reports conflicts, and can be saved', async (stage) => {
   const { browser, etcdctl } = await start(stage);
   await run(etcdctl, 'put app/a 1', 'put app/b 1', 'put app/c 1', 'put other 1');
   const tab = await browser.open('/');
-  await branch(tab, 'app/');
+  await createBranch(tab, 'app/');
   await tab.says(PANEL, /A copy of app\/ at revision 5, in the memory of this tab/);
   await tab.count('3 keys');
   await change(tab, 'app/a', 'mine');
@@ -68,17 +69,17 @@ scene('a branch sends its changes back, names conflicts, and can be kept', async
   await press(tab, 'Send back');
   await tab.says(PANEL, /1 key sent back/);
   assert.equal(await etcdctl.value('app/a'), 'later');
-  const kept = tab.page.url();
+  const savedBranchUrl = tab.page.url();
   await press(tab, 'Discard');
   await tab.says('[data-deed=branch]', /Try it here$/);
-  await tab.page.goto(kept);
+  await tab.page.goto(savedBranchUrl);
   await tab.says(PANEL, /no longer has this branch/);
 });
 
-scene('a branch of a replica goes back to etcd, with the rights of its user', async (stage) => {
+scene('a branch of a replica applies its edits to etcd, with the permissions of its user', async (stage) => {
   const etcd = await startEtcd(stage);
-  const there = new Etcdctl(etcd.url);
-  await run(there, 'put team/a 1', 'put secret 1', 'user add root:secret', 'user add ann:secret', 'role add team',
+  const upstream = new Etcdctl(etcd.url);
+  await run(upstream, 'put team/a 1', 'put secret 1', 'user add root:secret', 'user add ann:secret', 'role add team',
     'role grant-permission team --prefix readwrite team/', 'user grant-role ann team', 'auth enable');
   const { browser } = await start(stage, '--follow', etcd.url, '--follow-user', 'root:secret');
   const logIn = async ({ page }) => {
@@ -91,15 +92,15 @@ scene('a branch of a replica goes back to etcd, with the rights of its user', as
   await tab.says(PANEL, /You may not read all of this/);
   await press(tab, 'Discard');
   await tab.says('[data-field=follows]', /This server follows http.* and is 0 revisions behind/);
-  await branch(tab, 'team/');
+  await createBranch(tab, 'team/');
   await tab.says(PANEL, /A copy of team\//);
   await change(tab, 'team/a', 'tried');
   await press(tab, 'Send back');
   await tab.says(PANEL, /1 key sent back/);
-  assert.equal(await there.value('team/a', '--user=root:secret'), 'tried');
+  assert.equal(await upstream.value('team/a', '--user=root:secret'), 'tried');
 });
 
-scene('a branch opens a past moment, and its leases stand still', async (stage) => {
+scene('a branch can start at a past revision or time, and its leases do not expire', async (stage) => {
   const { server, browser, etcdctl } = await start(stage, '--archive', join(stage.dir, 'archive'), '--archive-interval=200ms');
   await archived(server);
   await run(etcdctl, 'put a old');
@@ -116,17 +117,18 @@ scene('a branch opens a past moment, and its leases stand still', async (stage) 
 
   const grant = async (ttl) => (await etcdctl.run('lease', 'grant', ttl)).split(' ')[1];
   const lease = await grant('3');
-  const renewing = stage.ends(etcdctl.start('lease', 'keep-alive', lease));
+  const keepAlive = stage.ends(etcdctl.start('lease', 'keep-alive', lease));
   await run(etcdctl, `put leased x --lease=${lease}`);
   await tab.page.goto(`${server.url}/?branch`);
   await tab.row('leased', 'x');
-  await renewing.end();
+  await keepAlive.end();
+  // Use a second lease with twice the TTL as a timer. The key must then still be in the branch.
   await run(etcdctl, `put timer x --lease=${await grant('6')}`);
-  await until('twice the time of the lease', async () => !await etcdctl.value('timer'));
+  await until('the timer lease to expire', async () => !await etcdctl.value('timer'));
   await tab.row('leased', 'x', 0);
 });
 
-scene('a branch of 100,000 keys opens, and a change comes back', async (stage) => {
+scene('a branch of 100,000 keys opens, and applies an edit to the server', async (stage) => {
   const { server, browser, etcdctl } = await start(stage, '--max-txn-ops=2000');
   const put = (n) => ({ request_put: { key: btoa(`k${100_000 + n}`), value: btoa('v'.repeat(100)) } });
   await etcdctl.run('get', 'ready');
@@ -134,10 +136,10 @@ scene('a branch of 100,000 keys opens, and a change comes back', async (stage) =
     const body = JSON.stringify({ success: Array.from({ length: 2000 }, (_, n) => put(first + n)) });
     assert.ok((await fetch(`${server.url}/v3/kv/txn`, { method: 'POST', body })).ok);
   }
-  const begun = performance.now();
+  const started = performance.now();
   const tab = await browser.open('/?branch');
   await tab.says('[data-field=count]', /100,000 keys/, 120_000);
-  console.log(`# the branch was open after ${Math.round(performance.now() - begun)} ms`);
+  console.log(`# the branch was open after ${Math.round(performance.now() - started)} ms`);
   await change(tab, 'k100001', 'changed');
   await press(tab, 'Send back');
   await tab.says(PANEL, /1 key sent back/);

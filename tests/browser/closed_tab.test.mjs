@@ -1,4 +1,5 @@
-// Without a hub, no socket closes together with a tab. The other tabs learn of it from a Web Lock.
+// Without a hub, no socket signals that a tab has closed. The other tabs detect it because the
+// tab's Web Lock is released.
 
 import { need } from './lib/env.mjs';
 import { FileServer } from './lib/files.mjs';

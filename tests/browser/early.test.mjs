@@ -1,4 +1,4 @@
-// Members in tabs whose files were written by an early version.
+// Members in tabs upgrade data directories that an early version of Kvorum wrote.
 
 import assert from 'node:assert/strict';
 import { readFileSync, readdirSync } from 'node:fs';
@@ -8,10 +8,10 @@ import { EARLY, earlyKeys, keysAt, unpack } from './lib/early.mjs';
 import { scene } from './lib/scene.mjs';
 import { until } from './lib/until.mjs';
 
-scene('tabs continue a cluster of an early version with all keys', async (stage) => {
+scene('tabs upgrade the data of an early version and keep all keys', async (stage) => {
   const hub = await stage.hub();
   const browser = await stage.browser(hub);
-  // This page of the same origin starts no members.
+  // Write the files from `/build.json`, which shares the page's storage but starts no members.
   stage.expects(/404/);
   const { page } = await browser.open('/build.json');
   for (const name of EARLY.kept) {

@@ -1,4 +1,4 @@
-// A page from the web that connects to a hub on the user's machine. Chrome asks for permission first.
+// When a page from a public site connects to a hub on localhost, Chrome asks the user for permission.
 
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-// Tests the manual on the site.
+// Tests the Run buttons next to the commands in the HTML manual.
 
 import { scene } from './lib/scene.mjs';
 

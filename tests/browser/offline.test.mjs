@@ -1,4 +1,4 @@
-// The copy of the site that a browser keeps for use without a network.
+// Tests the service worker, which caches the site for offline use.
 
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -27,7 +27,7 @@ scene('an update that was not downloaded completely leaves the old build for off
   await tab.put('a', '1');
   await tab.row('a', '1');
 
-  // The next build has a file that the browser never receives.
+  // Publish a new build that lists a missing file, so that its download cannot complete.
   const page = await readFile(join(dir, 'index.html'), 'utf8');
   await writeFile(join(dir, 'index.html'), page.replaceAll(old, 'next'));
   const { files } = JSON.parse(await readFile(join(dir, 'build.json'), 'utf8'));

@@ -1,4 +1,4 @@
-// The page's behaviour for Safari and for Android, which the test browser imitates.
+// The page in Safari, and on Android, which lacks SharedWorker. Chromium imitates both.
 
 import assert from 'node:assert/strict';
 import { readdir } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import { scene } from './lib/scene.mjs';
 import { until } from './lib/until.mjs';
 
 const SAFARI = 'Mozilla/5.0 (Macintosh) AppleWebKit/605.1.15 Version/26.1 Safari/605.1.15';
-const OFFER = '[data-notice=backup]';
+const BACKUP_NOTICE = '[data-notice=backup]';
 
 scene('in Safari the page warns that data expires, and offers a backup', async (stage) => {
   const browser = await stage.browser(await stage.hub(), [`--user-agent=${SAFARI}`]);
@@ -17,19 +17,19 @@ scene('in Safari the page warns that data expires, and offers a backup', async (
   await browser.saves(stage.dir);
   await tab.leader();
   await tab.says('[data-field=room]', /seven days/);
-  await tab.says(OFFER, /^$/);
+  await tab.says(BACKUP_NOTICE, /^$/);
   await tab.put('a', '1');
-  await tab.says(OFFER, /seven days/);
+  await tab.says(BACKUP_NOTICE, /seven days/);
   await tab.page.getByRole('button', { name: 'Save a backup' }).click();
   await until('the file', async () => (await readdir(stage.dir)).some((name) => name.endsWith('.db')));
-  await tab.says(OFFER, /^$/);
+  await tab.says(BACKUP_NOTICE, /^$/);
 
-  const offers = tab.page.getByLabel('Offer a new one every hour');
-  assert(await offers.isChecked());
-  await offers.uncheck();
+  const checkbox = tab.page.getByLabel('Offer a new one every hour');
+  assert(await checkbox.isChecked());
+  await checkbox.uncheck();
   await tab.page.reload();
   await tab.says('[data-field=room]', /seven days/);
-  assert(!(await offers.isChecked()), 'the choice of the user overrides the default');
+  assert(!(await checkbox.isChecked()), 'the box must stay unchecked after a reload');
 }, { chromium: 'sets the user agent with a switch of Chromium' });
 
 scene('without SharedWorker and without a hub, a cluster runs in one tab', async (stage) => {

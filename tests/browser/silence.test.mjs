@@ -5,14 +5,14 @@ import { HUB_GONE, scene } from './lib/scene.mjs';
 import { freePorts } from './lib/server.mjs';
 import { until } from './lib/until.mjs';
 
-scene('a page and its members notice silent sockets, and connect again', async (stage) => {
+scene('a page and its members detect blackholed sockets, and reconnect', async (stage) => {
   stage.expects(...HUB_GONE);
   const [port] = await freePorts(1);
   const link = await startLink(stage, `http://127.0.0.1:${port}`);
   const hub = await stage.hub({ port, flags: ['--advertise-client-urls', link.url] });
   const open = async () => (await stage.browser(link)).open('/');
   await (await open()).leader();
-  // This browser has no members, so it sees only what comes by its socket.
+  // The second browser runs no members, so it can see the put only after its socket reconnects.
   const viewer = await open();
   await viewer.leader();
   link.silence();

@@ -29,7 +29,7 @@ scene('Durable Objects follow an etcd, also after each of them restarts', async 
   assert.equal(await ctl(edge, 'get', 'a', '--consistency=s'), 'a\n3\n');
 });
 
-scene('an object follows a prefix of an etcd that is too large for it', async (stage) => {
+scene('a Durable Object follows a prefix of an etcd that is too large for it', async (stage) => {
   const etcd = await startEtcd(stage);
   const upstream = new Etcdctl(etcd.url);
   for (const key of ['config/b', 'config/a']) await upstream.run('put', key, '1');
@@ -44,7 +44,7 @@ scene('an object follows a prefix of an etcd that is too large for it', async (s
   await upstream.run('put', 'other', 'x');
   assert.equal((await edge.serves('1', 'config/a')).header.revision, '24');
 
-  // A deletion is noticed although etcd has compacted it.
+  // Delete a key and compact while the replica is down. It must still detect the deletion.
   await edge.kill();
   for (const line of ['del config/b', 'put config/c 2', 'compact 26']) {
     await upstream.run(...line.split(' '));

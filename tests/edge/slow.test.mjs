@@ -58,5 +58,5 @@ scene('a watch that is read too slowly ends with an error', async (stage) => {
     client.socket.resume();
     await until('the final error', () => client.received.includes('is read too slowly'));
   }
-  assert.equal((await workerd.serves('1', 'k')).kvs[0].version, `${PUTS}`, 'all puts succeeded');
+  assert.equal((await workerd.serves('1', 'k')).kvs[0].version, `${PUTS}`, 'every put must be applied');
 });

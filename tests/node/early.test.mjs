@@ -1,4 +1,4 @@
-// Members in Node with data directories of an early version.
+// Members in Node upgrade data directories that an early version of Kvorum wrote.
 
 import assert from 'node:assert/strict';
 
@@ -6,7 +6,7 @@ import { EARLY, earlyKeys, keysAt, unpack } from '../browser/lib/early.mjs';
 import { NodeMember } from '../browser/lib/node.mjs';
 import { scene } from '../browser/lib/scene.mjs';
 
-scene('Node continues a cluster of an early version with all keys', async (stage) => {
+scene('members in Node upgrade the data of an early version and keep all keys', async (stage) => {
   const hub = await stage.hub();
   const members = EARLY.kept.map((name) => new NodeMember(stage.dir, name, [hub], EARLY));
   stage.members.push(...members);
@@ -17,7 +17,7 @@ scene('Node continues a cluster of an early version with all keys', async (stage
   await Promise.all(members.map((member) => member.serves()));
   assert.deepEqual(await keysAt(hub.url), earlyKeys());
   await hub.etcdctl.run('put', 'new', 'v');
-  // The directories now have the current format.
+  // Restart the members, to check that the converted directories can be opened again.
   for (const member of members) {
     await member.kill();
     member.start();

@@ -1,4 +1,4 @@
-// The package in CommonJS programs, and in bundles that do not include its other files.
+// The package in CommonJS programs, and in bundles that lack its wasm module or thread script.
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -81,7 +81,7 @@ scene('a strict TypeScript program in CommonJS has the right types', async (stag
   });
 });
 
-scene('options set the paths of the other files, and errors name the missing file and its option', async (stage) => {
+scene('options set the paths of the wasm module and the thread script, and errors name the missing file and its option', async (stage) => {
   const project = await Project.create(stage.dir);
   const open = (options) => project.run(`
     import { open } from 'kvorum';

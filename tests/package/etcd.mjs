@@ -38,7 +38,8 @@ class Etcd {
     const { port } = new URL(this.url);
     await until('etcd to listen', async () => {
       if (child.exitCode !== null) throw new Error(`etcd has ended with ${child.exitCode}`);
-      // A TLS server closes a plaintext connection instead of refusing it.
+      // Probe in plaintext. With TLS the probe fails, but any error except a refused connection
+      // shows that etcd listens.
       const answer = await fetch(`http://127.0.0.1:${port}/health`).catch(({ cause }) => cause);
       return answer.ok || (this.url.startsWith('https') && answer.code !== 'ECONNREFUSED');
     });

@@ -132,7 +132,7 @@ for (const [name, { packages, files, server, page }] of Object.entries(FRAMEWORK
     const project = await projectWith(stage, packages);
     for (const [file, text] of Object.entries(files())) await project.write(file, text);
 
-    // The server has read the keys, and its process can end, because rendering opened no watch.
+    // Render on the server. That process exits only if rendering has opened no watch.
     const rendered = JSON.parse(await project.run(`
       import { connect } from 'kvorum';
       const { kvs: initial } = await connect('${url}').get('users/', { prefix: true });
@@ -157,7 +157,7 @@ for (const [name, { packages, files, server, page }] of Object.entries(FRAMEWORK
     await etcd.txn({ then: [{ delete: 'users/1' }, { put: ['users/2', 'Bob'] }] });
     await shows('Bob');
 
-    // The watch has ended with the component.
+    // Unmounting the component must end its watch.
     const watchers = async () => /^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(
       await (await fetch(`${url}/metrics`)).text())[1];
     assert.equal(await watchers(), '1');
@@ -200,7 +200,7 @@ scene('React switches to another key, and reports errors to the next error bound
 scene('Vue follows changed refs, and stops with the scope', async (stage) => {
   const { url } = await startEtcd(stage);
   const project = await projectWith(stage, ['vue']);
-  // The process ends, because no watch is left.
+  // The script exits only if stopping the scope has ended the watch.
   assert.equal(await project.run(`
     import { effectScope, reactive, ref, watch } from 'vue';
     import { connect } from 'kvorum';

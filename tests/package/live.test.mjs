@@ -1,4 +1,4 @@
-// Tests `etcd.live`, which keeps the pairs of a range current, even across lost connections.
+// Tests `etcd.live`, which keeps a copy of a key range up to date, even across lost connections.
 
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
@@ -106,7 +106,7 @@ scene('a live value survives a lost connection and a compaction meanwhile', asyn
         await direct.delete('config/old');
         const { revision } = await direct.put('config/new', '1');
         await direct.compact(revision);
-        // This is longer than the time for which a call is retried.
+        // Keep the connection cut for longer than the client retries a single call.
         setTimeout(() => (isCut = false), 6000);
       }
       if (seen.length === 2) await direct.put('config/new', '2');

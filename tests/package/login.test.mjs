@@ -1,4 +1,4 @@
-// Users, tokens and headers, with etcd and through a proxy.
+// Tests how the client authenticates: by password, token or header, directly and through a proxy.
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -20,7 +20,7 @@ const run = (project, args, lines) => project.run(`
 scene('options or the address set the user of a client', async (stage) => {
   const project = await Project.create(stage.dir);
   const { url } = await startEtcd(stage);
-  // A single client, which logs in once the cluster has users.
+  // The same client enables auth, and must then log in by itself.
   const root = [url, { user: 'root', password: 'secret' }];
   assert.equal(await run(project, root, `
     await etcd.put('secret', 'of root');

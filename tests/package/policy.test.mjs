@@ -13,7 +13,7 @@ import { PAGE } from './recipes.mjs';
 /** The policy that the manual recommends. */
 const POLICY = `default-src 'none'; ${/^Content-Security-Policy: (.*)$/m.exec(PAGE)[1]}`;
 
-/** A cluster in memory, and one with files, whose members run in threads. */
+/** Runs two clusters: one in memory, and one on files with its members in threads. */
 const SCRIPT = `
   import { open } from './node_modules/kvorum/browser/index.js';
   const print = (text) => document.querySelector('pre').append(text);

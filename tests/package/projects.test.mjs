@@ -26,7 +26,7 @@ async function develop(stage, project, vite) {
   await server.listen();
   const { port } = server.httpServer.address();
   const browser = await stage.browser({ url: `http://127.0.0.1:${port}` });
-  // The page has no icon.
+  // The browser's request for a favicon fails.
   stage.expects(/404/);
   const { page } = await browser.open('/');
   await until('the page to show the value', async () => (await page.innerText('pre')) === SAYS);
@@ -84,10 +84,10 @@ scene('Next.js, built and in development', async (stage) => {
     const end = () => isRunning() && process.kill(-server.pid, 'SIGKILL');
     stage.ends({ end });
     const answer = await until('Next.js to answer', async () => {
-      assert.ok(isRunning(), 'Next.js runs');
+      assert.ok(isRunning(), 'Next.js has exited');
       return (await fetch(`http://127.0.0.1:${port}/visits`)).json();
     });
-    // The members of the second server use the files of the first.
+    // The count continues in the second run, which opens the same data directory.
     assert.deepEqual(answer, { visits: index + 1 });
     end();
     await once(server, 'exit');

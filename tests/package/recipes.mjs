@@ -15,7 +15,7 @@ export const SAYS = 'value1';
 /** The time limit for installing and building, on two busy cores. */
 export const BUILD_MS = 900_000;
 
-/** Writes a recipe's files, each named in its first line. Returns the recipe's shell commands. */
+/** Writes each code block whose first line names a file. Returns the recipe's shell commands. */
 export async function follow(project, heading) {
   const [recipe] = PAGE.split(`\n## ${heading}\n`)[1].split('\n## ');
   for (const [text, name] of recipe.matchAll(/(?<=^```\w+\n)(?:\/\/|<!--) (\S+)(?: -->)?\n.*?(?=^```)/gms)) {
@@ -29,7 +29,7 @@ export async function follow(project, heading) {
 export function shellOf({ dir }) {
   const path = [join(dir, 'node_modules/.bin'), dirname(process.execPath), process.env.PATH];
   const env = { ...process.env, PATH: path.join(':'), CI: '1', NEXT_TELEMETRY_DISABLED: '1' };
-  // The test runner of Node and Vite have set these variables for this process.
+  // Do not pass on the variables that Node's test runner and Vite have set in this process.
   delete env.NODE_TEST_CONTEXT;
   delete env.NODE_ENV;
   return { cwd: dir, env };

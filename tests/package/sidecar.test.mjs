@@ -50,7 +50,7 @@ scene('a replica in Node copies the history of etcd, and can replace it', async 
   assert.equal(await replica.etcdctl.run('lock', 'name', 'echo', 'locked'), 'locked\n');
   assert.match(await replica.etcdctl.run('endpoint', 'status'), /follows http.*revisions behind/);
 
-  // The connections are closed under load, and then blackholed.
+  // The replica must catch up after its connections are cut under load, and then blackholed.
   const cutting = setInterval(link.cut, 700);
   const load = ['bench', 'put', '--endpoints', etcd.url, '--total=1500', '--rate=500', '--clients=8'];
   await promisify(execFile)(need('KVORUM_BIN'), load).finally(() => clearInterval(cutting));
@@ -92,7 +92,7 @@ scene('an in-process replica follows a prefix, and etcd checks its users', async
   assert.equal(printed, '1@2 2@5 etcdserver: permission denied\n');
 });
 
-scene('no client can make a member in Node follow', async (stage) => {
+scene('a client cannot turn a member in Node into a replica', async (stage) => {
   const server = await serve(stage, await Project.create(stage.dir), ['--in-memory']);
   const session = connect(server.url);
   const call = session.request({ ':method': 'POST', ':path': '/kvorumpb.Follow/Follow' });
@@ -122,7 +122,7 @@ scene('a cluster in Node is restored from a bucket', async (stage) => {
   assert.equal(await second.etcdctl.value('a'), '1');
   await archived(second);
   const { stdout } = await promisify(execFile)(need('KVORUM_BIN'), ['ctl', 'archive', 'list', url, ...key], { env });
-  assert.deepEqual(stdout.match(/\d+ to \d+/g), ['1 to 2', '2 to 2'], 'ctl lists both clusters');
+  assert.deepEqual(stdout.match(/\d+ to \d+/g), ['1 to 2', '2 to 2'], 'ctl must list both clusters');
 });
 
 scene('open restores any revision from an encrypted directory', async (stage) => {

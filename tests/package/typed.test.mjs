@@ -1,4 +1,4 @@
-// Typed values, namespaces, and transactions of `stm`.
+// Typed values, namespaces, and `stm` (software transactional memory).
 
 import assert from 'node:assert/strict';
 
@@ -128,7 +128,7 @@ scene('stm repeats a transaction until no other client has changed its keys', as
     const value = async (key) => (await etcd.get(key, { as })).kvs[0]?.value;
     console.log(await value('a'), await value('b'), attempts > 20);
 
-    // Reads of missing keys count as well. If the function throws, nothing is written.
+    // A read of a missing key can conflict too. If the function throws, nothing is written.
     const first = (name) => etcd.stm(async (tx) => {
       if (await tx.get('boss') !== undefined) return false;
       tx.put('boss', name);

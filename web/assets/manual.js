@@ -1,5 +1,5 @@
-// Adds a button to each command of etcdctl in the manual, which runs it in the terminal of this
-// browser's cluster.
+// Adds a Run button to each etcdctl command in the manual. It runs the command in an embedded
+// terminal, against the cluster in this browser.
 
 // A line with a single command. The terminal does not support pipes and other shell operators.
 const COMMAND = /^(?:kvorum ctl|etcdctl|etcdutl) [^|<>&;$\\]+$/;
@@ -30,7 +30,7 @@ async function terminal() {
  * A button that runs a command.
  * @param {string} command
  */
-function button(command) {
+function runButton(command) {
   const button = document.createElement('button');
   button.type = 'button';
   button.textContent = 'Run';
@@ -46,6 +46,6 @@ for (const code of document.querySelectorAll('pre code')) {
   const lines = (code.textContent ?? '').split(/(?<=\n)/);
   code.replaceChildren(...lines.flatMap((line) => {
     const command = line.trimEnd().replace(COMMENT, '');
-    return COMMAND.test(command) ? [button(command), line] : [line];
+    return COMMAND.test(command) ? [runButton(command), line] : [line];
   }));
 }

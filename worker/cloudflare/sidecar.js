@@ -1,4 +1,5 @@
-// Creates the sidecar of a Durable Object from the environment variables FOLLOW* and ARCHIVE*.
+// Creates a Durable Object's sidecar, which follows another cluster or writes an archive. The
+// environment variables FOLLOW* and ARCHIVE* configure it.
 
 import { R2 } from './r2.js';
 

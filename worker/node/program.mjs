@@ -9,7 +9,7 @@ import { resolve } from 'node:path';
  * @typedef {object} Parts
  * @property {any} wasm the exports of the module
  * @property {any} Host the class in `host.js`
- * @property {(link: string) => object} invited the function in `host.js`
+ * @property {(link: string) => object} invited turns an invitation link into options (`host.js`)
  * @property {any} NodeFiles the class in `files.mjs`
  * @property {object} [sidecar] follows another cluster, or writes an archive
  * @property {(files: any) => Promise<boolean>} [converted] converts a data directory of an early

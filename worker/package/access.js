@@ -61,7 +61,7 @@ function percentDecode(part) {
   try {
     return decodeURIComponent(part);
   } catch {
-    // The percent sign is not part of an escape.
+    // Use the text as it is: it has a percent sign that starts no valid escape.
     return part;
   }
 }

@@ -115,9 +115,8 @@ export class Live {
     };
   }
 
-  // The watch begins with the first listener, and ends after the last one. It does not end at once,
-  // because frameworks may replace a listener, or remove it immediately when they render a page on
-  // a server.
+  // Starts the watch for the first listener, and stops it after the last. Both wait for a microtask,
+  // because frameworks replace listeners, and in server-side rendering remove them at once.
   #startOrStop() {
     queueMicrotask(() => {
       if (this.#listeners.size === 0) {
@@ -160,7 +159,7 @@ export class Live {
    * @param {unknown} error
    */
   #end(controller, error) {
-    // This watch was stopped because there were no listeners. Another one may run now.
+    // Ignore a watch that `#startOrStop` has aborted: any listeners now belong to a newer watch.
     if (this.#following !== controller) return;
     this.#following = undefined;
     this.#isCurrent = false;
@@ -172,7 +171,7 @@ export class Live {
 
   /** @param {Raw[]} kvs */
   #replace(kvs) {
-    // Unchanged pairs remain the same objects.
+    // Reuse the objects of unchanged pairs, so that callers can compare them by identity.
     const { as } = this.#options;
     const known = new Map((this.#value ?? []).map((kv) => [fingerprint(kv, as), kv]));
     this.#entries = kvs.map((kv) => {

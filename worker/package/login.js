@@ -9,7 +9,7 @@ import { Code, EtcdError } from './error.js';
 
 /** @typedef {import('./way.js').Way} Way */
 
-// etcd's errors if a token has expired, is missing, or is older than the last change of users.
+// etcd's errors for a token that has expired, is missing, or predates a change to users or roles.
 const REFUSED = [
   'etcdserver: invalid auth token',
   'etcdserver: user name is empty',
@@ -115,7 +115,7 @@ class Login {
       this.#token = token;
     } catch (error) {
       if (!(error instanceof EtcdError) || error.code !== Code.Unavailable) throw error;
-      // The call that needs this login was not made, so it can be repeated.
+      // Mark the error as `unsent`: the call that needs this login had no effect, so it can be retried.
       throw new EtcdError(error.code, error.message, { unsent: true, cause: error });
     }
   }

@@ -1,4 +1,4 @@
-// A React hook that returns the current pairs of a key or range: see live.js.
+// A React hook that returns the current key-value pairs of a key or range: see live.js.
 
 'use client';
 
@@ -21,7 +21,7 @@ export function useLive(etcd, key, options = {}) {
   const subscribe = useCallback((/** @type {() => void} */ changed) => (
     live?.subscribe(changed, (/** @type {unknown} */ error) => setFailure({ error })) ?? (() => {})), [live]);
   const kvs = useSyncExternalStore(subscribe, () => live?.value ?? initial, () => initial);
-  // The nearest error boundary handles it.
+  // Throw during rendering, so that the nearest error boundary handles the error.
   if (failure) throw failure.error;
   return kvs;
 }

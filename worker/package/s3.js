@@ -115,7 +115,7 @@ export class S3 {
     const answer = await response.arrayBuffer();
     if (response.ok || (method === 'DELETE' && response.status === 404)) return answer;
     if (body && response.status === 412) return undefined;
-    // The other elements of an error may repeat credentials.
+    // Report only the code and the message, because other elements may echo credentials.
     const xml = new TextDecoder().decode(answer);
     throw new Error([`HTTP ${response.status}`, ...elements(xml, 'Code'), ...elements(xml, 'Message')].join(': '));
   }

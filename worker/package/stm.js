@@ -1,7 +1,7 @@
 // Software transactional memory, as in etcd's own clients. A function reads and writes keys. If
 // another client has changed a key that it has read, the function is called again.
 //
-//   work reads, at one revision ──► txn: if no read key has changed, write ──► done
+//   run, reading at one revision ──► txn: if no read key has changed, write ──► done
 //       ▲                                            │ another client has changed a key
 //       └────────────────────────────────────────────┘
 
@@ -45,7 +45,7 @@ class Attempt {
   async get(key, { as } = {}) {
     const written = this.#written.get(key);
     if (written?.value !== undefined) {
-      // The text that other clients will read.
+      // Return this attempt's own write, decoded as other clients will read it.
       const value = decoder.decode(toBytes(written.value));
       return as ? as.decode(value) : value;
     }
@@ -94,7 +94,7 @@ class Attempt {
     }
     const first = this.#etcd.get(key, { signal });
     this.#revision = first.then(({ revision }) => revision);
-    // The read itself reports the error.
+    // Avoid an unhandled rejection: the `await` below already reports the error.
     this.#revision.catch(() => {});
     return (await first).kvs[0];
   }

@@ -1,4 +1,4 @@
-// A Svelte store with the current pairs of a key or range: see live.js.
+// A Svelte store with the current key-value pairs of a key or range: see live.js.
 
 /**
  * @param {import('./index.js').Client | null | undefined} etcd

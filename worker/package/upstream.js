@@ -45,7 +45,7 @@ export class Upstream {
   open(path, body, token) {
     const index = this.#current;
     const url = this.urls[index];
-    // A member without a leader would keep a watch open, and report nothing on it.
+    // Require a leader: otherwise a member without one would keep a watch open but silent.
     const headers = { 'Grpc-Metadata-Hasleader': 'true', ...token && { Authorization: token } };
     return new Exchange(
       url,

@@ -1,4 +1,4 @@
-// A Vue composable that returns a ref with the current pairs of a key or range: see live.js.
+// A Vue composable that returns a ref with the current key-value pairs of a range: see live.js.
 
 // @ts-ignore The application provides Vue.
 import { shallowRef, toRaw, toValue, watchPostEffect } from 'vue';
@@ -15,7 +15,7 @@ export function useLive(etcd, key, options = {}) {
   // The effect runs after the page is mounted, and therefore never on a server. It ends with its
   // scope.
   watchPostEffect((/** @type {(end: () => void) => void} */ onCleanup) => {
-    // A client in reactive state is behind a proxy, which cannot access private fields.
+    // Unwrap Vue's reactive proxy, through which the client could not access its private fields.
     const live = toRaw(toValue(etcd))?.live(toValue(key), options);
     if (live) onCleanup(live.subscribe((/** @type {any} */ latest) => { kvs.value = latest; }));
   });

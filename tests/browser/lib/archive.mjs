@@ -1,4 +1,4 @@
-// A bucket that speaks S3, and waiting for an archive.
+// Helpers for archive tests: start a local S3 server, and wait until an archive is up to date.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -7,7 +7,7 @@ import { need } from './env.mjs';
 import { freePorts } from './server.mjs';
 import { until } from './until.mjs';
 
-/** Starts a bucket named `bucket`, until the end of the test. Returns the variables for its clients. */
+/** Serves the bucket `bucket` until the test ends. Returns environment variables for clients. */
 export async function startBucket(stage) {
   const [port] = await freePorts(1);
   const child = spawn(need('KVORUM_BUCKET'), [port], { env: { TMPDIR: stage.dir } });

@@ -1,23 +1,24 @@
-// Data directories of an early version, and the answers of their cluster: tests/directories/v0.
+// Reads the fixtures in tests/directories/v0: data directories that an early version of Kvorum
+// wrote, and the responses that its cluster gave.
 
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-const KEPT = fileURLToPath(new URL('../../directories/v0', import.meta.url));
+const FIXTURES = fileURLToPath(new URL('../../directories/v0', import.meta.url));
 
-/** The members whose directories are saved, and all members of their cluster. */
+/** `kept` lists the members that have a fixture; `members` lists the whole cluster. */
 export const EARLY = { kept: ['a', 'b'], members: ['a', 'b', 'c'] };
 
 /** Extracts the files of a member into a directory. */
 export function unpack(member, dir) {
   mkdirSync(dir, { recursive: true });
-  execFileSync('tar', ['-xzf', `${KEPT}/${member}.tar.gz`, '-C', dir]);
+  execFileSync('tar', ['-xzf', `${FIXTURES}/${member}.tar.gz`, '-C', dir]);
 }
 
 /** The keys of the early cluster, with their revisions. */
 export function earlyKeys() {
-  const [, answer] = readFileSync(`${KEPT}/answers.txt`, 'utf8').split('\n');
+  const [, answer] = readFileSync(`${FIXTURES}/answers.txt`, 'utf8').split('\n');
   return JSON.parse(answer).kvs;
 }
 

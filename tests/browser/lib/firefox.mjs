@@ -20,7 +20,7 @@ self.testChannel.onmessage = async ({ data: { script, arg } }) => {
   self.testChannel.postMessage({ script, ...result });
 };`;
 
-/** Copies a site into the directory of a scene, with Workers that run code for tests. */
+/** Copies the site into a test's directory, and adds `LISTENER` to its Worker script. */
 export async function siteForFirefox(dir, from = need('KVORUM_SITE')) {
   const site = join(dir, SITE);
   await cp(from, site, { recursive: true });
@@ -35,7 +35,7 @@ async function evaluate({ page }, site, name, work, arg) {
   await writeFile(join(site, script), `export default ${work};`);
   return page.evaluate(([worker, request]) => new Promise((resolve, reject) => {
     const channel = new BroadcastChannel(`test ${worker}`);
-    // A Worker that has only just been created does not listen yet.
+    // Ping until the Worker answers, because a new Worker may not be listening yet.
     let pinging = setInterval(() => channel.postMessage({}), 50);
     channel.onmessage = ({ data }) => {
       if (pinging) channel.postMessage(request);
@@ -70,7 +70,7 @@ export class Firefox extends Browser {
     return this;
   }
 
-  /** Downloads always go to the directory of the scene. */
+  /** Does nothing, because `start` has already set the download directory. */
   async saves() {}
 
   async open(path) {
@@ -87,7 +87,7 @@ export class Firefox extends Browser {
     return tab;
   }
 
-  /** Playwright gives each page of Firefox its own window, unless another page opens it. */
+  /** Opens a tab in the first tab's window, by `window.open`: Playwright would open a new window. */
   openInWindow(path) {
     const [first] = this.tabs;
     if (!first) return this.open(path);
@@ -103,7 +103,7 @@ export class Firefox extends Browser {
       const [, pid] = (await readlink(join(this.profile, 'lock'))).split('+');
       process.kill(-pid, 'SIGKILL');
     } catch (error) {
-      // Firefox ends by itself when its last tab is closed.
+      // Firefox may be gone already: it exits when its last tab is closed.
       if (!['ESRCH', 'ENOENT'].includes(error.code)) throw error;
     } finally {
       await context.close().catch(() => {});

@@ -1,4 +1,5 @@
-// The flags of `npx kvorum` for following and archiving, which are those of `kvorum server`.
+// The flags of `npx kvorum` for the sidecar, which follows another cluster or writes an archive.
+// They match the flags of `kvorum server`.
 
 /// <reference types="node" />
 

@@ -1,5 +1,5 @@
 // Finds the two files that members need besides the page's script: the wasm module, and the script
-// for threads. Some bundlers do not include them, so options can contain their addresses.
+// for threads. Some bundlers do not include them, so options can override their URLs.
 
 /// <reference lib="dom" />
 

@@ -43,7 +43,7 @@ export class Directory {
   /** @param {string} name */
   async remove(name) {
     await rm(join(this.#path, name), { force: true });
-    // This fails unless the directory is empty now.
+    // Remove the parent directory if it is now empty; otherwise `rmdir` fails, which is fine.
     await rmdir(dirname(join(this.#path, name))).catch(() => {});
   }
 

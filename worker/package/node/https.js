@@ -18,8 +18,8 @@ export function secured(certificates) {
     const options = {
       agent,
       method,
-      // These are the defaults of `fetch`. Without `accept`, etcd treats the caller as the user of
-      // its own certificate.
+      // Send `accept`, as `fetch` does. Without it, etcd's gateway would authenticate the caller
+      // as the user named in the server's own certificate.
       headers: { accept: '*/*', ...Object.fromEntries(new Headers(headers)) },
       signal: signal ?? undefined,
     };

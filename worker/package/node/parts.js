@@ -40,7 +40,8 @@ function find(name, override, defaults, advice) {
 }
 
 /**
- * Calls `createRequire` under another name, because bundlers would otherwise resolve the path.
+ * Locates a file of the installed package. It calls `createRequire` through `Module`, because
+ * bundlers would otherwise resolve the path at build time.
  *
  * @param {string} name
  */
@@ -63,7 +64,7 @@ export const sidecarModule = compiledOnce(async () => {
 
 /** @param {string | URL | undefined} override */
 export function threadScript(override) {
-  // As an asset, the script would lack the modules that it imports.
+  // Stop webpack from copying the script as an asset, which would lack the modules it imports.
   const url = () => new URL(/* webpackIgnore: true */ './thread.js', import.meta.url);
   const defaults = [url, installed('thread')];
   return find('thread', override, defaults, 'bundle it too and pass its path with '

@@ -1,4 +1,5 @@
-// Makes the sidecar of a member in Node from the options `follow` and `archive`.
+// Creates a member's sidecar, which follows another cluster or writes an archive, from the options
+// `follow` and `archive`.
 
 /// <reference types="node" />
 
