@@ -40,7 +40,7 @@ pub fn start() {
             _ => browser::build::source().await,
         };
         let source = match &address {
-            // This page runs a member, so it behaves like a page of a hub.
+            // A page that runs a member uses its server as a relay, so treat the server as a hub.
             Ok(address) if source == Source::Server && runs_member(address).await => Source::Hub,
             _ => source,
         };
@@ -65,8 +65,9 @@ async fn runs_member(address: &Address) -> bool {
     joined.is_some_and(|name| address.member.as_ref().is_none_or(|member| *member == name))
 }
 
-/// Adds the names that the URL lacks. An invited member gets the name with which this browser has
-/// joined before, or a new one. At an untrusted hub, an unnamed cluster gets a random name.
+/// Fills in the member and cluster names that the URL lacks. An invited member reuses the name with
+/// which this browser has joined before, or gets a random one. On a public hub, an unnamed cluster
+/// gets a random name.
 async fn complete_address(mut address: Address, source: Source) -> Address {
     if source == Source::UntrustedHub && browser::visit::parameter("cluster").is_none() {
         let random_name = || format!("c-{:.16}", browser::time::secret());

@@ -1,4 +1,4 @@
-//! Probes the server of the page. Its `build.json` describes the build and the kind of server.
+//! Probes the web server that serves the page. Its file `build.json` tells the kind of server.
 
 use js_sys::Promise;
 use leptos::prelude::window;
@@ -15,8 +15,8 @@ const TIMEOUT_MS: u32 = 2000;
 
 /// Determines the kind of server. In `build.json`, a Kvorum server sets `members` to false, and a
 /// public hub sets `public`. Any other hub sends a `Content-Security-Policy` that allows
-/// WebSockets. If the file cannot be read, the page is assumed to come from a hub that has just
-/// stopped.
+/// WebSockets. Without such a policy, the server is a static web host. If the file cannot be read,
+/// the server is assumed to be a hub that has just stopped.
 pub(crate) async fn source() -> Source {
     let Ok((file, policy)) = read().await else { return Source::Hub };
     match js::get(&file, "members").as_bool() {
@@ -27,8 +27,8 @@ pub(crate) async fn source() -> Source {
     }
 }
 
-/// Whether the server of this page is known to be down. A proxy in front of it reports that by a
-/// status. A timeout proves nothing: the browser may have reused a connection that is dead.
+/// Whether the page's server is known to be down: the request fails, or a proxy answers with a 5xx
+/// status. A timeout does not count, because the browser may have reused a dead connection.
 pub(crate) async fn is_server_down() -> bool {
     let (options, timeout) = (RequestInit::new(), AbortSignal::timeout_with_u32(TIMEOUT_MS));
     options.set_signal(Some(&timeout));

@@ -1,4 +1,4 @@
-//! Messages between the tabs of one cluster in one browser.
+//! Broadcasts messages between the tabs of this browser that show the same cluster.
 
 use wasm_bindgen::prelude::*;
 use web_sys::{BroadcastChannel, MessageEvent};
@@ -40,7 +40,7 @@ impl TabMessage {
             "rebound" => Some(Self::Rebound),
             "archive" => Some(Self::Archive),
             "changed" => Some(Self::Changed),
-            // A message from a tab of another build.
+            // Ignore unknown types: the other tab may run a different version of the page.
             _ => None,
         }
     }

@@ -31,7 +31,7 @@ impl DropSignal {
 
 impl Drop for DropSignal {
     fn drop(&mut self) {
-        // The function only resolves a promise.
+        // Calling `resolve` cannot throw.
         let _ = self.resolver.call0(&JsValue::UNDEFINED);
     }
 }

@@ -10,8 +10,7 @@ use web_sys::{Blob, File, HtmlAnchorElement, Url};
 
 use super::js;
 
-/// How long the object URL of a saved file stays valid. By then the download has begun, and no
-/// longer needs the URL.
+/// How long a download's object URL stays valid. The URL is needed only until the download starts.
 const URL_LIFETIME: Duration = Duration::from_secs(60);
 
 /// A file that is built in parts and then saved as a download. The browser keeps large parts on
@@ -41,7 +40,8 @@ impl Download {
             link.set_href(&url);
             link.set_download(name);
             link.click();
-            // Some browsers begin the download a moment later.
+            // Revoke the URL after a delay, because some browsers start the download
+            // asynchronously.
             let revoke = move || drop(Url::revoke_object_url(&url));
             set_timeout(revoke, URL_LIFETIME);
             Ok(())

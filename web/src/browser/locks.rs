@@ -19,7 +19,7 @@ pub(crate) struct LockGuard {
 
 impl Drop for LockGuard {
     fn drop(&mut self) {
-        // The function only resolves a promise.
+        // `release` only resolves a promise, so it cannot throw.
         let _ = self.release.call0(&JsValue::UNDEFINED);
     }
 }
@@ -68,7 +68,8 @@ fn request(name: &str, wait_ms: u32) -> Result<Promise, JsValue> {
     let callback = on_granted.ok_or("the executor runs synchronously")?;
     let timeout = AbortSignal::timeout_with_u32(wait_ms);
     let options = js::object(&[("signal", timeout.into())]);
-    // Settles on failure, or long after `granted`, when the lock is released.
+    // `settled` rejects if the request fails. After a success it resolves only on release, so
+    // `granted` wins the race.
     let settled = method(&locks, "request")?.call3(&locks, &name.into(), &options, &callback)?;
     Ok(Promise::race(&Array::of2(&granted, &settled)))
 }
@@ -83,8 +84,8 @@ pub(crate) async fn held(prefix: &str) -> BTreeSet<String> {
 const POLLS: u32 = 10;
 const POLL_MS: u32 = 50;
 
-/// Whether any page of this browser is waiting for a lock. That page's handover message may arrive
-/// before the browser lists its request, so this polls several times.
+/// Whether any tab is waiting for a lock. Polls several times, because a tab's `HandOver` message
+/// can arrive before the browser lists that tab's lock request.
 pub(crate) async fn is_awaited(name: &str) -> bool {
     for _ in 0..POLLS {
         if names("pending").await.is_ok_and(|names| names.iter().any(|awaited| awaited == name)) {

@@ -14,7 +14,7 @@ const SCRIPT: &str = "offline.js";
 
 /// Installs the service worker, if the browser supports it.
 pub(crate) async fn install() {
-    // Without a service worker the page works as long as its host can be reached.
+    // Ignore a failure: the service worker is needed only for offline use.
     drop(register().await);
 }
 

@@ -22,7 +22,7 @@ impl Port {
 
     /// Sends a message to the other end.
     pub(crate) fn send(&self, bytes: &[u8]) {
-        // Bytes can always be cloned.
+        // Posting fails only for values that cannot be cloned, and bytes can.
         let _ = self.0.post_message(&Uint8Array::from(bytes));
     }
 

@@ -28,7 +28,7 @@ async fn read(input: &JsValue) -> Result<JsValue, String> {
     let answer = Promise::new(&mut |resolve, _| {
         let failed = resolve.clone();
         let on_message = Closure::once_into_js(move |event: MessageEvent| {
-            // The function only resolves a promise.
+            // Calling `resolve` cannot throw.
             let _ = resolve.call1(&JsValue::UNDEFINED, &event.data());
         });
         let on_error = Closure::once_into_js(move |_: JsValue| {

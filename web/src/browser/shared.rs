@@ -1,4 +1,5 @@
-//! The SharedWorker that runs the relay for pages without a hub.
+//! Connects to the SharedWorker that relays frames (messages of members and clients) between the
+//! tabs of this browser. It replaces the hub when the page comes from a static web host.
 
 use js_sys::{Array, Uint8Array};
 use wasm_bindgen::prelude::*;
@@ -14,8 +15,8 @@ const LOCK_WAIT_MS: u32 = 5000;
 /// The SharedWorker's script.
 const SCRIPT: &str = "tabs.js";
 
-/// Opens a port to the relay, and sends it this page's secret. Returns `None` if the browser has no
-/// `SharedWorker`.
+/// Opens a port to the relay, and sends it `secret`, which identifies this page. Returns `None` if
+/// the browser has no `SharedWorker`.
 pub(crate) fn port(secret: &str) -> Option<MessagePort> {
     let options = WorkerOptions::new();
     options.set_type(WorkerType::Module);
@@ -31,7 +32,7 @@ pub(crate) fn port(secret: &str) -> Option<MessagePort> {
 fn hold_lock(port: &MessagePort) {
     let name = format!("kvorum-port/{:x}", (js_sys::Math::random() * 2_f64.powi(52)) as u64);
     let lock = locks::acquire(&name, LOCK_WAIT_MS);
-    // An object of strings can always be cloned.
+    // Posting cannot fail, because strings can be cloned.
     let _ = port.post_message(&js::object(&[("lock", name.into())]));
     spawn_local(async move {
         // The lock is held until the page is closed.
@@ -39,7 +40,7 @@ fn hold_lock(port: &MessagePort) {
     });
 }
 
-/// A link to the relay, which carries frames. It is closed when this is dropped.
+/// A connection to the relay. It is closed when this is dropped.
 pub(crate) struct SharedLink {
     port: MessagePort,
     _on_message: Closure<dyn FnMut(MessageEvent)>,
@@ -71,7 +72,7 @@ impl SharedLink {
 impl Drop for SharedLink {
     fn drop(&mut self) {
         self.port.set_onmessage(None);
-        // Null can always be cloned.
+        // Null tells the relay that the connection is closed. Posting it cannot fail.
         let _ = self.port.post_message(&JsValue::NULL);
         self.port.close();
     }

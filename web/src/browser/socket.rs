@@ -1,4 +1,4 @@
-//! A WebSocket that carries frames.
+//! A WebSocket to a relay. Each binary message is one frame of Kvorum's protocol.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -9,15 +9,15 @@ use leptos::prelude::{IntervalHandle, set_interval_with_handle};
 use wasm_bindgen::prelude::*;
 use web_sys::{BinaryType, CloseEvent, Event, MessageEvent, WebSocket};
 
-/// A relay sends a keepalive every two seconds. Safari may lose a socket without an event, so one
-/// that is silent for this many checks counts as closed. Checks are counted instead of time,
-/// because a suspended page gets no messages either.
+/// The number of checks without a message after which the socket counts as closed: Safari may lose
+/// a socket without an event. A relay sends a keepalive (a text message) every two seconds.
+/// Counting checks instead of time avoids a false timeout after the page was suspended.
 const SILENT_CHECKS: u32 = 10;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// WebSocket's code for a connection that was lost.
 const ABNORMAL_CLOSURE: u16 = 1006;
 
-/// An event of a socket or of another link.
+/// An event of a connection to a relay, over a WebSocket or a message port.
 pub(crate) enum SocketEvent {
     Open,
     Frame(Vec<u8>),

@@ -19,10 +19,11 @@ use crate::rules::plan::{Directories, Directory};
 
 const TOP: &str = "kvorum";
 const MARKER_PREFIX: &str = "cluster-";
-/// How long to wait for a lock. Its holder only reads or writes a short text.
+/// How long [`shared_by_tabs`] waits for its lock, which other tabs hold only briefly.
 const LOCK_WAIT_MS: u32 = 2000;
 
-/// The data directories of a cluster name. Fails if the browser provides no file system.
+/// Lists the members' data directories under a cluster's name. Fails if the browser provides no
+/// file system.
 pub(crate) async fn list(cluster: &str) -> Result<Directories, String> {
     list_in(cluster).await.map_err(|e| js::error_text(&e))
 }
@@ -102,7 +103,7 @@ pub(crate) fn get_local(name: &str) -> Option<String> {
 /// Writes or removes an item of session storage, which lasts until the tab is closed.
 pub(crate) fn set_session(name: &str, text: Option<&str>) {
     let Some(storage) = window().session_storage().ok().flatten() else { return };
-    // If this fails, the next page in this tab starts without the item.
+    // Ignore a failure: it only means that the item is missing after a reload.
     let _ = match text {
         Some(text) => storage.set_item(name, text),
         None => storage.remove_item(name),
@@ -116,7 +117,7 @@ pub(crate) fn get_session(name: &str) -> Option<String> {
 
 /// Asks the browser not to evict this site's data.
 pub(crate) async fn request_persistence() {
-    // `persisted` reports whether the browser has agreed.
+    // Ignore the answer: callers query it with `persisted`.
     let _ = call_storage_manager("persist").await;
 }
 

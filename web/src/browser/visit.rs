@@ -23,7 +23,7 @@ pub(crate) fn add_parameter(name: &str, value: &str) {
 
 /// Replaces the query of the page's URL, without a reload.
 pub(crate) fn replace(query: &str) {
-    // The browser may refuse this in an iframe. The URL then stays unchanged.
+    // Ignore a failure: in an iframe, the browser may refuse to change the URL.
     let history = window().history();
     let _ = history.and_then(|h| h.replace_state_with_url(&JsValue::NULL, "", Some(query)));
 }

@@ -22,9 +22,9 @@ pub(crate) struct Start {
     pub(crate) joins: bool,
     /// The key of the member's invitation, or empty.
     pub(crate) invitation: String,
-    /// Whether the member is permanent, not a guest.
+    /// Whether the member is permanent. Otherwise it is a guest, which may leave at any time.
     pub(crate) permanent: bool,
-    /// The key of the private cluster that the member forms, or empty.
+    /// The key that hides a new cluster's messages from a public hub, or empty.
     pub(crate) key: String,
     pub(crate) relay: String,
     pub(crate) build: String,
@@ -32,7 +32,7 @@ pub(crate) struct Start {
     pub(crate) backup: Option<Backup>,
     /// Whether the user has chosen a folder for the archive.
     pub(crate) archives: bool,
-    /// Whether the member runs a branch.
+    /// Whether the member holds a branch (a local copy of another cluster's keys).
     pub(crate) is_branch: bool,
     /// Whether the data stays in memory, even if the browser has files.
     pub(crate) in_memory: bool,
@@ -43,7 +43,8 @@ pub(crate) struct Start {
 pub(crate) struct Backup {
     /// A `HistoryPartResponse` with all rows.
     pub(crate) bytes: Uint8Array,
-    /// The token of the new cluster, if the data is from an archive that the cluster may continue.
+    /// The cluster token to start with. Set if the data comes from an archive that the new cluster
+    /// may continue.
     pub(crate) token: Option<String>,
 }
 
@@ -63,8 +64,8 @@ pub(crate) enum ToWorker {
     Resume,
     /// Whether to report the messages that the member sends and receives.
     Watch(bool),
-    /// Sets the faults of the member's links. Each link is identified by the names that its peer
-    /// has in frames.
+    /// Sets the faults to inject into the member's connections, by peer. A peer is listed under
+    /// each of its addresses: its name and `#<raft id>`.
     SetFaults(Vec<(Vec<String>, FaultKind)>),
     Freeze,
     Thaw,
@@ -79,8 +80,8 @@ pub(crate) enum FromWorker {
         body: Vec<u8>,
     },
     Formed(ClusterId),
-    /// Messages that the member has sent or received: sender and receiver (by their names in
-    /// frames), kind, and time.
+    /// Messages that the member has sent or received: sender and receiver (each as its name or
+    /// `#<raft id>`), kind, and time.
     RecordedMessage(Vec<(String, String, MessageKind, f64)>),
     Left,
     Paused,
@@ -129,14 +130,14 @@ impl Worker {
     }
 
     pub(crate) fn send(&self, message: &ToWorker) {
-        // Plain objects can always be cloned.
+        // Posting cannot fail, because plain objects can be cloned.
         let _ = self.inner.post_message(&encode(message));
     }
 
     /// Links the members of two Workers. Each Worker gets one end of a new channel, and the name of
     /// the member at the other end.
     pub(crate) fn link((one, name): (&Self, &str), (other, other_name): (&Self, &str)) {
-        // This fails only if there is no memory. Then the members are linked through the hub.
+        // This fails only if memory is exhausted. The members then communicate through the hub.
         let Ok(channel) = MessageChannel::new() else { return };
         one.send_port("peer", other_name, &channel.port1());
         other.send_port("peer", name, &channel.port2());
@@ -150,7 +151,7 @@ impl Worker {
     fn send_port(&self, kind: &str, name: &str, port: &MessagePort) {
         let message =
             js::object(&[("type", kind.into()), ("name", name.into()), ("port", port.into())]);
-        // A port can be transferred once, and this one is new.
+        // Posting fails only for a port that was transferred before, and this port is new.
         let _ = self.inner.post_message_with_transfer(&message, &Array::of1(port));
     }
 }
@@ -198,7 +199,7 @@ fn encode(message: &ToWorker) -> JsValue {
         ToWorker::Resume => js::object(&[("type", "resume".into())]),
         ToWorker::Watch(on) => js::object(&[("type", "watch".into()), ("on", (*on).into())]),
         ToWorker::SetFaults(faults) => {
-            // Names and kinds of faults can always be converted.
+            // Converting strings and unit variants cannot fail.
             let faults = serde_wasm_bindgen::to_value(faults).unwrap_or_default();
             js::object(&[("type", "trouble".into()), ("faults", faults)])
         }

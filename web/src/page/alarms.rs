@@ -35,8 +35,8 @@ impl Page {
         });
     }
 
-    /// Reads the alarms, if a member is reachable. They are taken from a Status request, because
-    /// etcd's Alarm request is written to the log of every member, even for a read.
+    /// Reads the alarms, if a member is reachable. Uses a Status request, because an Alarm request
+    /// goes through the raft log even if it only reads.
     pub(super) async fn refresh_alarms(self) {
         if !self.has_leader.get_untracked() || !self.has_route() {
             return;
@@ -52,7 +52,7 @@ impl Page {
         }
     }
 
-    /// The first line of the last status that starts with `prefix`.
+    /// The first line in the `errors` of the last Status response that starts with `prefix`.
     pub(crate) fn status_line(self, prefix: &str) -> Option<String> {
         self.status_lines.with(|lines| lines.iter().find(|line| line.starts_with(prefix)).cloned())
     }

@@ -1,5 +1,5 @@
-//! The archive of a cluster in this browser: a folder that the user picks. The Worker of the leader
-//! writes it.
+//! The archive (continuous backup) of a cluster that runs in this browser. The leader's Worker
+//! writes it to a local folder that the user picks.
 
 use js_sys::Array;
 use leptos::prelude::*;
@@ -40,8 +40,9 @@ impl Page {
         }
     }
 
-    /// Lets the user pick an archive folder, and reads its state at the revision or time `at` as
-    /// the backup for a new cluster. Returns the revision; `None` if the user has cancelled.
+    /// Lets the user pick an archive folder, and reads the archived state as of `at` (a revision or
+    /// a time) into `chosen_backup`. Returns that state's revision, or `None` if the user has
+    /// cancelled.
     pub(crate) async fn read_archive_at(self, at: &str) -> Result<Option<String>, String> {
         let Ok(found) = folder::call("read", at).await?.dyn_into::<Array>() else {
             return Ok(None);

@@ -1,5 +1,5 @@
 //! A branch: a copy of a server's keys in this tab, where the user tries changes. It uses two
-//! [`Page`]s: `origin` is a console of the server, and `page` runs a cluster of one member.
+//! [`Page`]s: `origin` is a client of the server, and `page` runs a cluster of one member.
 //!
 //! ```text
 //!  origin ── keys at one revision ──► page ── watch ──► changes ── one transaction ──► origin
@@ -36,7 +36,7 @@ const MISSING_BRANCH: &str = "This browser no longer has this branch.";
 /// The branch of this tab. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct Branch {
-    /// The console of the copied cluster.
+    /// The client of the cluster from which the keys were copied.
     pub(crate) origin: Page,
     /// The branch itself.
     pub(crate) page: Page,
@@ -137,6 +137,7 @@ impl Branch {
             }
             time::sleep(START_POLL_MS).await;
         }
+        // A member that is behind the copied revision has started empty: its files are gone.
         if untrack(|| page.revision()) < Some(self.record.get_untracked().revision) {
             return Err(MISSING_BRANCH.into());
         }
@@ -145,7 +146,7 @@ impl Branch {
         Ok(())
     }
 
-    /// Derives the changes from the branch's whole history, and keeps them up to date.
+    /// Rebuilds `changes` by a watch from the copied revision on, which also keeps them up to date.
     fn watch_changes(self) {
         if let Some(old) = self.watch.get_value() {
             self.page.unwatch(old);
@@ -227,10 +228,10 @@ impl Branch {
         while let Some(request) = next {
             let answer = self.page.request(&request.into()).await.result?;
             let part = HistoryPartResponse::try_from(answer).map_err(|_| Error::Stopped)?;
-            // Protobuf reads consecutive messages as one, with the rows of all of them.
+            // Concatenate the parts: protobuf decodes them as one message with all their rows.
             backup.extend(part.encode_to_vec());
-            // The terminal may have written since the reading began. A request without a revision
-            // reads up to the newest one.
+            // The parts end at the revision at which reading began, but the user may have written
+            // since. So finish with a request without a revision, which reads up to the newest one.
             let later = HistoryPartRequest { main: part.header.revision + 1, ..<_>::default() };
             next = part.next.or((request.revision != 0).then_some(later));
         }

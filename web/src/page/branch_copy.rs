@@ -1,4 +1,5 @@
-//! Reads the keys with which a branch begins, from the cluster or from its archive.
+//! Reads the initial keys of a branch (a copy of a cluster's keys in this tab), from the cluster or
+//! from its archive.
 
 use api::history::{ArchiveRangeRequest, GrantedLease};
 use api::kv::{KeyValue, RangeRequest};
@@ -17,9 +18,11 @@ use crate::rules::text;
 
 /// The server may have to load the whole archive before it answers.
 const ARCHIVE_TIMEOUTS: Timeouts = Timeouts { total: 10 * 60 * 1000, ..TIMEOUTS };
-/// The most leases whose TTL is read. The TTL is only displayed: a branch's leases never expire.
+/// The maximum number of leases whose TTL is read. The TTL is only displayed, because a branch's
+/// leases never expire.
 const TTL_READS_MAX: usize = 100;
-/// The TTL of the other leases, and of those that have expired since the copied revision.
+/// The TTL for leases beyond that limit, and for leases that have expired since the copied
+/// revision.
 const DEFAULT_TTL: i64 = 60;
 
 /// The keys that were read so far.
@@ -43,6 +46,7 @@ impl KeyCopy {
     ) -> Result<Self> {
         let new =
             || Self { origin, progress, pairs: Vec::new(), bytes: 0, cluster: 0, revision: 0 };
+        // If `at` is not a revision, it is a time, which only the archive can resolve.
         let Ok(scope) = Scope::parse(folder, at, false) else {
             return new().read_archive(folder, at).await;
         };

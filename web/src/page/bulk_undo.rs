@@ -48,13 +48,13 @@ impl BulkUndo {
 
     /// Replaces the change that can be undone.
     pub(crate) fn remember(self, change: Option<BulkChange>) {
-        // The answer to a deletion may come after its form was closed.
+        // Use `try_set`, because the form may have been closed before the answer arrived.
         self.change.try_set(change);
         self.progress.try_set(Progress::Idle);
     }
 
-    /// Records the revision of a transaction that has put keys. If it was a retry that found the
-    /// keys already written, their `mod_revision`s are recorded instead.
+    /// Records the revision of an import transaction. If the transaction was a retry and found its
+    /// keys already written, records their `mod_revision`s instead.
     pub(crate) fn remember_puts(self, answer: &TxnResponse) {
         let found = answer.responses.iter().filter_map(|response| match response {
             ResponseOp::Range(found) => found.kvs.first().map(|kv| kv.mod_revision),
@@ -135,7 +135,7 @@ impl BulkUndo {
                     let ResponseOp::Range(read) = read else { return Step::undo_put(kv, None) };
                     Step::undo_put(kv, read.kvs.into_iter().next())
                 })),
-                // The response exceeds the size limit of a link.
+                // The response is too large for one message, so retry with fewer keys.
                 Err(Error::Invalid(_)) if batch_size > 1 => batch_size = (batch_size / 4).max(1),
                 Err(error) => return Err(error),
             }

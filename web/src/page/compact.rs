@@ -27,7 +27,7 @@ impl Compact {
     }
 
     async fn run(self) -> Result<String, String> {
-        // This key does not exist. Only the revision in the response header is needed.
+        // Read an arbitrary key, only to get the newest revision from the response header.
         let probe = RangeRequest { key: [0].as_slice().into(), ..RangeRequest::default() };
         let newest = self.page.request(&Request::Range(probe)).await.result;
         let revision = newest.map_err(|error| format!("Compact: {}", error.text()))?;

@@ -43,7 +43,7 @@ impl Deleted {
         outcome.set(Some(pending_outcome(description.clone())));
         let request = DeleteRangeRequest { key, prev_kv: true, ..DeleteRangeRequest::default() };
         self.page.call(&Request::DeleteRange(request), TIMEOUTS, move |answer| {
-            // The component that owns `outcome` may have been removed meanwhile.
+            // Use `try_set`, because the component that owns `outcome` may be unmounted by now.
             match answer.result {
                 Ok(response) => {
                     outcome.try_set(None);

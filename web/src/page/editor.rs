@@ -34,7 +34,7 @@ pub(crate) struct Editor {
     pub(crate) outcome: RwSignal<Option<Outcome>>,
     /// Whether the editor covers the list, on a narrow screen.
     pub(crate) in_front: RwSignal<bool>,
-    /// The number of the newest action in the editor. Outcomes of older actions are ignored.
+    /// Incremented for each open, put or clear, so that answers to earlier actions are ignored.
     last_action: StoredValue<u64>,
     watch: StoredValue<Option<WatchId>, LocalStorage>,
 }
@@ -162,7 +162,7 @@ impl Editor {
             let shows = self
                 .basis
                 .try_update(|basis| basis.as_mut()?.merge(kv.clone(), &fields).then_some(()));
-            // While a put is in flight, its answer decides what is shown.
+            // Leave the fields alone while a put is in flight: its answer decides what is shown.
             if shows.flatten().is_some() && !self.is_busy() {
                 self.set_draft(Draft::of(&kv));
             }
@@ -205,13 +205,14 @@ impl Editor {
             Ok(draft) => self.set_draft(draft),
             Err(error) => {
                 self.field_error.set(Some(error));
-                // The checkbox shows its old state again.
+                // Redraw the checkbox, to undo the user's click.
                 self.escapes.notify();
             }
         }
     }
 
-    /// The version of `key` that the user has seen. It may not be the key that was opened.
+    /// The version of `key` that the user has seen: in the editor, or else in the list, because the
+    /// user may have typed another key than the opened one.
     fn seen(self, key: &Bytes) -> KeyValue {
         let opened = self.basis.with_untracked(|basis| {
             basis.as_ref().map(|basis| basis.seen.clone()).filter(|seen| seen.key == *key)
@@ -224,8 +225,8 @@ impl Editor {
         opened.or_else(listed).unwrap_or_else(|| basis::absent(key.clone(), 0))
     }
 
-    /// Puts the key in the fields, unless another client has changed it. The error is the invalid
-    /// field.
+    /// Writes the key and value from the fields, unless another client has changed the key. Returns
+    /// the invalid field as the error.
     pub(crate) fn put(self) -> Result<(), Field> {
         self.clear_messages();
         let (key, value) = match self.draft().pair() {
@@ -282,14 +283,14 @@ impl Editor {
         }
     }
 
-    /// Resolves a conflict by putting the fields over the other client's value.
+    /// Resolves a conflict by overwriting the other client's value with the user's.
     pub(crate) fn overwrite(self) {
         self.basis.update(|basis| {
             if let Some(basis) = basis {
                 basis.seen = basis.now.clone();
             }
         });
-        // The previous put has already validated the fields.
+        // Ignore the validation result: the put that hit the conflict has validated the fields.
         let _ = self.put();
     }
 

@@ -1,5 +1,6 @@
-//! Experiments with the members of this page: recording their messages, injecting faults into their
-//! links, and freezing them. The Workers implement all this outside of the nodes.
+//! Experiments with the members of this page: recording their messages, injecting faults into the
+//! links (connections) between them, and freezing them. The Workers' scripts implement this, so the
+//! members' own code is unaware of it.
 
 use std::collections::BTreeSet;
 
@@ -85,7 +86,8 @@ impl Page {
         self.lifecycles.with(|lifecycles| lifecycles.contains_key(a) || lifecycles.contains_key(b))
     }
 
-    /// Prepares a new Worker. It is not frozen, and gets the settings that the others have.
+    /// Sends the current recording and fault settings to a newly started member, and marks it as
+    /// not frozen.
     pub(super) fn apply_experiments(self, name: &str) {
         self.experiments.frozen.update(|frozen| frozen.retain(|other| other != name));
         if self.experiments.listener.with_value(Option::is_some) {
@@ -96,8 +98,8 @@ impl Page {
         }
     }
 
-    /// Sends a member the faults of its links. Each fault is applied in both directions by one end:
-    /// the first one that is in this page.
+    /// Sends a member the faults that it has to inject. Only one end of a link injects a fault, in
+    /// both directions: the first end of `between` that runs in this page.
     fn send_faults(self, name: &str) {
         let hosted = self.hosted();
         let own = |fault: &Fault| {
@@ -110,7 +112,8 @@ impl Page {
         self.send_to_worker(name, &ToWorker::SetFaults(faults));
     }
 
-    /// A member's names in frames: its name before the handshake, and its raft id afterwards.
+    /// The addresses by which peers refer to a member: its name before their handshake, and `#<raft
+    /// id>` afterwards.
     fn frame_names(self, name: &str) -> Vec<String> {
         let mut names = vec![name.to_owned()];
         names.extend(self.raft_id_of(name).map(|id| format!("#{id}")));
@@ -134,8 +137,8 @@ impl Page {
         };
         for (from, to, kind, at) in messages {
             let (Some(from), Some(to)) = (name(&from), name(&to)) else { continue };
-            // If both members are in this page, both report the message. Then the sender's report
-            // counts.
+            // If both members are in this page, both report the message. Keep only the sender's
+            // copy.
             if from == reporter || !hosted.contains(&from) {
                 let recorded = RecordedMessage { from, to, kind, at };
                 self.experiments.listener.with_value(|on_message| {

@@ -17,7 +17,7 @@ pub(crate) struct History {
     page: Page,
     /// The versions that were read, the newest first.
     pub(crate) versions: RwSignal<Vec<KeyValue>>,
-    /// Why there are no older versions, as text.
+    /// Why no older versions can be read; `None` if there may be more.
     pub(crate) end: RwSignal<Option<String>>,
     /// Incremented for each new key, so that answers about an earlier key are ignored.
     key_counter: StoredValue<u64>,
@@ -46,7 +46,7 @@ impl History {
         spawn_local(async move {
             for _ in 0..VERSIONS_PER_READ {
                 let previous = self.previous_version(&last).await;
-                // The history was closed, or now shows another key.
+                // Stop if the history was closed meanwhile, or now shows another key.
                 if self.key_counter.try_get_value() != Some(key_number) {
                     return;
                 }

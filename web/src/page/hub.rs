@@ -1,5 +1,6 @@
-//! The page's link to a relay: a WebSocket to the hub, which reconnects when it is lost, or a port
-//! to the relay in this browser.
+//! The page's link (connection) to a relay: a WebSocket to the hub, which reconnects when it is
+//! lost, or a port to the relay in this browser. The page registers as a console: a client that
+//! also receives the list of connected members and their status reports.
 
 use api::frame::{Attached, ClientKind, CloseCode, Frame, MemberIdentity, Register};
 use api::report::MemberReport;
@@ -37,8 +38,8 @@ enum Transport {
 }
 
 impl Page {
-    /// The build of this page, from its `<head>`. It is empty if another host's hub is used, which
-    /// may have pages of another build.
+    /// The page's build id, from its `<head>`. It is empty if the URL names another hub, because
+    /// that hub's build may differ from this page's.
     pub(super) fn build(self) -> String {
         if self.address().hub.is_some() {
             return String::new();
@@ -76,8 +77,8 @@ impl Page {
         }
     }
 
-    /// Opens a link to the relay in this browser. The members of this page may start even if there
-    /// is none, because all directories are in this browser.
+    /// Opens a link to the relay in this browser. Members may start without waiting for that relay,
+    /// because without a hub no other browser can own the cluster's name.
     fn connect_to_tab_relay(self) {
         if self.binding.get_untracked() == Binding::Unknown {
             self.binding.set(Binding::Free);
@@ -138,11 +139,11 @@ impl Page {
                 self.rebind_answered(if reason.is_empty() { Ok(()) } else { Err(reason) });
             }
             Ok(Frame::Refused { code: CloseCode::Reload, .. }) => self.link.set(Link::OldBuild),
-            // The reason is repeated when the link is closed.
+            // Ignore other refusals: the relay closes the link next, with the same code.
             Ok(Frame::Refused { .. }) => {}
-            // Consoles do not receive frames between members.
+            // The remaining frames are only for members.
             Ok(_) => {}
-            // The hub sends frames of another version: it is newer or older than the page.
+            // The hub speaks another protocol version, so the page has to be reloaded.
             Err(error) if error.close_code() == CloseCode::Reload => self.link.set(Link::OldBuild),
             Err(_) => {}
         }
@@ -159,18 +160,19 @@ impl Page {
     }
 
     fn handle_present(self, identity: MemberIdentity) {
-        // The hub admits only members of the cluster that owns the name. So if this is another
-        // cluster than before, another browser has rebound the name.
+        // The hub admits only members of the cluster that owns the name, so take the owner from
+        // this member. It changes if another browser has given the name to a new cluster.
         if let Some((cluster, _)) = identity.formed {
             self.binding.set(Binding::Bound(cluster));
         }
         let name = identity.name.clone();
+        // A new boot id means that the member has restarted, so drop its old report.
         let before = self.present.with_untracked(|all| all.get(&name).map(|p| p.boot));
         if before.is_some_and(|boot| boot != identity.boot) {
             self.remote.update(|reports| drop(reports.remove(&name)));
         }
         self.present.update(|all| drop(all.insert(name, identity)));
-        // Requests can go to this member now.
+        // Choose the route again, because requests can now reach this member.
         self.reroute();
     }
 

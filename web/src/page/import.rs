@@ -48,7 +48,7 @@ impl Import {
         }
     }
 
-    /// Puts the file's keys, if the cluster is new or may be changed.
+    /// Puts the file's keys, if the cluster is new or `overwrite` is set.
     pub(crate) fn start(self, file: File) {
         spawn_local(progress::run(self.progress, "Checking the file…", Box::pin(self.run(file))));
     }

@@ -17,11 +17,11 @@ const REPLACEMENT_INVITATION_SECONDS: i64 = 600;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct InvitationOptions {
-    /// How many members may join by it.
+    /// How many members may join with the invitation.
     pub(crate) uses: u32,
-    /// Seconds until it expires.
+    /// The invitation's lifetime in seconds.
     pub(crate) seconds: i64,
-    /// Whether guests who follow it get a vote.
+    /// Whether the invited members become voters.
     pub(crate) votes: bool,
 }
 
@@ -93,7 +93,7 @@ impl Page {
         }
     }
 
-    /// Promotes a guest to a voter.
+    /// Promotes a guest (a member that has joined by invitation) to a voter.
     pub(crate) async fn promote(self, name: &str) -> Result<(), String> {
         let Some(id) = self.lookup_raft_id(name).await? else { return Ok(()) };
         self.response(MemberPromoteRequest { id }).await.map(drop)
@@ -101,8 +101,8 @@ impl Page {
 
     /// The raft id of a member; `None` if it is no longer in the cluster.
     async fn lookup_raft_id(self, name: &str) -> Result<Option<u64>, String> {
-        // Reports take precedence: the member list has the display names of servers, which may
-        // differ.
+        // Prefer the id from the member's status report, because the member list may show a server
+        // under a different, display name.
         if let Some(id) = untrack(|| self.report(name)).and_then(|report| report.raft) {
             return Ok(Some(id.0));
         }
@@ -114,7 +114,8 @@ impl Page {
         Ok(list.members.iter().find(|member| member.name == name).map(|member| member.id))
     }
 
-    /// Replaces a member of this page whose data is gone with an empty one.
+    /// Replaces a member that has lost its data: removes it, then invites and starts an empty
+    /// member with the same name.
     pub(crate) async fn replace(self, name: String) -> Result<(), String> {
         self.remove_member(&name).await?;
         let options =

@@ -71,7 +71,7 @@ pub(super) struct Tasks {
     pub(super) listing_number: u64,
     call: Option<CallId>,
     pub(super) watch: Option<WatchId>,
-    /// Keys whose values were requested.
+    /// The keys whose values are being read.
     pub(super) values: BTreeSet<Bytes>,
     read_timer: Option<TimeoutHandle>,
     pub(super) value_timer: Option<TimeoutHandle>,
@@ -114,7 +114,7 @@ impl Keys {
         )
     }
 
-    /// Reads again whenever the fields change, and when a failed read may succeed.
+    /// Registers the effects that read again when a filter, the cluster or the connection changes.
     fn register_effects(self) {
         Effect::new(move |before: Option<()>| {
             self.prefix.track();
@@ -154,7 +154,8 @@ impl Keys {
             self.page.has_leader.track();
             let is_reading = self.tasks.with_value(|tasks| tasks.call.is_some());
             let needs_read = self.table.with_untracked(|table| {
-                // A serializable read shows one member's copy, and a new route changes the member.
+                // Repeat a serializable read, because it shows one member's copy and the page may
+                // now be talking to another member.
                 let own_copy = table.scope().is_some_and(|scope| scope.serializable);
                 let has_no_rows = !table.has_read() || table.error().is_some();
                 own_copy || (has_no_rows && !is_reading)
@@ -165,8 +166,8 @@ impl Keys {
         });
     }
 
-    /// Drops the keys and the watch after another cluster has taken the name. The new cluster may
-    /// reach the watch's start revision only much later.
+    /// Drops the keys and the watch after another cluster has taken over the cluster name. The old
+    /// watch would stay silent until the new cluster reached its start revision.
     fn reset(self) {
         self.unwatch();
         self.table.update(KeyTable::clear);
@@ -235,7 +236,8 @@ impl Keys {
         self.search_values();
     }
 
-    /// Reads all values of the range once, and also shows the keys whose values contain the text.
+    /// Scans the range's values once, and adds the keys whose values contain the search text to the
+    /// results.
     fn search_values(self) {
         let text = self.search.get_untracked();
         let search = self.tasks.try_update_value(|tasks| {
@@ -277,7 +279,8 @@ impl Keys {
         if self.table.with_untracked(|table| !table.has_read()) {
             self.unwatch();
         }
-        // Without a leader this would fail again. The keys are read once there is a leader.
+        // Retry only if there is a leader. Otherwise `register_effects` reads again once one is
+        // elected.
         if error.code() == api::Code::Unavailable && self.page.has_leader.get_untracked() {
             self.read_after(RETRY_DELAY);
         }

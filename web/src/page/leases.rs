@@ -65,7 +65,7 @@ impl Leases {
                     all.push(Lease { id: lease.id, left, granted, keys });
                 }
             }
-            // `try_set` returns the value if the signal no longer exists.
+            // Stop if the list is unmounted: `try_set` then hands the value back.
             if self.all.try_set(all).is_some() {
                 return None;
             }

@@ -14,7 +14,8 @@ use super::{Page, TIMEOUTS};
 use crate::rules::lesson::Facts;
 use crate::rules::live;
 
-/// The lesson facts that do not come from members' reports. Copies share the same state.
+/// The lesson facts that the page collects itself; the others come from the members' status
+/// reports. Copies share the same state.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct LessonFacts {
     keys: RwSignal<LiteMap<Vec<u8>, KeyValue>>,

@@ -39,7 +39,8 @@ impl Page {
         let held = held.collect();
         if self.locked.with_untracked(|locked| *locked != held) {
             self.locked.set(held);
-            // A tab that acquired or released a lock may have created or removed a directory.
+            // List the directories again, because the tab whose locks changed may have created or
+            // removed one.
             self.list_directories().await;
         }
     }
@@ -54,7 +55,7 @@ impl Page {
             let name = name.to_owned();
             spawn_local(async move {
                 let lock = locks::acquire(&self.active_lock_name(&name), LOCK_WAIT_MS).await;
-                // The member may have stopped meanwhile.
+                // Keep the lock only if the member has not stopped meanwhile.
                 if lock.is_some() && self.is_active(&name) {
                     self.update_host(&name, |host| host.active_lock = lock);
                 }
@@ -67,7 +68,8 @@ impl Page {
             .with_untracked(|lifecycles| lifecycles.get(name).is_some_and(Lifecycle::is_active))
     }
 
-    /// The reason why the name cannot be rebound now, if other tabs run members.
+    /// An error message if other tabs run members, because the cluster's name then cannot be given
+    /// to another cluster.
     pub(super) async fn rebind_obstacle(self) -> Option<String> {
         let prefix = self.active_lock_name("");
         let held = locks::held(&prefix).await;

@@ -32,7 +32,8 @@ impl Page {
             Error::InvalidAuthToken => {
                 let user = login.user.get_untracked();
                 match user.zip(login.password.get_value()) {
-                    // Only once: if the password is refused, the user has to log in again.
+                    // Set `required` first, so that only one renewal runs. If the password is
+                    // refused, it stays set and the user has to log in again.
                     Some((user, password)) if !login.required.get_untracked() => {
                         login.required.set(true);
                         spawn_local(async move { drop(self.log_in(user, password).await) });

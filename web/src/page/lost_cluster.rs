@@ -27,7 +27,8 @@ impl Page {
             let is_in_memory = |name: &String| {
                 self.lifecycle(name).is_some_and(|lifecycle| Lifecycle::in_memory(&lifecycle))
             };
-            // A page that is being left has no members any more. The stored id must stay then.
+            // Keep the stored id if there are no members: the page drops them when it is unloaded,
+            // and the next page needs the id.
             if self.lifecycles.with(|lifecycles| !lifecycles.is_empty()) {
                 let ends = self.cluster_id().filter(|_| self.names().iter().all(is_in_memory));
                 storage::set_session(&name, ends.map(|id| id.0.to_string()).as_deref());
@@ -35,8 +36,8 @@ impl Page {
         });
     }
 
-    /// Rebinds the name of the lost cluster to a new one, without removing any data. The hub
-    /// refuses this while a member of the old cluster runs elsewhere.
+    /// Frees the lost cluster's name for a new cluster, without removing any data. The hub refuses
+    /// this while a member of the old cluster runs elsewhere.
     pub(super) async fn replace_lost_cluster(self) {
         let Some(lost) = self.lost_cluster.try_update_value(Option::take).flatten() else { return };
         for _ in 0..ATTEMPTS {

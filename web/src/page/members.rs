@@ -1,4 +1,5 @@
-//! The members of this page: acquires their locks, and starts and terminates their Workers.
+//! Runs members in this page. The page *acquires* a member by taking its Web Lock, so that no other
+//! tab runs it, and then starts it in a Worker. A running member sends *reports* of its status.
 
 use litemap::LiteMap;
 
@@ -29,7 +30,8 @@ pub(crate) struct Host {
     worker: Option<Worker>,
     /// Whether [`ToWorker::Start`] was sent to the Worker.
     is_started: bool,
-    /// `None` for a branch, which also runs in insecure contexts, where there are no Web Locks.
+    /// The member's Web Lock. `None` for a branch (a local copy of a server's keys), because a
+    /// branch must also work in insecure contexts, which have no Web Locks.
     _lock: Option<LockGuard>,
     /// The lock that marks the member as active for other tabs.
     pub(super) active_lock: Option<LockGuard>,
@@ -40,8 +42,9 @@ pub(crate) struct Host {
 }
 
 impl Page {
-    /// Acquires the members that the URL selects, or sets `cannot_host`. This runs when the page is
-    /// loaded, and when another cluster gets the name.
+    /// Acquires the members that the URL selects, or sets `cannot_host` in an insecure context.
+    /// This runs when the page is loaded, and again when the cluster's name is given to another
+    /// cluster.
     pub(super) fn start_members(self) {
         if !window().is_secure_context() {
             self.cannot_host.set(Some(INSECURE.into()));
@@ -62,7 +65,8 @@ impl Page {
                 self.acquire_member(name, request_handover).await;
                 self.pending_locks.update_value(|pending_locks| *pending_locks -= 1);
                 self.reroute();
-                // The first reports may have arrived while the page waited for the lock.
+                // Check again, because reports that arrived while the page waited for the lock
+                // could not start the member.
                 self.start_absent_member();
             });
         }
@@ -114,7 +118,7 @@ impl Page {
         self.refresh_locks().await;
     }
 
-    /// Starts the members that were waiting for the hub's answer.
+    /// Starts the members that were waiting for the hub to tell which cluster owns the name.
     pub(super) fn reconcile_after_attach(self) {
         spawn_local(async move {
             self.replace_lost_cluster().await;
@@ -236,7 +240,7 @@ impl Page {
             members: if joins { vec![name.into()] } else { address.initial },
             joins,
             invitation: invitation.unwrap_or_default(),
-            // A member that replaces an initial one is permanent.
+            // An initial member stays permanent, even if it rejoins by invitation as a replacement.
             permanent: is_initial,
             key: self.key.get_value(),
             relay: if is_browser_only { String::new() } else { self.relay_url() },
@@ -410,7 +414,7 @@ impl Page {
     /// The button `Restart`: resumes a member that is paused, and starts others again.
     pub(crate) fn restart(self, name: &str) {
         if self.phase(name) == Some(Phase::Paused) {
-            // Its ports were closed when it paused.
+            // Give it new ports, because pausing has closed the old ones.
             self.give_ports(name);
             self.send_to_worker(name, &ToWorker::Resume);
             self.apply_event(name, MemberEvent::Resumed);
@@ -433,8 +437,8 @@ impl Page {
         self.apply_event(name, MemberEvent::LeaveRequested);
         self.wait_until_left(name).await;
         if self.phase(name) == Some(Phase::Leaving) && self.worker_id(name) == worker_id {
-            // A Worker that does not answer is terminated anyway, which the log survives. An
-            // in-memory member keeps running, because terminating it would lose its data.
+            // The shutdown has timed out. Terminate the Worker anyway, since the log is crash-safe.
+            // But keep an in-memory member running, because it would lose its data.
             let event =
                 if lifecycle.in_memory() { MemberEvent::Resumed } else { MemberEvent::Left };
             self.apply_event(name, event);
@@ -468,12 +472,13 @@ impl Page {
     /// Hands a member over to another tab: shuts it down, terminates its Worker, and releases its
     /// lock.
     pub(super) fn hand_over(self, name: String) {
-        // A member in memory cannot move.
+        // Keep an in-memory member, because its data cannot move to another tab.
         if self.lifecycle_untracked(&name).is_none_or(|lifecycle| lifecycle.in_memory()) {
             return;
         }
         spawn_local(async move {
-            // The request may be old: its sender may have given up while this page was frozen.
+            // Check that the other tab still waits for the lock: it may have given up while this
+            // page was suspended.
             if !locks::is_awaited(&self.lock_name(&name)).await {
                 return;
             }
@@ -511,7 +516,8 @@ impl Page {
         }
     }
 
-    /// The boots of this page's members, by which the hub tells them from other members.
+    /// The name and boot id (the id of the current run) of each member in this page. The hub uses
+    /// them to tell these members from those that run elsewhere.
     pub(super) fn hosted_boots(self) -> Vec<(String, api::identity::Boot)> {
         self.local.with_untracked(|reports| {
             reports.iter().map(|(name, report)| (name.clone(), report.boot)).collect()

@@ -10,8 +10,8 @@
 //!              └──────────────────────────────────┘
 //! ```
 //!
-//! [`Page`] is a handle: all copies share the same state. The logic that needs no browser is in
-//! [`rules`](crate::rules).
+//! [`Page`] is a handle: all copies share the same state. A *report* is the status that a member
+//! sends about itself. The logic that needs no browser is in [`rules`](crate::rules).
 
 mod alarms;
 mod archive;
@@ -82,7 +82,7 @@ pub(crate) use keys::Keys;
 pub(crate) use leases::{Lease, Leases};
 pub(crate) use requests::TIMEOUTS;
 
-/// The link to the hub.
+/// The state of the page's link (connection) to the hub.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Link {
     /// The page is connecting.
@@ -138,7 +138,8 @@ pub(crate) struct Page {
     pub(crate) folder: RwSignal<String>,
     /// Whether members that start here are to keep their data in memory.
     force_memory: StoredValue<bool>,
-    /// Incremented whenever the route or the user of requests changes.
+    /// Incremented whenever requests go to another member or are made as another user, so that
+    /// views read again.
     pub(crate) reroutes: RwSignal<u32>,
     /// Whether a member is reachable, judging by the last request.
     pub(crate) is_reachable: RwSignal<bool>,
@@ -146,7 +147,7 @@ pub(crate) struct Page {
     pub(crate) has_leader: Memo<bool>,
     /// The etcdctl command that is equivalent to the user's last action, without `etcdctl`.
     pub(crate) command: RwSignal<String>,
-    /// The in-memory cluster of the previous page in this tab, which was lost with that page.
+    /// The id of the in-memory cluster that was lost when this tab was last reloaded.
     lost_cluster: StoredValue<Option<ClusterId>>,
     /// The members that the user has frozen, and the faults of links.
     pub(crate) experiments: experiments::Experiments,
@@ -161,10 +162,10 @@ pub(crate) struct Page {
     requests: StoredValue<requests::Requests, LocalStorage>,
     channel: StoredValue<Option<Channel>, LocalStorage>,
     rebinding: StoredValue<Option<rebind::Resolver>, LocalStorage>,
-    /// The keys of the invitations by which members of this page join, by name.
+    /// The invitation keys with which this page's members join, by member name.
     invited: StoredValue<LiteMap<String, String>>,
-    /// The key of the private cluster that forms here behind an untrusted hub. All tabs of this
-    /// browser share it.
+    /// The key that hides the cluster's messages from a public hub. All tabs of this browser share
+    /// it.
     key: StoredValue<String>,
     /// The backup that was read last. It is restored only after the user confirms.
     chosen_backup: StoredValue<Option<Backup>, LocalStorage>,
@@ -174,7 +175,8 @@ pub(crate) struct Page {
 
 impl Page {
     /// Opens the page: connects to the hub, then acquires the members that the URL selects. A page
-    /// from a server runs no members, and a branch starts its member later.
+    /// from a server runs no members, and a branch (a local copy of a server's keys) starts its
+    /// member later.
     pub(crate) fn open(address: Address, source: Source) -> Self {
         let local = RwSignal::<LiteMap<String, MemberReport>>::default();
         let remote = RwSignal::<LiteMap<String, MemberReport>>::default();
@@ -319,7 +321,7 @@ impl Page {
         self.names().into_iter().map(|name| (name.clone(), self.card(&name))).collect()
     }
 
-    /// The members without a vote, according to a member that reports a leader.
+    /// The non-voting members, from the report of any member that knows a leader.
     fn observers(self) -> Vec<String> {
         let (local, remote) = (self.local.read(), self.remote.read());
         let found = local.values().chain(remote.values()).find(|report| report.leader.is_some());
@@ -342,7 +344,8 @@ impl Page {
         notice::notices(&Situation {
             old_build: link == Link::OldBuild,
             cannot_host: self.cannot_host.get(),
-            // Browsers do not ask for a page that is itself on this machine.
+            // The browser asks for permission only if a remote page connects to a hub on this
+            // machine.
             asks_for_hub: matches!(link, Link::Opening | Link::Down)
                 && self.address().has_own_hub()
                 && !visit::is_local(),
@@ -415,7 +418,7 @@ impl Page {
         self.name_of(raft_id).unwrap_or_else(|| format!("{raft_id:x}"))
     }
 
-    /// Binds the name to a reported cluster, if the name was free.
+    /// Records `cluster` as the owner of the cluster name, if the name had no owner.
     fn bind_if_free(self, cluster: Option<ClusterId>) {
         if let (Some(cluster), Binding::Free) = (cluster, self.binding.get_untracked()) {
             self.binding.set(Binding::Bound(cluster));
@@ -423,8 +426,9 @@ impl Page {
     }
 }
 
-/// The names of the members, from reports that name a leader. Without such a report, the last known
-/// names are used, or else the initial ones. Members of this page are always included.
+/// The names of the members, taken from the reports of members that know a leader. Without such a
+/// report, falls back to the `known` names, then to the `initial` ones. Always includes this page's
+/// own members, `here`.
 fn names<'a>(
     source: Source,
     (initial, known): (&[String], Option<&Vec<String>>),

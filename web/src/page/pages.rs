@@ -1,4 +1,4 @@
-//! A range of keys with their values, page by page at one revision.
+//! Reads a large range in several requests, all at the same revision.
 
 use api::Error;
 use api::kv::{RangeRequest, RangeResponse};
@@ -8,10 +8,10 @@ use super::Page;
 use super::requests::unexpected_response;
 use crate::rules::scope::key_after;
 
-/// The initial limit of a page. It is lowered if the values are large.
+/// The initial number of keys per request. It is lowered if the values are large.
 const KEYS_PER_PAGE: i64 = 1000;
 
-/// Reads a range page by page.
+/// A paginated read. `page` is the web page's state, whose client sends the requests.
 pub(super) struct Pages {
     page: Page,
     rest: Option<RangeRequest>,
@@ -22,14 +22,14 @@ impl Pages {
         Self { page, rest: Some(RangeRequest { limit: KEYS_PER_PAGE, ..range }) }
     }
 
-    /// Reads the next page. Returns `None` after the last one.
+    /// Reads the next part of the range. Returns `None` after the last one.
     pub(super) async fn next(&mut self) -> Result<Option<RangeResponse>, Error> {
         let Some(mut range) = self.rest.take() else { return Ok(None) };
         let read = loop {
             match self.page.request(&Request::Range(range.clone())).await.result {
                 Ok(Response::Range(read)) => break read,
                 Ok(_) => return Err(unexpected_response()),
-                // The response exceeds the size limit of a link.
+                // The response is too large for one message, so retry with fewer keys.
                 Err(Error::Invalid(_)) if range.limit > 1 => range.limit = (range.limit / 4).max(1),
                 Err(error) => return Err(error),
             }

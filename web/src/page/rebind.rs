@@ -1,8 +1,9 @@
-//! Gives the cluster's name to another cluster: a new one, the one that had it before, or none.
+//! A *rebind* gives the cluster's name to another cluster: a new one, its previous owner, or none.
+//! The hub has to agree, because it lets only one cluster use each name.
 //!
 //! ```text
 //!  page            hub                     other tabs of this browser
-//!   │ refuse if other tabs have members at work
+//!   │ refuse if other tabs have active members
 //!   │── Rebind ───►│  refused while a member of the old cluster
 //!   │◄─ Rebound ───│  is connected from elsewhere
 //!   │── rebinding ────────────────────────►│ end their members
@@ -57,7 +58,8 @@ impl Page {
         };
         self.unbind();
         self.list_directories().await;
-        // The other tabs have terminated their members, so they reload even if the removal failed.
+        // Make the other tabs reload even if the removal has failed, because they have already
+        // terminated their members.
         self.broadcast(&TabMessage::Rebound);
         removed?;
         if to != Rebind::Wipe {
@@ -83,7 +85,7 @@ impl Page {
         let resolver = self.rebinding.try_update_value(Option::take).flatten();
         if let Some(resolver) = resolver {
             let why = result.err().map_or(JsValue::UNDEFINED, JsValue::from);
-            // The function only resolves a promise.
+            // Calling `resolve` cannot throw.
             let _ = resolver.call1(&JsValue::UNDEFINED, &why);
         }
     }

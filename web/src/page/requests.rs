@@ -26,8 +26,8 @@ use crate::rules::request_kind;
 use crate::rules::route::{self, Route};
 use crate::rules::source::Source;
 
-/// The total timeout is a little longer than etcd's own, so that the member's error arrives first.
-/// The wait for a reachable member is as long as the restart of a member takes.
+/// The default timeouts. `total` is a little longer than etcd's request timeout, so that the
+/// member's own error arrives first. `wait` (for a reachable member) covers a member's restart.
 pub(crate) const TIMEOUTS: Timeouts = Timeouts { total: 10_000, wait: 1500 };
 
 /// The result of a request.
@@ -94,7 +94,7 @@ impl Page {
             let slot = slot.clone();
             self.call(request, timeouts, move |answer| {
                 slot.set(Some(answer));
-                // The function only resolves a promise.
+                // Calling `resolve` cannot throw.
                 let _ = resolve.call0(&JsValue::UNDEFINED);
             });
         });
@@ -184,12 +184,12 @@ impl Page {
 
     /// Switches to the best route for requests.
     pub(super) fn reroute(self) {
-        // An untrusted hub cannot carry requests. A page without members uses it anyway, and shows
-        // the resulting error.
+        // A public hub does not forward client requests, so avoid it if this page has members. A
+        // page without members uses it anyway, to show the hub's error.
         let has_members = !self.lifecycles.with_untracked(LiteMap::is_empty);
         let is_hub_unusable = self.source == Source::UntrustedHub && has_members;
-        // While members of this page start, requests wait for them: the hub would answer that there
-        // are no members.
+        // Make requests wait while this page's members start, because the hub would answer that
+        // there are no members.
         let is_starting = self
             .lifecycles
             .with_untracked(|lifecycles| lifecycles.values().any(Lifecycle::is_starting))
@@ -210,7 +210,8 @@ impl Page {
         if self.requests.with_value(|r| r.route == chosen) {
             return;
         }
-        // The old member may keep running, so its sessions are closed over the old route.
+        // Close the client's sessions over the old route first, because that member may keep
+        // running and would keep them open.
         if self.requests.with_value(|r| r.route.is_some()) {
             let reason = "the member that held the request does not serve any more";
             self.requests.update_value(|r| r.client.handle(now(), Input::Leave { reason }));
@@ -276,7 +277,8 @@ impl Page {
                 if let Some((sent_ms, kind, on_answer)) = call {
                     self.lesson_facts.count(request_kind::counter(kind, &result));
                     on_answer(Answer { result, millis: time::now_ms() - sent_ms });
-                    // A better route may have waited for this answer.
+                    // Choose the route again, because `reroute` does not switch while a call is
+                    // pending.
                     self.reroute();
                 }
             }

@@ -75,8 +75,7 @@ impl Keys {
                     self.draw();
                     self.read_next();
                 }
-                // The revision of the parts was compacted, so all keys are read again at a newer
-                // one.
+                // The revision being listed was compacted, so restart at the newest revision.
                 Err(Error::Compacted) if scope.revision.is_none() => self.read_after(DEBOUNCE),
                 Err(error) => self.failed(&error),
                 Ok(_) => {}
@@ -107,9 +106,9 @@ impl Keys {
         });
     }
 
-    /// Reads the values of visible rows, each with a request of its own: together they may be more
-    /// than an answer can hold. The reads are serializable, because the member that has listed the
-    /// keys also has their values, and need not ask the leader.
+    /// Reads the values of the visible rows, one request each, because together they may exceed the
+    /// size limit of a response. The reads are serializable: the member that has listed the keys
+    /// also has their values, and need not ask the leader.
     fn read_visible_values(self) {
         let (from, count) = self.viewport.get_untracked();
         let missing = self.table.try_update_untracked(|table| {

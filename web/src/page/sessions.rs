@@ -1,5 +1,5 @@
-//! Serves sessions of other parts of this page, such as the terminal. They speak the protocol
-//! between client and member over a message port, and the page's own client forwards their
+//! Lets clients embedded in this page, such as the terminal, use the page as if it were a member.
+//! They speak the client protocol over a message port, and the page's own client forwards their
 //! requests.
 
 use api::Message;
@@ -48,7 +48,7 @@ impl Page {
                 }
                 port.close();
             }
-            // A message from a module of another build.
+            // Ignore unknown messages: the client may be of another version.
             Ok(ClientMessage::Nothing) | Err(_) => {}
         });
     }

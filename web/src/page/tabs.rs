@@ -55,7 +55,7 @@ impl Page {
             let is_restored =
                 event.dyn_ref::<PageTransitionEvent>().is_some_and(PageTransitionEvent::persisted);
             if is_restored {
-                // Another cluster may have got the name meanwhile.
+                // Ask the hub again which cluster owns the name: that may have changed meanwhile.
                 self.binding.set(Binding::Unknown);
                 self.connect();
                 if self.source.hosts() {

@@ -30,7 +30,7 @@ pub struct Address {
     pub initial: Vec<String>,
     /// The hub to join, if it is not the host of the page: `HOST:PORT` with `ws://` or `wss://`.
     pub hub: Option<String>,
-    /// The key of the invitation by which the page's member joins.
+    /// The invitation key with which the page's member joins.
     pub join: Option<String>,
     /// The person who has made the invitation, if the link contains a name.
     pub from: Option<String>,
@@ -106,8 +106,8 @@ impl Address {
         self.initial != MEMBERS
     }
 
-    /// Returns this address if it is valid for a page of a server, which runs no member and shows
-    /// only that server's cluster.
+    /// Validates the address for a page that comes from `kvorum server` and runs no member. Such a
+    /// page can show only that server's cluster.
     pub fn for_console(self) -> Result<Self, String> {
         match self.cluster == DEFAULT_CLUSTER && self.member.is_none() {
             true => Ok(self),
@@ -147,7 +147,8 @@ impl Address {
     }
 }
 
-/// Names become parts of paths, lock names and URLs, so only a few characters are allowed.
+/// Validates a cluster or member name. Only a few characters are allowed, because names become
+/// parts of paths, lock names and URLs.
 fn validate_name(kind: &str, name: &str) -> Result<String, String> {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     if name.is_empty() || !name.chars().all(plain) || name.chars().all(|c| c == '.') {
@@ -252,7 +253,7 @@ mod tests {
     fn the_greeting_names_the_inviter_and_the_cluster() {
         let key = "0123456789abcdef0123456789abcdef";
         let invited = |from: &str| {
-            // The page receives its address without escapes.
+            // Decode the link first, as the page does before it parses its URL.
             let link = parse("?cluster=lab").invitation_url(key, from);
             parse(&link.replace("%20", " ").replace("%C3%85", "Å").replace("%2B", "+"))
         };

@@ -32,7 +32,7 @@ mod tests {
         let errors = [
             "etcdserver: no leader",
             "memberID:18446744073709551615 alarm:NOSPACE ",
-            // Programs write different numbers of spaces.
+            // The number of spaces varies between servers.
             "memberID:2  alarm:CORRUPT",
             "memberID:3 alarm:OTHER ",
             "alarm:NOSPACE",

@@ -1,16 +1,17 @@
-//! Describes the state of the archive, and decides when to offer the user a backup instead.
+//! Describes the state of the archive (the continuous backup), and decides when to offer the user a
+//! manual backup instead.
 
 /// The minimum interval between two offers of a backup.
 const OFFER_INTERVAL_MS: f64 = 60.0 * 60.0 * 1000.0;
 
-/// Parses the archive's status line into the time up to which it is complete, and its error.
+/// Parses a status line of the form `archived until TIME; ERROR` into its time and its error.
 pub fn read_status(line: &str) -> (Option<&str>, Option<&str>) {
     let (state, failure) =
         line.split_once("; ").map_or((line, None), |parts| (parts.0, Some(parts.1)));
     (state.strip_prefix("archived until "), failure)
 }
 
-/// A sentence on how recent the archive is.
+/// A sentence that tells how far the archive lags behind.
 pub fn age(seconds: Option<u64>) -> String {
     let age = match seconds {
         None => return "Nothing is archived yet.".into(),
@@ -26,7 +27,8 @@ pub fn encode_offer(now_ms: f64, revision: i64) -> String {
     format!("{} {revision}", now_ms as i64)
 }
 
-/// Whether to offer a backup. `last` is from [`encode_offer`], or empty if offers are off.
+/// Whether to offer a backup: the revision has changed since the last offer, and the interval has
+/// passed. `last` is from [`encode_offer`], or empty if offers are off.
 pub fn is_offer_due(last: &str, now_ms: f64, revision: i64) -> bool {
     last.split_once(' ').is_some_and(|(offered_ms, saved_revision)| {
         let offered_ms: i64 = offered_ms.parse().unwrap_or(0);

@@ -37,7 +37,8 @@ impl Basis {
         }
         let untouched = Draft::of(&self.seen).value == fields.value;
         self.now = kv;
-        // A deleted value stays in the fields, so that a put restores it.
+        // Count the change as seen if the user has no edits, or if the key was absent and is absent
+        // again. After a deletion the fields keep the old value, so that a put restores it.
         if untouched || self.is_gone() && self.seen.version == 0 {
             self.seen = self.now.clone();
         }
@@ -63,7 +64,8 @@ pub fn put(seen: &KeyValue, value: Bytes) -> TxnRequest {
     let exists = seen.version > 0;
     let revision = if exists { seen.mod_revision } else { 0 };
     let unchanged = TargetUnion::ModRevision(revision);
-    // The key keeps its lease, if it has one. The lease of an unopened key is not in `seen`.
+    // Keep an existing key's lease with `ignore_lease`. `seen.lease` cannot be used, because it is
+    // not set for a key that was only listed and never opened.
     let ignore_lease = exists;
     let put = PutRequest { key: key.clone(), value, ignore_lease, ..PutRequest::default() };
     let read = RangeRequest { key: key.clone(), ..RangeRequest::default() };
@@ -125,7 +127,7 @@ mod tests {
         let mut basis = Basis::of(kv("one", 2, 1));
         assert!(!basis.merge(kv("theirs", 3, 2), &fields("mine")));
         assert_eq!(basis.theirs(b"mine").map(|kv| kv.mod_revision), Some(3));
-        assert_eq!(basis.theirs(b"theirs"), None, "both wrote the same");
+        assert_eq!(basis.theirs(b"theirs"), None, "equal values must not conflict");
         let unchanged = Compare::new("k", CompareResult::Equal, TargetUnion::ModRevision(2));
         assert_eq!(put(&basis.seen, "mine".into()).compare, [unchanged]);
     }

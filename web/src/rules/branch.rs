@@ -7,7 +7,7 @@ use api::{Error, Message as _};
 
 use super::link;
 
-/// The most bytes of keys and values in a new branch. The tab holds several copies in memory.
+/// The maximum size of a new branch's keys and values. The tab holds several copies in memory.
 pub const BYTES_MAX: usize = 200 * 1000 * 1000;
 
 /// The origin of a branch, and the changes that were sent back to the cluster.
@@ -21,8 +21,8 @@ pub struct Record {
     pub revision: i64,
     /// The prefix of the copied keys.
     pub folder: String,
-    /// One pair each time changes were sent back: the branch's revision, and the resulting revision
-    /// of the cluster.
+    /// The history of applying the branch's changes to the cluster, as pairs of (branch revision,
+    /// resulting cluster revision).
     pub sent: Vec<(i64, i64)>,
 }
 
@@ -70,7 +70,7 @@ pub fn backup(pairs: Vec<KeyValue>, revision: i64, leases: Vec<GrantedLease>) ->
     order.sort_unstable();
     let changes = order.chunk_by(|a, b| a.0 == b.0).flat_map(|group| group.iter().zip(0_u64..));
     let rows = changes.map(|(&(main, index), sub)| HistoryRow {
-        // This is the key of a change in etcd's database.
+        // etcd's database keys a change by its revision: `<main>_<sub>`.
         key: [&main.to_be_bytes()[..], b"_", &sub.to_be_bytes()].concat().into(),
         value: pairs[index].encode_to_vec().into(),
     });

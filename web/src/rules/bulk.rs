@@ -34,10 +34,12 @@ mod tests {
     #[test]
     fn only_keys_that_were_shown_are_deleted() {
         let txn = delete("app/", 7);
-        let [guard] = &txn.compare[..] else { panic!("one guard") };
+        let [guard] = &txn.compare[..] else { panic!("expected one guard") };
         assert_eq!((&*guard.key, &*guard.range_end), (&b"app/"[..], &b"app0"[..]));
         assert_eq!(guard.operand(), TargetUnion::ModRevision(8));
-        let [RequestOp::DeleteRange(delete)] = &txn.success[..] else { panic!("one deletion") };
+        let [RequestOp::DeleteRange(delete)] = &txn.success[..] else {
+            panic!("expected one delete")
+        };
         assert_eq!((&delete.key, &delete.range_end), (&guard.key, &guard.range_end));
     }
 }

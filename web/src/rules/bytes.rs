@@ -6,7 +6,7 @@
 
 use std::fmt::Write as _;
 
-/// The most characters of a value that a row of the key list shows.
+/// How many characters of a value are shown in a row of the key list.
 const HEAD_CHARS: usize = 200;
 
 /// Bytes as readable text.
@@ -47,7 +47,7 @@ pub fn head(value: &[u8]) -> Readable {
     // A character has at most four bytes.
     let start = &value[..value.len().min(HEAD_CHARS * 4)];
     let complete = match std::str::from_utf8(start) {
-        // If the cut has split a character, its first part is omitted.
+        // If the cut has split a character, drop the partial character.
         Err(e) if start.len() < value.len() && e.error_len().is_none() => &start[..e.valid_up_to()],
         _ => start,
     };

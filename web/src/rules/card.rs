@@ -16,11 +16,11 @@ pub struct Facts {
     pub lock_elsewhere: bool,
     /// Whether the member is connected to the hub.
     pub present: bool,
-    /// Whether the leader has a link to the member, possibly through another relay.
+    /// Whether the leader is connected to the member, possibly through another relay.
     pub follows: bool,
-    /// The newest report of the member's current run.
+    /// The newest status report since the member last started.
     pub report: Option<MemberReport>,
-    /// The cluster to which the hub has bound the cluster name.
+    /// The cluster that owns the cluster name, according to the hub.
     pub binding: Binding,
     /// Whether the member's data is or was in this browser.
     pub is_home: bool,
@@ -64,7 +64,7 @@ pub enum Location {
     Server,
     /// In another server.
     OtherServer,
-    /// In an unknown server.
+    /// In a server, but the page does not know which one.
     SomeServer,
     /// The member does not run.
     Nowhere,
@@ -89,7 +89,7 @@ pub struct Card {
     pub run_here: bool,
     /// Whether the member can move to a tab of its own.
     pub own_tab: bool,
-    /// Whether a new cluster would help.
+    /// Whether to offer starting a new cluster, because this member cannot recover.
     pub new_cluster: bool,
     /// Whether an empty member can replace this one, because its data is lost.
     pub replace: bool,
@@ -397,7 +397,7 @@ mod tests {
     fn remote_members_show_the_reports_from_the_hub() {
         let remote = card(&Facts { follows: true, ..facts() });
         assert_eq!((remote.state, remote.location), (State::Follower, Location::OtherBrowser));
-        assert!(!remote.remove, "it runs");
+        assert!(!remote.remove, "a running member must not be removable");
         let elsewhere = Facts { present: true, report: report(Role::Follower), ..facts() };
         assert_eq!(card(&elsewhere).location, Location::OtherBrowser);
         let tab = Facts { lock_elsewhere: true, ..elsewhere };

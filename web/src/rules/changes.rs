@@ -1,4 +1,5 @@
-//! The changes in a branch, and the transaction that sends them back.
+//! Tracks the changes in a branch (a local copy of a cluster's keys), and builds the transaction
+//! that applies them to the original cluster.
 
 use api::kv::{
     Compare, CompareResult, DeleteRangeRequest, KeyValue, PutRequest, RangeRequest, RequestOp,
@@ -57,13 +58,13 @@ impl Change {
 #[derive(Clone, Debug, Default)]
 pub struct Changes {
     keys: LiteMap<Bytes, Change>,
-    /// The branch's revision of the last event.
+    /// The revision of the last event, in the branch's numbering.
     pub revision: i64,
 }
 
 impl Changes {
-    /// Adds the events of whole revisions, with their previous pairs. `sent` is
-    /// [`Record::sent`](super::branch::Record::sent).
+    /// Adds watch events, which must have `prev_kv` and cover whole revisions. `sent` lists the
+    /// (branch revision, cluster revision) pairs at which changes were applied to the cluster.
     pub fn add(&mut self, events: &[Event], sent: &[(i64, i64)]) {
         for events in events.chunk_by(|a, b| a.kv.mod_revision == b.kv.mod_revision) {
             for Event { kv, prev_kv, .. } in events {
@@ -72,6 +73,7 @@ impl Changes {
                 self.keys.insert(kv.key.clone(), Change { key: kv.key.clone(), base, now });
                 self.revision = kv.mod_revision;
             }
+            // The changes up to here were applied to the cluster, so they become the new base.
             if let Some(&(_, mod_revision)) = sent.iter().find(|sent| sent.0 == self.revision) {
                 for (_, change) in self.keys.iter_mut().filter(|(_, change)| change.differs()) {
                     change.base = change.now.clone().map(|now| KeyValue { mod_revision, ..now });
@@ -163,9 +165,9 @@ mod tests {
             event(pair("b", "3", 14), Some(pair("b", "1", 12))),
             event(pair("c", "1", 15), None),
         ];
-        assert_eq!(guards(&events[..3], &[]), [TargetUnion::ModRevision(4)], "b is as before");
+        assert_eq!(guards(&events[..3], &[]), [TargetUnion::ModRevision(4)], "b was reverted");
         assert_eq!(guards(&events, &[]), [4, 5, 0].map(TargetUnion::ModRevision));
-        assert_eq!(guards(&events[..3], &[(12, 90)]), [], "all was sent");
+        assert_eq!(guards(&events[..3], &[(12, 90)]), [], "sent changes need no guard");
         assert_eq!(guards(&events, &[(12, 90)]), [90, 5, 0].map(TargetUnion::ModRevision));
     }
 

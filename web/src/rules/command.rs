@@ -7,7 +7,7 @@ use api::kv::{
 use crate::rules::bytes;
 use crate::rules::scope::Scope;
 
-/// The most characters of a value in a command. A longer value is passed as a file.
+/// The longest value that is written out in a command. A longer one is passed as a file.
 const VALUE_CHARS_MAX: usize = 1000;
 
 /// The command that lists keys.
@@ -91,8 +91,8 @@ fn operation(op: &RequestOp) -> String {
     }
 }
 
-/// The arguments after the flags. If one begins with a dash, `--` prevents it from being parsed as
-/// a flag.
+/// Quotes the positional arguments. Prepends `--` if any begins with a dash, so that it is not
+/// parsed as a flag.
 fn arguments(all: &[&[u8]]) -> String {
     let dash = if all.iter().any(|argument| argument.starts_with(b"-")) { "-- " } else { "" };
     dash.to_owned() + &all.iter().map(|bytes| quote(bytes)).collect::<Vec<_>>().join(" ")

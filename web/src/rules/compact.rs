@@ -13,7 +13,7 @@ pub fn is_unknown(result: Result<(), &Error>) -> bool {
 pub fn text(revision: i64, result: Result<(), &Error>) -> Result<String, String> {
     match result {
         Ok(()) => Ok(format!("Compacted at revision {revision}: what is older is dropped.")),
-        // This page's first request may have done it, if it timed out.
+        // Count this as a success: an earlier attempt that timed out may have compacted.
         Err(Error::Compacted) => Ok(format!(
             "Compacted at revision {revision} already; older versions are being dropped."
         )),

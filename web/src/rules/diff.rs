@@ -2,7 +2,7 @@
 
 use crate::rules::{bytes, json};
 
-/// The most lines of a value that are compared with the other's. If there are more, all lines are
+/// The maximum number of lines per side for a line-by-line comparison. Beyond it, all lines are
 /// shown as replaced.
 const LINES_MAX: usize = 1000;
 

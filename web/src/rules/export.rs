@@ -21,8 +21,8 @@ use sha2::{Digest as _, Sha256};
 const KIND: &str = "export";
 const VERSION: u32 = 1;
 
-/// The longest line in bytes: the largest request that a member accepts, in base64, which is a
-/// third longer.
+/// The maximum length of a line: the size of the largest request that a member accepts, plus a
+/// third for base64.
 pub const LINE_BYTES_MAX: usize = (REQUEST_BYTES + REQUEST_OVERHEAD_BYTES) * 4 / 3 + 1024;
 
 /// The beginning of the last line, which no other line has.
@@ -140,7 +140,8 @@ impl Reader {
 
     /// Checks that the file is complete. Returns the number of keys.
     pub fn end(mut self) -> Result<u64, String> {
-        // An editor may have removed the line end of the last line. No other line may be the end.
+        // Accept the last line without its newline, which an editor may have removed. Any other
+        // unterminated line means that the file is truncated.
         if self.partial_line.starts_with(LAST_LINE_PREFIX) && self.partial_line.ends_with(b"}") {
             self.read_line()?;
         }

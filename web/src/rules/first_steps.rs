@@ -13,7 +13,7 @@ pub enum Step {
         /// Whether the members store the key in memory, because the browser denies files.
         in_memory: bool,
     },
-    /// The crash is postponed until enough other members are voters.
+    /// Waiting until enough members are voters for the cluster to survive the leader's crash.
     Joining,
     /// The leader has crashed, and the other members elect a new one.
     Electing,

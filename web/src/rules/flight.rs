@@ -10,7 +10,7 @@ pub const FLIGHT_MS: f64 = 550.0;
 /// The shortest interval between two drawn heartbeats on the same path. More would hide other
 /// messages.
 const HEARTBEAT_INTERVAL_MS: f64 = 1100.0;
-/// The most messages that are drawn at the same time.
+/// The maximum number of messages that are drawn at the same time.
 const IN_FLIGHT_MAX: usize = 60;
 
 /// A recorded message.
@@ -42,7 +42,8 @@ fn is_heartbeat(kind: Kind) -> bool {
 }
 
 impl Flights {
-    /// With `reduced_motion`, messages are shown in the middle of their link instead of moving.
+    /// With `reduced_motion`, messages are shown halfway between sender and receiver instead of
+    /// moving.
     pub fn new(reduced_motion: bool) -> Self {
         Self { reduced_motion, ..Self::default() }
     }

@@ -13,7 +13,7 @@ use api::limits::{REQUEST_BYTES, TXN_OPS};
 
 use crate::rules::{bytes, text};
 
-/// The most bytes of keys and values in one transaction. A single pair may be larger.
+/// The size limit for the keys and values of one transaction. A larger pair is sent on its own.
 const BATCH_BYTES: usize = REQUEST_BYTES / 2;
 
 /// A key and its value.
@@ -128,7 +128,7 @@ mod tests {
         };
         assert_eq!(check_imported(&pairs, &found(&pairs)), Ok(()));
         let message =
-            check_imported(&pairs, &found(&[pair(1, 1), pair(2, 2)])).expect_err("another value");
+            check_imported(&pairs, &found(&[pair(1, 1), pair(2, 2)])).expect_err("values differ");
         assert!(message.contains("“k2” has another value"), "{message}");
         let mut gone = found(&pairs);
         gone.responses[0] = ResponseOp::Range(RangeResponse::default());

@@ -44,8 +44,8 @@ struct Shown {
 /// A row of the table, with its id and value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
-    /// The name of the folder, or the key with a byte 0 after it. The byte distinguishes them,
-    /// because a key may also end with a slash.
+    /// A unique id: a folder's prefix, or a key followed by a zero byte. The zero byte tells the
+    /// key `a/` from the folder `a/`.
     pub id: Bytes,
     /// The key or the folder.
     pub row: Row,
@@ -213,8 +213,8 @@ impl KeyTable {
         self.listing().map_or(0, |listing| listing.tree().rows())
     }
 
-    /// Returns `count` rows, beginning with the one at `from`, by their ids. The ids are in the
-    /// order of the rows.
+    /// Returns `count` rows, starting at index `from`, keyed by id. Ids sort in the order of the
+    /// rows.
     pub fn lines(&self, from: usize, count: usize) -> LiteMap<Bytes, Line> {
         let Some(listing) = self.listing() else { return LiteMap::new() };
         let line = |row: Row| {
@@ -243,7 +243,7 @@ impl KeyTable {
         self.shown.as_ref().map(|shown| &shown.listing)
     }
 
-    /// The list of keys, to open folders and add values.
+    /// Mutable access to the listing, for opening folders and storing values.
     pub fn listing_mut(&mut self) -> Option<&mut Listing> {
         self.shown.as_mut().map(|shown| &mut shown.listing)
     }

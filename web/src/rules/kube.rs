@@ -1,6 +1,6 @@
 //! Formats the objects that Kubernetes stores in etcd. Kubernetes writes protobuf after the prefix
-//! `k8s`. The schemas of the kinds are unknown here, so fields have names where all kinds agree,
-//! and numbers elsewhere.
+//! `k8s`. The page has no schemas, so it names only the fields that objects have in common, and
+//! shows the others by their numbers.
 
 /// The prefix of each value.
 const MAGIC: &[u8] = b"k8s\0";

@@ -1,4 +1,5 @@
-//! The lifecycle of a member in this page, which holds its lock.
+//! The state machine of a member that runs in this page. The page holds the member's Web Lock, so
+//! no other tab can run it. A running member regularly sends a *report* of its status.
 //!
 //! ```text
 //!           start            first report           stop / hand over
@@ -28,7 +29,7 @@ pub enum Storage {
 /// The phase of a member in this page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Phase {
-    /// The page holds the lock, but waits for the hub to report which cluster owns the name.
+    /// The page holds the lock, but waits for the hub to tell which cluster owns the cluster name.
     #[default]
     Held,
     /// The member's Worker is started, but the member has not reported yet.
@@ -181,7 +182,8 @@ impl Lifecycle {
                 Reaction::None
             }
             MemberEvent::Left => self.end(Phase::Stopped),
-            // An in-memory member crashes inside its Worker, which has to keep the data.
+            // Never terminate the Worker of an in-memory member, because it holds the data. Such a
+            // member simulates the crash inside its Worker.
             MemberEvent::Killed if self.can_crash() && !self.in_memory() => self.end(Phase::Killed),
             MemberEvent::Killed => Reaction::None,
             MemberEvent::Paused => self.set(Phase::Paused),
@@ -246,7 +248,7 @@ mod tests {
         assert_eq!(
             lifecycle.apply(801, crash()),
             Reaction::StartAfter(1000),
-            "soon after a report"
+            "a short run must not reset the backoff"
         );
         lifecycle.apply(1801, MemberEvent::Started);
         lifecycle.apply(2000, MemberEvent::Reported);
@@ -255,7 +257,7 @@ mod tests {
         assert_eq!(
             lifecycle.apply(9 * STABLE_AFTER_MS, crash()),
             Reaction::StartAfter(4000),
-            "it never ran"
+            "a start without a report must not reset the backoff"
         );
     }
 
@@ -319,7 +321,7 @@ mod tests {
         lifecycle.apply(0, MemberEvent::StorageReported(Storage::Memory("refused".into())));
         assert_eq!(lifecycle.apply(0, MemberEvent::Killed), Reaction::None);
         assert_eq!(lifecycle.phase, Phase::Running);
-        assert!(lifecycle.can_crash(), "within its Worker");
+        assert!(lifecycle.can_crash(), "it must still be able to crash inside its Worker");
     }
 
     #[test]
@@ -336,7 +338,7 @@ mod tests {
     #[test]
     fn a_member_is_active_until_it_stops_for_good() {
         let mut lifecycle = Lifecycle::default();
-        assert!(!lifecycle.is_active(), "held");
+        assert!(!lifecycle.is_active(), "a member that has not started must be inactive");
         let crash = MemberEvent::Crashed("trap".into());
         for event in
             [MemberEvent::Started, crash, MemberEvent::Started, MemberEvent::LeaveRequested]

@@ -19,13 +19,13 @@ use api::watch::{Event, EventType};
 use crate::rules::bytes::{self, Readable};
 use crate::rules::tree::{Meta, Row, RowKind, Tree};
 
-/// The most keys in the list. They take about 100 MB of memory.
+/// The maximum number of keys in the list. That many take about 100 MB of memory.
 pub const KEYS_MAX: usize = 1_000_000;
 
-/// The number of keys up to which all folders are initially open.
+/// Folders start open if the range has at most this many keys.
 const OPEN_FOLDERS_UP_TO: i64 = 200;
 
-/// The number of cached values above which those of invisible rows are evicted.
+/// Once more values than this are cached, the values of off-screen rows are evicted.
 const CACHED_VALUES_MAX: usize = 1000;
 
 /// The value of a row.
@@ -49,7 +49,8 @@ pub struct Listing {
     next: Option<Bytes>,
     /// The revision at which the parts are read.
     revision: i64,
-    /// Keys that were deleted since that revision. Later parts will still contain them.
+    /// Keys that were deleted after `revision`. Later parts still contain them, so they must be
+    /// filtered out.
     deleted: BTreeSet<Bytes>,
     /// The number of keys that were not read yet.
     unread_count: i64,
@@ -216,13 +217,13 @@ impl Listing {
         let Some(search) = &mut self.search else { return };
         for kv in kvs.iter().filter(|kv| contains(&kv.value, &search.text)) {
             let meta = Meta { mod_revision: kv.mod_revision, version: kv.version };
-            // The values may arrive before their part of the list.
+            // The search may be ahead of the listing, so accept keys that are not listed yet.
             let unread = self.next.as_ref().is_some_and(|next| kv.key >= *next);
             let is_current = match self.tree.get(&kv.key) {
                 Some(known) => known.mod_revision == meta.mod_revision,
                 None => unread && !self.deleted.contains(&kv.key),
             };
-            // Otherwise the key was deleted or changed after its value was read.
+            // Skip keys that were deleted or changed after their value was read.
             if is_current {
                 search.found.put(&kv.key, meta);
             }
@@ -234,7 +235,7 @@ impl Listing {
         self.search.as_ref().map_or(&self.tree, |search| &search.found)
     }
 
-    /// The visible keys, to open and close folders.
+    /// Mutable access to the visible keys, for opening and closing folders.
     pub fn tree_mut(&mut self) -> &mut Tree {
         self.search.as_mut().map_or(&mut self.tree, |search| &mut search.found)
     }

@@ -1,4 +1,4 @@
-//! Converts the reports of real members to the diagram's types and to facts for lessons.
+//! Converts the status reports of real members to the diagram's types and to facts for lessons.
 
 use api::kv::KeyValue;
 use api::report::MemberReport;
@@ -7,8 +7,8 @@ use crate::rules::card::State;
 use crate::rules::lesson::Facts;
 use crate::rules::scene::{Log, Member, ProcessState, Role, Scene};
 
-/// A member in the diagram, from its card and its newest report. A stopped member keeps the synced
-/// part of the log that it had `before`.
+/// Builds a member of the diagram from its state and its newest report. A stopped member has no
+/// report, so it is drawn as it was `before`, without its unsynced entries.
 pub fn member(
     name: &str,
     state: State,

@@ -1,5 +1,5 @@
-//! The cards of a cluster of native servers. They are derived from one server's report, which has
-//! its own state, its links to its peers, and the leader.
+//! Derives the cards (status boxes on the page) for a cluster of native servers. The only input is
+//! the status report of the page's own server: its role, its leader, and its links to its peers.
 
 use std::collections::BTreeSet;
 
@@ -46,7 +46,7 @@ fn peer(name: &str, report: &MemberReport) -> StateText {
             state_text(State::Leader, "leader", None)
         }
         LinkState::Up if report.leader.is_some() => state_text(State::Follower, "follower", None),
-        // The member may also be a candidate, but only its own report would show that.
+        // Without a leader the peer's role is unknown, so show only that it is reachable.
         LinkState::Up => state_text(State::Follower, "reachable", None),
         LinkState::Greeting => state_text(State::Waiting, "greeting", None),
         LinkState::Down => {

@@ -1,4 +1,5 @@
-//! The notices about problems of the cluster, which are shown above the members' cards.
+//! The notices about problems of the cluster, which are shown above the members' cards (status
+//! boxes).
 
 use api::maintenance::AlarmType;
 
@@ -19,7 +20,7 @@ pub enum Notice {
         /// Whether the members of this page are a majority, and therefore continue.
         serves: bool,
     },
-    /// The members run in another tab that this one cannot reach.
+    /// The members run in another tab, which this tab cannot reach.
     OtherTab,
     /// Members of this page have their data in memory, for this reason.
     InMemory(String),
@@ -94,7 +95,7 @@ pub fn notices(situation: &Situation) -> Vec<Notice> {
     }
     match members_notice(situation) {
         Some(notice) => notices.push(notice),
-        // If writes are impossible, the user cannot clear alarms either.
+        // Hide alarms while writes are impossible, because the user could not clear them.
         None if situation.hub_down && !serves => {}
         None => notices.extend(alarm_notices(&situation.alarms)),
     }

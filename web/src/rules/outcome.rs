@@ -93,8 +93,9 @@ impl Outcome {
 }
 
 impl PendingRequest {
-    /// Two texts: the request with what it waits for, and the elapsed time. They are separate so
-    /// that screen readers do not announce each second.
+    /// Returns two texts: what the request is waiting for, and the elapsed time. They are separate
+    /// so that screen readers do not announce every second. `None` while the wait is too short to
+    /// show.
     pub fn text(&self, now: f64, awaited: &str) -> Option<(String, String)> {
         let millis = now - self.sent_ms;
         if millis < SHOW_WAITING_AFTER_MS {

@@ -1,7 +1,7 @@
 //! Decides which members a page starts, and when it may start a new cluster.
 //!
-//! The hub binds each cluster name to one cluster id. A page starts a member only if the data in
-//! this browser fits that binding.
+//! The hub binds each cluster name to one cluster id, the name's *owner*. A page starts a member
+//! only if the member's data directory in this browser fits that binding.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,8 @@ pub type Directories = LiteMap<String, Directory>;
 /// A member's directory, as described by the names of its files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Directory {
-    /// The clusters to which the directory's data belongs, which is at most one.
+    /// The cluster ids from the directory's marker files: none before the cluster has formed, and
+    /// one afterwards.
     pub clusters: Vec<ClusterId>,
 }
 
@@ -47,7 +48,7 @@ pub enum Membership {
     Taken,
 }
 
-/// Searches for a member in the reports of others.
+/// Looks for a member in the status reports of other members.
 pub fn membership<'a>(
     member: &str,
     reports: impl IntoIterator<Item = &'a MemberReport>,
@@ -97,7 +98,7 @@ pub fn joined(initial: &[String], directories: &Directories) -> Option<String> {
     names.next().cloned()
 }
 
-/// Whether this browser has the directories of a majority of an earlier cluster with this name.
+/// Whether this browser holds a majority of the members of a cluster that owned the name earlier.
 pub fn has_older_cluster(directories: &Directories, binding: Binding) -> bool {
     let Binding::Bound(bound) = binding else { return false };
     let clusters = || directories.values().flat_map(|directory| &directory.clusters);
@@ -105,8 +106,8 @@ pub fn has_older_cluster(directories: &Directories, binding: Binding) -> bool {
     clusters().any(|cluster| *cluster != bound && held(*cluster) > MEMBERS.len() / 2)
 }
 
-/// Whether a member belongs to another cluster than the owner of the name. This browser then has no
-/// directory of the owner, and the member would find no peers.
+/// Whether a member has data of another cluster, while this browser has no directory of the name's
+/// owner. Such a member would find no peers.
 pub fn is_of_other_cluster(member: &str, binding: Binding, directories: &Directories) -> bool {
     let Binding::Bound(bound) = binding else { return false };
     let formed = directories.get(member).is_some_and(|directory| !directory.clusters.is_empty());
@@ -115,12 +116,12 @@ pub fn is_of_other_cluster(member: &str, binding: Binding, directories: &Directo
 
 /// Decides whether a member starts.
 ///
-/// If the browser has no directory of the cluster that owns the name, no member starts, because it
-/// would belong to another cluster. If the browser has some of the directories, a member without
-/// one starts as well: its peers refuse it, and its card shows why.
+/// If the browser has no directory of the name's owner, no member starts, because it would belong
+/// to another cluster. If the browser has the directories of only some initial members, the others
+/// start too, so that the user sees why their peers refuse them.
 ///
-/// `membership` is known only for the member in the page's address. If it is free, the member
-/// starts in any browser.
+/// `membership` is given only for the member that the page's URL names. If it is
+/// [`Membership::Free`], the member starts even without a directory.
 pub fn verdict(
     member: &str,
     initial: &[String],

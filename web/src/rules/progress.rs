@@ -1,6 +1,6 @@
 //! The progress of a long action.
 
-/// The progress of an export or an import.
+/// The state of a long action, such as an export, an import or a compaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Progress {
     /// The action was not started.

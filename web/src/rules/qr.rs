@@ -2,7 +2,7 @@
 
 use qrcodegen::{QrCode, QrCodeEcc};
 
-/// The width of the margin, as the standard requires.
+/// The width of the margin in squares, as the standard requires.
 const MARGIN: i32 = 4;
 
 /// A QR code as a drawing.
@@ -10,7 +10,7 @@ const MARGIN: i32 = 4;
 pub struct Drawing {
     /// The drawing's width and height, with the margin.
     pub size: i32,
-    /// The path of the dark modules.
+    /// The SVG path of the dark squares.
     pub path: String,
 }
 

@@ -12,7 +12,8 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// Counts the members by their cards. `observers` have no vote.
+    /// Counts the voters by the states on their cards (status boxes). `observers` names the
+    /// non-voting members.
     pub fn of(cards: &[(String, Card)], observers: &[String]) -> Self {
         let voters = || cards.iter().filter(|(name, _)| !observers.contains(name));
         Self {
@@ -32,7 +33,7 @@ impl Quorum {
         self.running > self.voters / 2 + 1
     }
 
-    /// Explains the effect of a member that does not run, and the remedy.
+    /// The note on the card of a member that does not run: how many more may fail, and what to do.
     pub fn absence_note(self, card: &Card, observes: bool) -> Option<String> {
         let is_away = card.location == Location::Nowhere && !card.state.runs() && card.remove;
         let spare = self.running.checked_sub(self.voters / 2 + 1).filter(|_| is_away)?;
@@ -91,7 +92,7 @@ mod tests {
         let cards = cards(4, 3);
         let observers = ["0", "1", "2", "6"].map(String::from);
         let quorum = Quorum::of(&cards, &observers);
-        assert!(!quorum.holds(), "one of three");
+        assert!(!quorum.holds(), "one running voter of three must not be a majority");
         let all = Quorum::of(&cards[..4], &[]);
         let gone = &cards[6].1;
         assert!(all.absence_note(gone, true).expect("the member is away").contains("no vote"));

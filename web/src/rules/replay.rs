@@ -1,4 +1,4 @@
-//! Records the members, so that an election can be replayed slowly.
+//! Records the members' states and messages, so that an election can be replayed slowly.
 //!
 //! An election takes some milliseconds, most of which pass between its events. So a replay does not
 //! simply slow down time: it shows the events one after the other, in the order of cause and
@@ -18,16 +18,16 @@ use crate::rules::scene::{Kind, Member, Message, Role, Scene};
 
 /// The length of the recording, in milliseconds.
 const RETENTION_MS: f64 = 15_000.0;
-/// The most recorded events, for busy clusters.
+/// The maximum number of recorded events, which bounds memory in a busy cluster.
 const EVENTS_MAX: usize = 4000;
 /// The duration of a message in a replay, in milliseconds.
 const FLIGHT_MS: f64 = 1100.0;
 /// The shortest and the longest pause between two independent events, in milliseconds.
 const PAUSE_MS: (f64, f64) = (90.0, 500.0);
-/// The milliseconds within which events are shown together, because messages to several members are
-/// sent one after the other.
+/// Events at most this many milliseconds apart are shown together, because a broadcast is recorded
+/// as several messages in quick succession.
 const SIMULTANEOUS_MS: f64 = 2.0;
-/// The milliseconds before the first event and after the last one.
+/// The pause before the first event and after the last one, in milliseconds.
 const MARGIN_MS: f64 = 700.0;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -88,7 +88,8 @@ impl Recorder {
         let is_vote = |(_, event): &(f64, Event)| {
             matches!(event, Event::Sent(RecordedMessage { kind: Kind::Vote, .. }))
         };
-        // Votes that are much older belong to an earlier election.
+        // Go back to the election's first vote request. A gap of over three seconds separates two
+        // elections.
         let mut first = events[..elected].iter().rposition(is_vote)?;
         while let Some(before) = events[..first].iter().rposition(is_vote) {
             if events[first].0 - events[before].0 > 3000.0 {
@@ -131,7 +132,7 @@ impl Replay {
                 Event::Changed(change) if is_visible(change) => &change.1.name,
                 _ => continue,
             };
-            // The first entry of the new leader ends the election.
+            // End the replay once the new leader has sent one append to each peer.
             if let Event::Sent(RecordedMessage { kind: Kind::Append, .. }) = event {
                 entries += 1;
                 if entries >= members.len() {

@@ -25,7 +25,7 @@ pub fn counter(name: &'static str, result: &Result<Response, Error>) -> &'static
     match result {
         Ok(Response::Txn(txn)) if !txn.succeeded => "refused transactions",
         Ok(_) => name,
-        // The editor puts an existing key by a transaction.
+        // Count transactions as writes, because the editor writes keys with them.
         Err(_) if ["puts", "deletes", "transactions"].contains(&name) => "failed writes",
         Err(_) if name == "old gets" => "failed old gets",
         Err(_) if name == "gets" => "failed gets",

@@ -11,7 +11,7 @@ pub enum Route {
     Hub,
 }
 
-/// Whether a member answers requests, even if only serializable reads.
+/// Whether a member can answer any requests, at least serializable reads.
 pub fn serves(report: &MemberReport) -> bool {
     rank(report).is_some()
 }
@@ -26,8 +26,8 @@ fn rank(report: &MemberReport) -> Option<u8> {
     }
 }
 
-/// Chooses a route. `local` are the reports of the members in this page. `busy` is whether requests
-/// are waiting for answers.
+/// Chooses a route. `local` has the status reports of this page's members. `is_busy` is whether
+/// requests are in flight.
 ///
 /// A route to a member that knows a leader is kept, because a change restarts all watches. While
 /// requests wait for answers, any working route is kept, because their outcome would be unknown
@@ -54,8 +54,8 @@ pub fn choose<'a>(
         return current.cloned();
     }
     match best {
-        // A member without a leader may be disconnected from the others. Another one behind the hub
-        // may be better, but only this one is known to exist.
+        // Prefer a local member even if it knows no leader: the hub might reach a better member,
+        // but it might also reach none.
         Some((_, _, name)) => Some(Route::Local(name.into())),
         None => hub_up.then_some(Route::Hub),
     }

@@ -156,19 +156,19 @@ impl Scene {
         self.faults.iter().find(|fault| ends(&fault.between)).map(|fault| fault.kind)
     }
 
-    /// The position of a member in the list.
+    /// The index of a member in `members`.
     pub fn position_of(&self, name: &str) -> Option<usize> {
         self.members.iter().position(|member| member.name == name)
     }
 }
 
-/// All pairs of `count` members, by their positions.
+/// All pairs of indexes of `count` members.
 pub fn pairs(count: usize) -> Vec<(usize, usize)> {
     (0..count).flat_map(|a| (a + 1..count).map(move |b| (a, b))).collect()
 }
 
-/// The position of a member, on a circle around (0, 0) with radius 1. The first of `count` members
-/// is at the top, and others follow clockwise. Two members are side by side.
+/// The coordinates of a member, on a circle around (0, 0) with radius 1. The first of `count`
+/// members is at the top, and others follow clockwise. Two members are side by side.
 pub fn position(index: usize, count: usize) -> (f64, f64) {
     let turn = if count == 2 { -0.25 } else { 0.0 };
     let part = index as f64 / count.max(1) as f64 + turn;
@@ -193,8 +193,8 @@ pub fn short_name(name: &str, max_chars: usize) -> String {
     }
 }
 
-/// The sine of this number of full turns, with an error below 1/600. The exact function would add
-/// kilobytes to the page.
+/// Approximates sin(2π × `turns`), with an error below 1/600. `f64::sin` would add kilobytes to the
+/// wasm module.
 fn sine(turns: f64) -> f64 {
     let turns = turns - turns.floor();
     let (half, sign) = if turns < 0.5 { (2.0 * turns, 1.0) } else { (2.0 * turns - 1.0, -1.0) };

@@ -6,14 +6,15 @@ pub enum Source {
     /// A hub. The members run in pages, some of them in this one.
     #[default]
     Hub,
-    /// A public hub. It works like `Hub`, but must not be able to read the messages between
-    /// members.
+    /// A public hub. It works like `Hub`, but members encrypt their messages so that it cannot read
+    /// them.
     UntrustedHub,
     /// A static web host. The members run in pages of this browser, and are connected within it.
     Static,
-    /// `kvorum server`. The members are servers, and the page is a console of their cluster.
+    /// `kvorum server`. The members are servers, and the page is only a client of their cluster.
     Server,
-    /// A branch of a server's cluster. Its only member runs in this page, without any link.
+    /// A branch: a local copy of a server's keys. Its only member runs in this page, and connects
+    /// to nothing.
     Branch,
 }
 
@@ -28,7 +29,7 @@ impl Source {
         !matches!(self, Self::Static | Self::Branch)
     }
 
-    /// The name for the header of the page.
+    /// The label of the connection status in the page's header.
     pub fn title(self) -> &'static str {
         match self {
             Self::Hub | Self::UntrustedHub => "Hub",
@@ -37,7 +38,7 @@ impl Source {
         }
     }
 
-    /// The name within a sentence.
+    /// The noun for this kind of server, for use in messages.
     pub fn name(self) -> &'static str {
         match self {
             Self::Hub | Self::UntrustedHub => "hub",

@@ -4,7 +4,7 @@ const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
-/// The most characters of a name within a sentence.
+/// The length to which [`short`] truncates a text.
 const SHORT_CHARS: usize = 40;
 
 /// Formats a size with a suitable unit.
@@ -61,7 +61,7 @@ pub fn number(n: u64) -> String {
         .fold(digits[..head].to_owned(), |text, group| text + "," + &String::from_utf8_lossy(group))
 }
 
-/// Shortens a text for a sentence.
+/// Truncates a text, so that it can be quoted in a message.
 pub fn short(text: &str) -> String {
     match text.char_indices().nth(SHORT_CHARS) {
         Some((cut, _)) => format!("{}…", &text[..cut]),

@@ -6,12 +6,12 @@
 //!    name     kvorum    a key
 //! ```
 //!
-//! The entries of a folder are in chunks, each with the number of its rows. So a row can be found
-//! by its position, and a key be added or removed, without visiting all other entries.
+//! A folder's entries are stored in chunks, and each chunk counts its visible rows. So finding a
+//! row by index, or adding or removing a key, does not visit all other entries.
 
 use api::Bytes;
 
-/// The most entries of a chunk.
+/// The maximum number of entries in a chunk.
 const CHUNK_ENTRIES: usize = if cfg!(test) { 4 } else { 256 };
 
 /// The metadata of a key.
@@ -116,8 +116,8 @@ impl Tree {
         self.root.apply(folder, Update::Open(open), self.open_by_default);
     }
 
-    /// Opens each top folder that is the only entry of its parent, so that more than one row is
-    /// visible.
+    /// Opens folders from the root down while each is its parent's only entry, so that the list
+    /// does not start as a single closed folder.
     pub fn unfold(&mut self) {
         let mut path = Vec::new();
         while let Some(name) = self.root.folder(&path).and_then(Folder::only_folder) {
@@ -274,7 +274,8 @@ impl Folder {
         if self.chunks.is_empty() {
             self.chunks.push(Chunk::default());
         } else if self.chunks[chunk].entries.len() == CHUNK_ENTRIES {
-            // Keys usually arrive in order. The full chunk then stays full, and a new one begins.
+            // When appending, start a new chunk instead of splitting in half. Keys usually arrive
+            // in order, so this keeps chunks full.
             let half = if at == CHUNK_ENTRIES { CHUNK_ENTRIES } else { CHUNK_ENTRIES / 2 };
             let entries = self.chunks[chunk].entries.split_off(half);
             let rows = entries.iter().map(Entry::rows).sum();

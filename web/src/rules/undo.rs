@@ -9,7 +9,7 @@ use api::limits::TXN_OPS;
 
 use crate::rules::import;
 
-/// The most deleted keys that can be restored one by one.
+/// How many individually deleted keys are remembered for undo.
 pub const DELETED_KEYS_MAX: usize = 20;
 
 /// The number of keys that are read in one transaction.

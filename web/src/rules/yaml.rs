@@ -1,7 +1,7 @@
 //! Recognises YAML.
 
 /// Whether a text looks like YAML: it has several lines, and the first one that is not a comment
-/// begins with a name or a list item. JSON does not count.
+/// begins with a map key or a list item. JSON does not count.
 pub fn is_likely(text: &str) -> bool {
     let mut lines = text.lines().map(str::trim_end);
     let first = lines.find(|line| !line.is_empty() && !line.starts_with('#') && *line != "---");

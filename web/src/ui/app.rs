@@ -87,11 +87,11 @@ fn lessons(page: Page, live: Live) -> Lessons {
     let keys = Memo::new(move |_| lessons.lesson().map(|lesson| lesson.keys()).unwrap_or_default());
     let cluster = Memo::new(move |_| page.cluster_id());
     Effect::new(move |_| {
-        // A new cluster starts with revision 1 again.
+        // Restart the watches when the cluster changes, because its revisions start at 1 again.
         cluster.track();
         page.watch_lesson_keys(keys.get());
     });
-    // A lesson begins with all members running.
+    // Remove all faults when a lesson is opened, because lessons assume a healthy cluster.
     Effect::new(move |_| {
         if lessons.open.get().is_some() {
             untrack(|| page.heal_all());

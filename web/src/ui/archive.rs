@@ -1,4 +1,5 @@
-//! The rows of the *Data* panel about the archive, and about the cluster that a replica follows.
+//! The rows of the *Data* panel that show the archive (continuous backup) and, on a read replica,
+//! the state of replication.
 
 use js_sys::Date;
 use leptos::prelude::*;
@@ -12,8 +13,8 @@ use crate::rules::progress::Progress;
 use crate::rules::rebind::Rebind;
 use crate::rules::{archive, text};
 
-/// How recent the archive is, and how far a replica is behind. Nothing is shown if the cluster
-/// neither archives nor follows.
+/// Shows how far the archive and a read replica lag behind. Shows nothing if the cluster has no
+/// archive and is not a replica.
 #[component]
 pub(super) fn SidecarStatus() -> impl IntoView {
     let page = page();
@@ -27,7 +28,7 @@ pub(super) fn SidecarStatus() -> impl IntoView {
         let (until, failure) = archive::read_status(&line);
         let seconds =
             until.map(|until| ((Date::now() - Date::parse(until)) / 1000.0).ceil() as u64);
-        // Only the error's first sentence is shown, because the rest is about flags of servers.
+        // Only the error's first sentence is shown, because the rest explains command-line flags.
         let failure = failure.and_then(|text| text.split(". ").next());
         let failure = failure.map(|text| format!(" Archiving is failing: {text}."));
         Some(view! {

@@ -13,7 +13,8 @@ use crate::rules::{archive, quota};
 pub(super) struct Backups {
     page: Page,
     terminal: TerminalInput,
-    /// The last offer; empty if the user wants none, and `None` until the user has chosen.
+    /// The time and revision of the last backup offer, from `archive::encode_offer`. Empty if the
+    /// user has turned offers off, and `None` if the user has not chosen yet.
     offered: RwSignal<Option<String>>,
 }
 
@@ -23,7 +24,8 @@ impl Backups {
         Self { page, terminal: expect_context(), offered }
     }
 
-    /// The last offer; empty if offers are off. They are on by default where stored data expires.
+    /// The last offer; empty if offers are off. They are on by default in browsers that delete the
+    /// data of unused sites.
     fn last_offer(self) -> String {
         let default = || self.page.data_expires().then(never_offered);
         self.offered.get().or_else(default).unwrap_or_default()
@@ -44,7 +46,7 @@ impl Backups {
     }
 }
 
-/// The state before the first offer, which comes as soon as the cluster has any data.
+/// A placeholder for the last offer, which makes the first one due as soon as the cluster has data.
 fn never_offered() -> String {
     archive::encode_offer(0.0, 1)
 }
@@ -82,7 +84,8 @@ pub(super) fn BackupRow() -> impl IntoView {
 pub(super) fn BackupOffer() -> impl IntoView {
     let backups = expect_context::<Backups>();
     let is_due = move || {
-        // The status is refreshed every few seconds, so tracking it also repeats this check.
+        // `status_line` is refreshed every few seconds, so reading it also makes this closure rerun
+        // regularly. A `;` in the line means that archiving is failing.
         let is_archived =
             backups.page.status_line("archived until").is_some_and(|line| !line.contains(';'));
         let revision =

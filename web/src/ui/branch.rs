@@ -1,4 +1,5 @@
-//! The page of a branch: its changes above its keys.
+//! The page of a branch (a local copy of a cluster's keys). It lists the user's changes above the
+//! keys.
 
 use api::kv::KeyValue;
 use leptos::context::Provider;
@@ -20,7 +21,8 @@ use crate::rules::bytes::readable_key;
 use crate::rules::changes::{Change, Changes};
 use crate::rules::text;
 
-/// The most changes that are listed. This is more than a transaction holds by default.
+/// The maximum number of listed changes. It exceeds the default limit of operations per
+/// transaction.
 const LISTED_MAX: usize = 200;
 
 #[component]

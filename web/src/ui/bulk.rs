@@ -20,7 +20,7 @@ pub(super) fn DeleteMany() -> impl IntoView {
     let prefix = RwSignal::new(keys.prefix.get_untracked());
     let preview = RwSignal::new(Preview::None);
     let result = RwSignal::new(None::<Result<String, String>>);
-    // The answer may arrive after the form was closed.
+    // Use `try_set`, because the form may be closed before the answer arrives.
     let show = move |text| drop(result.try_set(Some(text)));
     let load_preview = move |event: web_sys::SubmitEvent| {
         event.prevent_default();

@@ -74,9 +74,9 @@ fn CopyButton(text: String) -> impl IntoView {
 fn endpoint() -> String {
     let location = window().location();
     let own = || location.origin().unwrap_or_default();
-    // `Address::hub` has the scheme `ws` or `wss`.
+    // Convert the hub's `ws` or `wss` URL to `http` or `https`.
     let address = page().address().hub.map_or_else(own, |hub| hub.replacen("ws", "http", 1));
-    // Without a scheme etcdctl uses no TLS.
+    // Drop `http://`, because etcdctl defaults to plain HTTP.
     let address = address.strip_prefix("http://").unwrap_or(&address);
     if address == ETCDCTL_DEFAULT { String::new() } else { format!("--endpoints={address} ") }
 }

@@ -189,8 +189,8 @@ fn CompactRow() -> impl IntoView {
     }
 }
 
-/// Asks for the name of a new cluster, because this cluster is not empty and the file needs an
-/// empty one.
+/// Asks for the name of a new cluster to import into. Shown if the current cluster already has
+/// data.
 #[component]
 fn NewName() -> impl IntoView {
     let source = page().source;
@@ -201,8 +201,8 @@ fn NewName() -> impl IntoView {
         event.prevent_default();
         let query = address.with_value(|address| address.cluster_url(&name.get_untracked()));
         match Address::parse(&query) {
-            // The new cluster opens in another tab, because this tab runs the members of the
-            // current one.
+            // Open the new cluster in another tab, because this tab runs the current cluster's
+            // members.
             Ok(_) => {
                 error.set(None);
                 drop(window().open_with_url_and_target(&query, "_blank"));

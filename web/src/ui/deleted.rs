@@ -18,13 +18,13 @@ pub(super) fn Undo() -> impl IntoView {
     let done = move || outcome.with(|outcome| outcome.as_ref().and_then(Outcome::done));
     let error = move || outcome.with(|outcome| outcome.as_ref()?.failed().map(ToOwned::to_owned));
     let last = Memo::new(move |_| deleted.last());
-    // Moves the focus, because the row that had it disappears.
+    // Move the focus after a deletion, because the focused Delete button disappears.
     Effect::new(move |_| {
         if deleted.count.get() > 0 && focus::is_within_or_lost(".editor") {
             focus::move_after_render(&["#undo", "#rows"]);
         }
     });
-    // Moves the focus when the button disappears, because nothing is left to restore.
+    // Move the focus when nothing is left to restore, because the Undo button disappears.
     Effect::new(move |before: Option<bool>| {
         let now = last.with(Option::is_some);
         if before == Some(true) && !now && focus::is_within_or_lost(".deleted") {

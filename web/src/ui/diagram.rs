@@ -1,5 +1,5 @@
-//! The diagram of a cluster: members in a circle, their links and messages, and their logs below.
-//! Its parent component offers the actions on members and links.
+//! The diagram of a cluster: members in a circle, the links (connections) and messages between
+//! them, and their logs below. Its parent component offers the actions on members and links.
 
 use leptos::prelude::*;
 use web_sys::KeyboardEvent;
@@ -16,8 +16,8 @@ const MEMBER_RADIUS: f64 = 27.0;
 const LANE_OFFSET: f64 = 8.0;
 /// The space below the lowest member, for its caption.
 const LABEL_SPACE: f64 = 27.0;
-/// The number of members above which their texts are omitted, and only links with the leader are
-/// drawn, because others would overlap.
+/// With more members than this, captions are omitted and only the leader's links are drawn, to
+/// avoid overlap.
 const DETAILED_MEMBERS_MAX: usize = 7;
 /// The longest name that is drawn within a member.
 const NAME_CHARS: usize = 5;
@@ -34,7 +34,7 @@ pub enum Part {
 /// Draws a scene. A click, Enter or Space on a part changes `picked`.
 #[component]
 pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl IntoView {
-    // Messages move in every frame. Everything else is redrawn only when it changes.
+    // Memoize the scene without its messages, so that only the messages are redrawn in every frame.
     let static_scene = Memo::new(move |_| {
         let copy = |s: &Scene| Scene {
             members: s.members.clone(),
@@ -126,7 +126,7 @@ fn Node(name: String, static_scene: Memo<Scene>, picked: RwSignal<Option<Part>>)
     let count = Memo::new(move |_| static_scene.with(|s| s.members.len()));
     let radius = move || MEMBER_RADIUS * scene::size(count.get());
     let chars = shown.chars().count().max(1) as f64;
-    // The width of a letter is about three quarters of its height.
+    // Scale the font so that the name fits the circle. A letter is about 3/4 as wide as it is high.
     let font = move || format!("font-size: {:.1}px", (2.4 * radius() / chars).min(0.63 * radius()));
     let caption = move || match count.get() {
         ..=DETAILED_MEMBERS_MAX => member.with(|m| if is_long { long_text(m) } else { text(m) }),

@@ -57,7 +57,7 @@ pub(super) fn QuestionDialog() -> impl IntoView {
             match page.rebind(action).await {
                 Ok(()) => {
                     close();
-                    // The button that had the focus may have disappeared with the old cluster.
+                    // Restore the focus, because the button that opened the dialog may be gone now.
                     focus::restore_after_render(&["#members"]);
                 }
                 Err(why) => set_error.set(Some(why)),

@@ -151,7 +151,8 @@ fn Json() -> impl IntoView {
     }
 }
 
-/// Checks and formats YAML on request, because its parser is loaded only then.
+/// A button that checks and formats YAML. Unlike JSON, this needs a click, because the parser is
+/// loaded on demand.
 #[component]
 fn Yaml() -> impl IntoView {
     let editor = expect_context::<Editor>();

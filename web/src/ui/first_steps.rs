@@ -86,7 +86,8 @@ async fn crash_leader(page: Page, key: String, step: RwSignal<Step>) {
     let can_crash_here = |name: &String| {
         untrack(|| page.lifecycle(name)).is_some_and(|lifecycle| lifecycle.can_crash())
     };
-    // Shortly after the start, the last member may still be catching up, without a vote.
+    // Wait until the cluster can survive a crash: just after it has formed, the last member may
+    // still be catching up without a vote.
     let survives = || untrack(|| page.quorum()).survives_a_crash();
     if !survives() {
         step.set(Step::Joining);

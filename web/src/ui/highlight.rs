@@ -8,7 +8,7 @@ use web_sys::Element;
 
 use crate::rules::lesson::{Run, runs};
 
-/// The interval between searches of the page, because controls appear and disappear.
+/// How often the page is scanned again, because controls appear and disappear.
 const SCAN_INTERVAL: Duration = Duration::from_millis(300);
 
 /// The attribute of a highlighted control.

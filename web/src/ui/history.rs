@@ -42,7 +42,7 @@ pub(super) fn KeyHistory() -> impl IntoView {
     let restore = move |_| {
         if let Some(old) = chosen.get_untracked() {
             editor.set_draft(Draft::of(&old));
-            // This cannot fail: the key existed, so it is valid.
+            // Validation cannot fail, because the key and value come from the cluster.
             let _ = editor.put();
         }
     };

@@ -33,7 +33,7 @@ pub(super) fn KeysPanel() -> impl IntoView {
     let deleted = Deleted::new(page);
     provide_context(keys);
     provide_context(deleted);
-    // Deleted keys can be restored even after their form was closed.
+    // Create the undo state here, so that it outlives the *Delete many* form.
     provide_context(BulkUndo::new(page));
     let editor = Editor::new(page, keys);
     provide_context(editor);
@@ -46,7 +46,8 @@ pub(super) fn KeysPanel() -> impl IntoView {
         }
     });
     on_cleanup(move || on_slash.remove());
-    // Deleted keys are forgotten when another cluster gets the name.
+    // Drop the undo history when the cluster changes, so that keys are not restored into another
+    // one.
     let cluster = Memo::new(move |_| page.cluster_id());
     Effect::new(move |before: Option<_>| {
         let now = cluster.get();
@@ -92,7 +93,7 @@ fn EquivalentCommand() -> impl IntoView {
     view! { <ul class="commands same" aria-label="The same with etcdctl">{line}</ul> }
 }
 
-/// Opens the key in the page's address.
+/// Opens the key that the URL's fragment names, now and whenever the fragment changes.
 fn open_linked(editor: Editor) {
     let open = move || {
         let hash = window().location().hash().unwrap_or_default();
@@ -185,7 +186,7 @@ fn BackToNow() -> impl IntoView {
     let keys = expect_context::<Keys>();
     let back = move |_| {
         keys.revision.set(String::new());
-        // The button disappears together with the caption.
+        // Move the focus, because this button is about to disappear.
         super::focus::move_to("#revision");
     };
     view! { <button type="button" on:click=back>"Back to now"</button> }

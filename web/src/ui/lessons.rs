@@ -104,7 +104,7 @@ impl Lessons {
             Err(why) => return self.all.set(vec![(LIST_FILE.into(), Err(why))]),
         };
         files.retain(|file| !file.is_empty());
-        // A lesson that its author is testing need not be in the list.
+        // Also load the requested lesson if it is not listed, so that authors can test a draft.
         if let Some(open) = self.open.get_untracked().filter(|open| !files.contains(open)) {
             files.push(open);
         }
@@ -333,7 +333,7 @@ fn GuessPrompt(
     progress: RwSignal<LessonProgress>,
     lessons: Lessons,
 ) -> impl IntoView {
-    // The question uses the facts at the time when it appears.
+    // Read the facts untracked, so that the question does not change while it is shown.
     let fill = |text: &str| {
         untrack(|| progress.with(|c| lessons.facts.with(|facts| c.fill(at, text, facts))))
     };

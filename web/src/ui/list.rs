@@ -24,7 +24,7 @@ const DRAWN_ROWS: usize = 48;
 /// The rows in the DOM are replaced whenever the user has scrolled by this many rows.
 const SCROLL_STEP_ROWS: usize = 8;
 
-/// The most bytes of a key in a row.
+/// How many bytes of a key are shown in a row.
 const KEY_BYTES_MAX: usize = 1000;
 
 /// The state of the list. Copies share the same state.
@@ -245,7 +245,8 @@ fn shown(key: &[u8]) -> String {
     bytes::readable_key(&key[..key.len().min(KEY_BYTES_MAX)]).text
 }
 
-/// Two classes with the same animation alternate, so that every change restarts it.
+/// The CSS class that flashes a changed row. Two classes with the same animation alternate, so that
+/// every change restarts the animation.
 fn flash(line: Option<&Line>) -> &'static str {
     match line.and_then(|line| line.value.as_ref()).map_or(0, |value| value.changes) {
         0 => "",

@@ -1,4 +1,5 @@
-//! The live diagram of this page's cluster, and the actions on its members and links.
+//! The live diagram of this page's cluster, and the actions on its members and on the links
+//! (connections) between them.
 
 use leptos::prelude::*;
 
@@ -12,8 +13,8 @@ use crate::rules::live;
 use crate::rules::replay::{Recorder, Replay};
 use crate::rules::scene::{FaultKind, Member, Message, Scene};
 
-/// The pause after an election before its replay is offered, because its last messages are reported
-/// late.
+/// The delay before an election's replay is offered. Workers report its last messages only after
+/// the new leader is known.
 const REPLAY_DELAY_MS: u32 = 400;
 
 /// The state of the diagram, and its recording. Copies share the same state.
@@ -54,7 +55,7 @@ impl Live {
             live.static_scene.update(|scene| scene.faults = faults);
         });
         live.set_recording(true);
-        // A hidden page draws no frames, and therefore needs no messages.
+        // Stop recording while the page is hidden, because nothing is drawn then.
         let visible = move |_| live.set_recording(!document().hidden());
         drop(window_event_listener_untyped("visibilitychange", visible));
         live
@@ -195,7 +196,7 @@ fn MemberControls(name: String) -> impl IntoView {
         move || page.experiments.frozen.with(|all| all.contains(&*stored_name.read_value()));
     let is_here = move || lifecycle().is_some();
     let can_restart = move || card.with(|card| card.restart);
-    // While the member changes its state, the button keeps its text.
+    // Keep the previous label while the member is starting or stopping.
     let action_label = Memo::new(move |before: Option<&Option<&'static str>>| {
         match (can_crash(), can_restart()) {
             (true, _) => Some("Crash"),

@@ -1,4 +1,5 @@
-//! The members' cards.
+//! The *Members* section. It has a card for each member: a box with the member's state, its
+//! buttons, and the figures from its latest status report.
 
 use api::report::{LinkState, MemberReport, PeerReport};
 use leptos::prelude::*;
@@ -95,7 +96,7 @@ fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
     let absence_note = move || {
         card.with(|card| quorum.get().absence_note(card, page.observes(&stored_name.read_value())))
     };
-    // The last values of a stopped member would look like current ones.
+    // Hide a stopped member's last report, because its figures would look current.
     let shown = move || report.get().filter(|_| card.with(|c| c.state.runs()));
     view! {
         <article
@@ -162,13 +163,13 @@ fn Figures(report: Signal<Option<MemberReport>>) -> impl IntoView {
     }
 }
 
-/// The links to the member's peers, according to its report.
+/// The member's connections to its peers, according to its report.
 #[component]
 fn Links(report: Signal<Option<MemberReport>>) -> impl IntoView {
     let peers = move || report.with(|r| r.as_ref().map_or_else(Vec::new, |r| r.peers.clone()));
     let page = page();
     let link = move |peer: PeerReport| {
-        // A member may not have noticed yet that its peer has stopped.
+        // Show the link as down if the peer has stopped, even if this member has not noticed yet.
         let runs = page.card(&peer.name).state.runs();
         let state = link_text(if runs { peer.link } else { LinkState::Down });
         view! {

@@ -1,4 +1,4 @@
-//! The notices above the members' cards.
+//! The notices about problems of the cluster, at the top of the page.
 
 use leptos::prelude::*;
 
@@ -12,8 +12,8 @@ use crate::rules::rebind::Rebind;
 pub(super) fn Notices() -> impl IntoView {
     let page = page();
     let notices = Memo::new(move |_| page.notices());
-    // The remedy's state must outlive its notice, which is recreated when another member runs out
-    // of space.
+    // Create the actions here so that they outlive the NOSPACE notice, which is recreated when
+    // another member runs out of space.
     let remedy = Remedy::new(page);
     provide_context(remedy);
     let full =

@@ -31,8 +31,8 @@ pub(super) fn ProgressLines(progress: RwSignal<Progress>) -> impl IntoView {
     }
 }
 
-/// Wraps the text in a `span`. The surrounding paragraph always exists, because screen readers
-/// observe it, so only the `span` takes up space.
+/// Wraps the text, if any, in a `span`. The surrounding paragraph has to exist even when it is
+/// empty, so that screen readers announce its changes; therefore only the `span` takes up space.
 fn line(text: Option<String>) -> Option<impl IntoView> {
     text.map(|text| view! { <span>{text}</span> })
 }

@@ -1,4 +1,4 @@
-//! The buttons in the notice about NOSPACE that help to free space.
+//! The *Compact* and *Disarm* buttons in the notice about a NOSPACE alarm.
 
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
@@ -8,7 +8,8 @@ use super::progress::{ProgressButton, ProgressLines};
 use crate::page::{Compact, Disarm, Page};
 use crate::rules::progress::Progress;
 
-/// The steps that clear NOSPACE after keys were deleted. Copies share the same state.
+/// The two actions that clear a NOSPACE alarm once the user has deleted keys. Copies share the same
+/// state.
 #[derive(Clone, Copy)]
 pub(super) struct Remedy {
     compact: Compact,
@@ -20,7 +21,7 @@ impl Remedy {
         Self { compact: Compact::new(page), disarm: Disarm::new(page) }
     }
 
-    /// Clears the results of the previous steps, for a new alarm.
+    /// Clears the results shown for an earlier alarm. Actions that still run are left alone.
     pub(super) fn begin(self) {
         for progress in [self.compact.progress, self.disarm.progress] {
             if !progress.with_untracked(Progress::is_busy) {
@@ -36,7 +37,7 @@ pub(super) fn Remedies() -> impl IntoView {
     let start_disarm = move || {
         spawn_local(async move {
             disarm.start().await;
-            // The button disappears together with the alarm.
+            // Move the focus, because the Disarm button disappears with the notice.
             focus::restore_after_render(&["#members"]);
         });
     };

@@ -1,4 +1,4 @@
-//! The last log entries of all members, one log below the other.
+//! Draws the end of each member's raft log as a strip of cells, one row per member.
 
 use std::ops::RangeInclusive;
 

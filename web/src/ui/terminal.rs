@@ -18,13 +18,13 @@ pub(super) fn is_alone() -> bool {
     visit::parameter("terminal").is_some()
 }
 
-/// A command for the terminal, which opens and runs it.
+/// A handle by which other components open the terminal and run a command in it.
 #[derive(Clone, Copy, Default)]
 pub(super) struct TerminalInput(RwSignal<Option<String>>);
 
 impl TerminalInput {
     pub(super) fn run(self, command: String) {
-        // Clear it first, because the same command may be run again.
+        // Clear the signal first, so that running the same command again counts as a change.
         self.0.set(None);
         request_animation_frame(move || self.0.set(Some(command)));
     }
@@ -44,7 +44,7 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
         }
         open.update(|open| *open = !*open);
         if open.get_untracked() {
-            // The terminal can be focused once it is visible.
+            // Wait a frame, because the terminal cannot be focused until it is visible.
             request_animation_frame(|| focus::move_to("kvorum-terminal"));
         } else {
             focus::move_to(".dock > button");
@@ -55,7 +55,7 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
         if !open.get_untracked() {
             toggle();
         }
-        // The terminal exists from the next frame on.
+        // Wait a frame, because the terminal's element may not be rendered yet.
         request_animation_frame(move || run_in_terminal(&command));
     });
     if alone {
@@ -114,7 +114,7 @@ fn load(failed: impl Fn() + 'static) {
 
 fn run_in_terminal(command: &str) {
     let terminal = document().query_selector("kvorum-terminal").ok().flatten();
-    // `run` is a valid name for an attribute.
+    // The element runs whatever is set as its `run` attribute. Setting it cannot fail.
     let _ = terminal.map(|terminal| terminal.set_attribute("run", command));
 }
 

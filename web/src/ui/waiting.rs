@@ -1,4 +1,4 @@
-//! Shows for what and for how long a request without an answer is waiting.
+//! Shows what a pending request is waiting for, and how long it has waited.
 
 use std::time::Duration;
 

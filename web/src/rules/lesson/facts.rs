@@ -61,7 +61,8 @@ pub struct Condition {
     /// The fact's name.
     pub fact: String,
     comparison: Comparison,
-    /// The operand: a value, which may contain `{facts}`, or `before` and `before + 2`.
+    /// The operand: a value, which may contain `{fact}` placeholders, or `before` (the fact's value
+    /// when the step began), optionally with an increment as in `before + 2`.
     operand: String,
 }
 
@@ -128,7 +129,7 @@ impl Condition {
     }
 }
 
-/// Parses a value as a number. `none` is 0, because an event that never happened was not counted.
+/// Parses a value as a number. `none` is 0, because a counter is unset until its first event.
 fn number(value: &str) -> Option<i64> {
     if value == NONE { Some(0) } else { value.parse().ok() }
 }

@@ -1,4 +1,4 @@
-//! Lessons: texts with steps that are completed automatically.
+//! Lessons: tutorials whose steps are ticked off when the cluster reaches the required state.
 //!
 //! A lesson is a text file, so that teachers can write one without a compiler;
 //! `web/lessons/README.md` describes the format. [`Lesson::parse`] reads it, and a

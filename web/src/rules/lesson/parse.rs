@@ -151,7 +151,7 @@ Press **Crash**.
         let lesson = Lesson::parse(LESSON).unwrap();
         assert_eq!((lesson.title.as_str(), lesson.stage), ("Kill the leader", Stage::Live));
         assert_eq!(lesson.intro, ["One member leads. It is [elected](election).", "Watch it."]);
-        let [step] = lesson.steps.as_slice() else { panic!("one step") };
+        let [step] = lesson.steps.as_slice() else { panic!("expected one step") };
         assert_eq!((step.until.len(), step.text.as_slice()), (2, &["Press **Crash**.".into()][..]));
         assert_eq!(step.guess.as_ref().unwrap().answers, ["1", "2"]);
         assert_eq!(step.keep, [("old".into(), "term".into())]);

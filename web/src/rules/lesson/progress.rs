@@ -46,7 +46,7 @@ impl LessonProgress {
         self.after.push(now);
         self.before = None;
         self.current_step += 1;
-        // The next step begins with the same facts, and may already be complete.
+        // Check the next step at once, because the same facts may already complete it.
         self.advance(lesson, facts);
     }
 
@@ -74,8 +74,8 @@ impl LessonProgress {
         Some(Guessed { chosen: self.chosen(step)?.into(), right: facts.fill(&guess.right) })
     }
 
-    /// Inserts facts into a text of a step: the facts at the end of a completed step, at the start
-    /// of the current step, or else the latest facts.
+    /// Fills in the `{fact}` placeholders in a step's text. A completed step uses the facts from
+    /// its end, the current step those from its start, and any other step the latest `facts`.
     pub fn fill(&self, step: usize, text: &str, facts: &Facts) -> String {
         let at_start = self.before.as_ref().filter(|_| step == self.current_step);
         if let Some(known) = self.after.get(step).or(at_start) {
