@@ -4,7 +4,7 @@ use leptos::prelude::*;
 
 use super::context::page;
 use super::dialog::Question;
-use super::remedy::{Remedies, Remedy};
+use super::no_space::{NoSpaceActions, NoSpaceButtons};
 use crate::rules::notice::Notice;
 use crate::rules::rebind::Rebind;
 
@@ -14,14 +14,14 @@ pub(super) fn Notices() -> impl IntoView {
     let notices = Memo::new(move |_| page.notices());
     // Create the actions here so that they outlive the NOSPACE notice, which is recreated when
     // another member runs out of space.
-    let remedy = Remedy::new(page);
-    provide_context(remedy);
-    let full =
+    let actions = NoSpaceActions::new(page);
+    provide_context(actions);
+    let has_no_space =
         move |all: &Vec<Notice>| all.iter().any(|notice| matches!(notice, Notice::NoSpace(_)));
-    let full = Memo::new(move |_| notices.with(full));
+    let is_full = Memo::new(move |_| notices.with(has_no_space));
     Effect::new(move |_| {
-        if full.get() {
-            remedy.begin();
+        if is_full.get() {
+            actions.clear_results();
         }
     });
     view! {
@@ -59,7 +59,7 @@ fn NoticeBox(notice: Notice) -> impl IntoView {
             }
             .into_any(),
         ),
-        Notice::NoSpace(_) => Some(view! { <Remedies/> }.into_any()),
+        Notice::NoSpace(_) => Some(view! { <NoSpaceButtons/> }.into_any()),
         _ => None,
     };
     view! {

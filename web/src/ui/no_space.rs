@@ -11,18 +11,18 @@ use crate::rules::progress::Progress;
 /// The two actions that clear a NOSPACE alarm once the user has deleted keys. Copies share the same
 /// state.
 #[derive(Clone, Copy)]
-pub(super) struct Remedy {
+pub(super) struct NoSpaceActions {
     compact: Compact,
     disarm: Disarm,
 }
 
-impl Remedy {
+impl NoSpaceActions {
     pub(super) fn new(page: Page) -> Self {
         Self { compact: Compact::new(page), disarm: Disarm::new(page) }
     }
 
     /// Clears the results shown for an earlier alarm. Actions that still run are left alone.
-    pub(super) fn begin(self) {
+    pub(super) fn clear_results(self) {
         for progress in [self.compact.progress, self.disarm.progress] {
             if !progress.with_untracked(Progress::is_busy) {
                 progress.set(Progress::Idle);
@@ -32,8 +32,8 @@ impl Remedy {
 }
 
 #[component]
-pub(super) fn Remedies() -> impl IntoView {
-    let Remedy { compact, disarm } = expect_context::<Remedy>();
+pub(super) fn NoSpaceButtons() -> impl IntoView {
+    let NoSpaceActions { compact, disarm } = expect_context::<NoSpaceActions>();
     let start_disarm = move || {
         spawn_local(async move {
             disarm.start().await;
