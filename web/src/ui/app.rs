@@ -5,7 +5,7 @@ use leptos::prelude::*;
 use super::backup::{BackupOffer, Backups};
 use super::branch::BranchPage;
 use super::data::Data;
-use super::dialog::{Question, QuestionDialog};
+use super::dialog::{RebindDialog, RebindPrompt};
 use super::first_commands::FirstCommands;
 use super::header::Header;
 use super::keys::KeysPanel;
@@ -26,7 +26,7 @@ use crate::rules::title;
 /// The page for an address, or the error in the address.
 #[component]
 pub(crate) fn App(address: Result<Address, String>, source: Source) -> impl IntoView {
-    provide_context(Question::default());
+    provide_context(RebindPrompt::default());
     provide_context(terminal::TerminalInput::default());
     match address {
         Ok(address) if source == Source::Server && visit::parameter("branch").is_some() => {
@@ -69,7 +69,7 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
             <Data/>
         </main>
         <Show when=move || source.hosts()>
-            <QuestionDialog/>
+            <RebindDialog/>
         </Show>
         <Terminal alone=false/>
     }

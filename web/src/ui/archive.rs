@@ -6,7 +6,7 @@ use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
 use super::context::page;
-use super::dialog::Question;
+use super::dialog::RebindPrompt;
 use super::field::Field;
 use super::progress::{ProgressButton, ProgressLines};
 use crate::rules::progress::Progress;
@@ -74,7 +74,7 @@ pub(super) fn FolderRow() -> impl IntoView {
 /// Creates a new cluster from an earlier state in an archive folder.
 #[component]
 pub(super) fn RewindRow() -> impl IntoView {
-    let (page, question) = (page(), expect_context::<Question>());
+    let (page, prompt) = (page(), expect_context::<RebindPrompt>());
     let (at, progress) = (RwSignal::new(String::new()), RwSignal::new(Progress::Idle));
     let start = move || {
         spawn_local(async move {
@@ -82,7 +82,7 @@ pub(super) fn RewindRow() -> impl IntoView {
             progress.set(match page.read_archive_at(at.get_untracked().trim()).await {
                 Ok(None) => Progress::Idle,
                 Ok(Some(revision)) => {
-                    question.ask(Rebind::Restore);
+                    prompt.ask(Rebind::Restore);
                     Progress::Done(format!("That moment is revision {revision}."))
                 }
                 Err(why) => Progress::Failed(text::sentence(&why)),

@@ -11,7 +11,7 @@ use super::backup::BackupRow;
 use super::branch_row::BranchRow;
 use super::context::page;
 use super::deleted::UndoMany;
-use super::dialog::Question;
+use super::dialog::RebindPrompt;
 use super::field::Field;
 use super::progress::{ProgressButton, ProgressLines};
 use crate::browser::folder;
@@ -44,7 +44,7 @@ pub(super) fn Data() -> impl IntoView {
 /// Creates a new cluster from a backup of etcd. The file can be selected or dropped here.
 #[component]
 fn RestoreRow() -> impl IntoView {
-    let (page, question) = (page(), expect_context::<Question>());
+    let (page, prompt) = (page(), expect_context::<RebindPrompt>());
     let progress = RwSignal::new(Progress::Idle);
     let read = move |file: File| {
         spawn_local(async move {
@@ -52,7 +52,7 @@ fn RestoreRow() -> impl IntoView {
             match page.read_backup(&file).await {
                 Ok(()) => {
                     progress.set(Progress::Idle);
-                    question.ask(Rebind::Restore);
+                    prompt.ask(Rebind::Restore);
                 }
                 Err(why) => progress.set(Progress::Failed(text::sentence(&why))),
             }
@@ -230,14 +230,14 @@ fn NewName() -> impl IntoView {
 
 #[component]
 fn WipeRow() -> impl IntoView {
-    let question = expect_context::<Question>();
+    let prompt = expect_context::<RebindPrompt>();
     view! {
         <div class="deed" data-deed="wipe">
             <p>
                 <strong>"Wipe"</strong>
                 " the cluster: its members here stop, and their data is removed."
             </p>
-            <button type="button" class="danger" on:click=move |_| question.ask(Rebind::Wipe)>
+            <button type="button" class="danger" on:click=move |_| prompt.ask(Rebind::Wipe)>
                 "Wipe"
             </button>
         </div>

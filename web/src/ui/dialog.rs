@@ -13,11 +13,11 @@ use crate::rules::rebind::{self, Rebind};
 
 /// A handle that opens the confirmation dialog.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Question {
+pub(super) struct RebindPrompt {
     asked: RwSignal<Option<Rebind>>,
 }
 
-impl Question {
+impl RebindPrompt {
     /// Asks for confirmation.
     pub(super) fn ask(self, action: Rebind) {
         self.asked.set(Some(action));
@@ -25,10 +25,10 @@ impl Question {
 }
 
 #[component]
-pub(super) fn QuestionDialog() -> impl IntoView {
+pub(super) fn RebindDialog() -> impl IntoView {
     let page = page();
     let cluster = StoredValue::new(page.address().cluster);
-    let asked = expect_context::<Question>().asked;
+    let asked = expect_context::<RebindPrompt>().asked;
     let action = Memo::new(move |before: Option<&Rebind>| {
         asked.get().or(before.copied()).unwrap_or_default()
     });

@@ -6,7 +6,7 @@ use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
 use super::context::page;
-use super::dialog::Question;
+use super::dialog::RebindPrompt;
 use super::invite::Invite;
 use super::lessons::Lessons;
 use super::live::{Live, LiveDiagram};
@@ -194,7 +194,7 @@ fn link_text(link: LinkState) -> &'static str {
 #[component]
 fn Actions(name: String, heading: String, card: Memo<Card>) -> impl IntoView {
     let page = page();
-    let question = expect_context::<Question>();
+    let prompt = expect_context::<RebindPrompt>();
     let address = page.address();
     let can_move = address.member.as_deref() != Some(&name);
     let own_tab = address.member_url(&name);
@@ -209,7 +209,7 @@ fn Actions(name: String, heading: String, card: Memo<Card>) -> impl IntoView {
                     <button
                         type="button"
                         aria-describedby=heading.get_value()
-                        on:click=move |_| question.ask(Rebind::New)
+                        on:click=move |_| prompt.ask(Rebind::New)
                     >
                         "Start a new cluster here"
                     </button>

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 
 use super::context::page;
-use super::dialog::Question;
+use super::dialog::RebindPrompt;
 use super::no_space::{NoSpaceActions, NoSpaceButtons};
 use crate::rules::notice::Notice;
 use crate::rules::rebind::Rebind;
@@ -35,7 +35,7 @@ pub(super) fn Notices() -> impl IntoView {
 
 #[component]
 fn NoticeBox(notice: Notice) -> impl IntoView {
-    let (question, source) = (expect_context::<Question>(), page().source);
+    let (prompt, source) = (expect_context::<RebindPrompt>(), page().source);
     let action = match notice {
         Notice::OldBuild => Some(
             view! {
@@ -48,11 +48,11 @@ fn NoticeBox(notice: Notice) -> impl IntoView {
                 <div class="actions">
                     {older
                         .then(|| view! {
-                            <button type="button" on:click=move |_| question.ask(Rebind::Back)>
+                            <button type="button" on:click=move |_| prompt.ask(Rebind::Back)>
                                 "Reclaim the name"
                             </button>
                         })}
-                    <button type="button" on:click=move |_| question.ask(Rebind::New)>
+                    <button type="button" on:click=move |_| prompt.ask(Rebind::New)>
                         "Start a new cluster here"
                     </button>
                 </div>
