@@ -9,7 +9,7 @@ use api::{Error, Message as _, Result};
 use client::Timeouts;
 use leptos::prelude::*;
 
-use super::pages::Pages;
+use super::pager::RangePager;
 use super::{Page, TIMEOUTS};
 use crate::rules::branch::{self, BYTES_MAX};
 use crate::rules::progress::Progress;
@@ -61,14 +61,14 @@ impl KeyCopy {
     }
 
     async fn read_store(mut self, scope: &Scope) -> Result<Self> {
-        let mut pages =
-            Pages::new(self.origin, RangeRequest { keys_only: false, ..scope.range(0) });
-        while let Some(page) = pages.next().await? {
+        let mut pager =
+            RangePager::new(self.origin, RangeRequest { keys_only: false, ..scope.range(0) });
+        while let Some(part) = pager.next().await? {
             if self.revision == 0 {
-                self.cluster = page.header.cluster_id;
-                self.revision = scope.revision.unwrap_or(page.header.revision);
+                self.cluster = part.header.cluster_id;
+                self.revision = scope.revision.unwrap_or(part.header.revision);
             }
-            self.add(page.kvs)?;
+            self.add(part.kvs)?;
         }
         Ok(self)
     }
@@ -81,12 +81,12 @@ impl KeyCopy {
             let request =
                 ArchiveRangeRequest { at, prefix: folder.to_owned().into(), after }.into();
             let answer = self.origin.request_within(&request, ARCHIVE_TIMEOUTS).await.result?;
-            let Response::ArchiveRange(page) = answer else {
+            let Response::ArchiveRange(part) = answer else {
                 return Err(super::requests::unexpected_response());
             };
-            (self.cluster, self.revision) = (page.header.cluster_id, page.header.revision);
-            self.add(page.kvs)?;
-            if !page.more {
+            (self.cluster, self.revision) = (part.header.cluster_id, part.header.revision);
+            self.add(part.kvs)?;
+            if !part.more {
                 return Ok(self);
             }
             at = self.revision.to_string();

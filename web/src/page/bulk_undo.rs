@@ -9,7 +9,7 @@ use api::session::{Request, Response};
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use super::pages::Pages;
+use super::pager::RangePager;
 use super::requests::unexpected_response;
 use super::{Page, progress};
 use crate::rules::progress::Progress;
@@ -104,11 +104,11 @@ impl BulkUndo {
                 ..Scope::default().range(0)
             },
         };
-        let mut pages = Pages::new(self.page, range);
-        while let Some(page) = pages.next().await? {
+        let mut pager = RangePager::new(self.page, range);
+        while let Some(part) = pager.next().await? {
             let mut steps = match change {
-                BulkChange::Deleted(..) => page.kvs.into_iter().map(Step::restore).collect(),
-                BulkChange::Put(revisions) => self.steps_for_puts(page.kvs, revisions).await?,
+                BulkChange::Deleted(..) => part.kvs.into_iter().map(Step::restore).collect(),
+                BulkChange::Put(revisions) => self.steps_for_puts(part.kvs, revisions).await?,
             };
             while !steps.is_empty() {
                 self.apply_steps(undo::next(&mut steps), &mut count).await?;

@@ -5,7 +5,7 @@ use api::kv::RangeRequest;
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use super::pages::Pages;
+use super::pager::RangePager;
 use super::{Page, progress};
 use crate::browser::files::Download;
 use crate::rules::export::Writer;
@@ -42,19 +42,19 @@ impl Export {
         let (readable, mut keys) = (self.readable.get_untracked(), 0);
         let scope = Scope { prefix: self.prefix.get_untracked(), ..Scope::default() };
         let range = RangeRequest { keys_only: false, ..scope.range(0) };
-        let (mut pages, mut revision) = (Pages::new(self.page, range), 0);
-        while let Some(page) = pages.next().await.map_err(|error| error_text(&error))? {
+        let (mut pager, mut revision) = (RangePager::new(self.page, range), 0);
+        while let Some(part) = pager.next().await.map_err(|error| error_text(&error))? {
             if revision == 0 {
-                revision = page.header.revision;
+                revision = part.header.revision;
                 download.push(&match readable {
                     true => format!("# Cluster {cluster} ({id}) at revision {revision}\n"),
                     false => writer.head(&cluster, &id, revision),
                 })?;
             }
             let line = |kv| if readable { readable::entry(kv) } else { writer.pair(kv) };
-            download.push(&page.kvs.iter().map(line).collect::<String>())?;
-            keys += page.kvs.len() as u64;
-            let text = format!("{keys} of {} keys read.", page.count);
+            download.push(&part.kvs.iter().map(line).collect::<String>())?;
+            keys += part.kvs.len() as u64;
+            let text = format!("{keys} of {} keys read.", part.count);
             self.progress.set(Progress::Busy(text));
         }
         if !readable {

@@ -20,7 +20,7 @@ use leptos::leptos_dom::helpers::TimeoutHandle;
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use super::pages::Pages;
+use super::pager::RangePager;
 use super::rows::DRAW_INTERVAL_MS;
 use super::{Page, TIMEOUTS};
 use crate::browser::time;
@@ -200,8 +200,8 @@ impl Keys {
             match answer.result {
                 Ok(response) => {
                     let answered = self.page.answered(&response, answer.millis);
-                    if let Response::Range(page) = response {
-                        self.show(scope, page, answered);
+                    if let Response::Range(part) = response {
+                        self.show(scope, part, answered);
                     }
                 }
                 Err(error) => self.failed(&error),
@@ -219,14 +219,14 @@ impl Keys {
         }
     }
 
-    fn show(self, scope: Scope, page: RangeResponse, answered: Answered) {
+    fn show(self, scope: Scope, part: RangeResponse, answered: Answered) {
         self.unwatch();
         self.tasks.update_value(|tasks| {
             tasks.listing_number += 1;
             tasks.values.clear();
         });
-        let next = page.header.revision + 1;
-        self.table.update(|table| table.show(scope.clone(), page, answered));
+        let next = part.header.revision + 1;
+        self.table.update(|table| table.show(scope.clone(), part, answered));
         if scope.revision.is_none() {
             let on_response = move |response| self.handle_watch_response(response);
             let watch = self.page.watch(scope.watch(next), on_response);
@@ -253,14 +253,14 @@ impl Keys {
             let scope = self.table.with_untracked(|table| table.scope().cloned());
             let Some(scope) = scope.filter(|_| is_latest()) else { return };
             let range = RangeRequest { keys_only: false, ..scope.range(0) };
-            let mut pages = Pages::new(self.page, range);
+            let mut pager = RangePager::new(self.page, range);
             // A failure ends the search: the keys that were found stay.
-            while let Ok(Some(page)) = pages.next().await
+            while let Ok(Some(part)) = pager.next().await
                 && is_latest()
             {
                 self.table.update(|table| {
                     if let Some(listing) = table.listing_mut() {
-                        listing.add_value_matches(&page.kvs);
+                        listing.add_value_matches(&part.kvs);
                     }
                 });
             }

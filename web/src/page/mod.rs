@@ -34,7 +34,7 @@ mod locks;
 mod login;
 mod lost_cluster;
 mod members;
-mod pages;
+mod pager;
 mod progress;
 mod quota;
 mod rebind;

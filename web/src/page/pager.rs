@@ -12,12 +12,12 @@ use crate::rules::scope::key_after;
 const KEYS_PER_PAGE: i64 = 1000;
 
 /// A paginated read. `page` is the web page's state, whose client sends the requests.
-pub(super) struct Pages {
+pub(super) struct RangePager {
     page: Page,
     rest: Option<RangeRequest>,
 }
 
-impl Pages {
+impl RangePager {
     pub(super) fn new(page: Page, range: RangeRequest) -> Self {
         Self { page, rest: Some(RangeRequest { limit: KEYS_PER_PAGE, ..range }) }
     }
