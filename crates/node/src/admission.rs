@@ -1,6 +1,6 @@
-//! Admission control for a leader's log: it keeps the bytes of entries that are not committed, or
-//! not durable here, below the log's reserve on disk. So when a disk gets full there is still space
-//! for raft's own records, and for the deletions and compactions that free space.
+//! Admission control for a leader's log. Entries that are uncommitted or unsynced must fit into the
+//! disk space that the log has reserved. So a full disk still has space for raft's own records, and
+//! for deletions and compactions. A write *needs space* if it grows the store, as a put does.
 //!
 //! ```text
 //!  writes of this member's clients: Proposals ──┐ alternately,
@@ -20,7 +20,7 @@ use crate::config::StorageLimits;
 /// hard state.
 const OVERHEAD_BYTES: usize = 256;
 
-/// The largest command that may wait for disk space if it frees space itself. Larger ones are
+/// The size up to which a deletion, compaction or alarm may wait for disk space. Larger ones are
 /// refused, because the NOSPACE alarm would have to wait behind them.
 const SMALL_COMMAND_BYTES: usize = 16 * 1024;
 
@@ -46,7 +46,6 @@ pub(crate) struct Forwarded {
     pub(crate) changes_members: bool,
 }
 
-/// An entry of the log that is not committed.
 struct Uncommitted {
     index: u64,
     bytes: usize,
@@ -64,12 +63,12 @@ pub(crate) struct Admission {
     bytes: usize,
     /// Invariant: the bytes of those `uncommitted` that need space.
     put_bytes: usize,
-    /// Free bytes for this member's log, from the host's last report. Batches that the host has
-    /// received since may not be subtracted yet.
+    /// Free bytes for this member's log, as the host last reported them. The figure may not reflect
+    /// the latest writes.
     free_bytes: u64,
     /// Free bytes for the log of the peer whose disk is the fullest.
     min_peer_free_bytes: u64,
-    /// Whether the store worker is behind, so that too many applied changes are only in memory.
+    /// Whether flushes lag, so that too many applied changes are only in memory.
     store_behind: bool,
     /// Forwarded writes that are not proposed yet. The first queue has those that need no space.
     forwarded: [VecDeque<Forwarded>; 2],
@@ -94,8 +93,8 @@ impl Admission {
     }
 
     /// Whether a command of `bytes` bytes may be appended while `unsynced` bytes are not durable.
-    /// The reports of free space, here and from peers, may not include these and the uncommitted
-    /// entries yet.
+    /// Unsynced and uncommitted bytes are subtracted from the free space, because the reported
+    /// figures may not reflect them yet.
     ///
     /// A peer whose disk is full does not block commands that free space: the other members commit
     /// them without it.
@@ -124,27 +123,26 @@ impl Admission {
         !self.store_behind && needed <= self.free_bytes
     }
 
-    /// Records that a command was appended to the log.
     pub(crate) fn record_append(&mut self, index: u64, bytes: usize, needs_space: bool) {
         self.uncommitted.push_back(Uncommitted { index, bytes, needs_space });
         self.bytes += bytes;
         self.put_bytes += if needs_space { bytes } else { 0 };
     }
 
-    /// Whether this member has led in this term before.
+    /// Whether [`Self::lead`] was already called for this term.
     pub(crate) fn leads_in(&self, term: u64) -> bool {
         self.term == term
     }
 
-    /// Records that this member now leads in a term. Its log holds `bytes` of earlier entries up to
-    /// `last` that are not committed.
+    /// Records that this member now leads in `term`. It inherits `bytes` of uncommitted entries,
+    /// which end at `last_index`.
     pub(crate) fn lead(&mut self, term: u64, last: u64, bytes: usize) {
         self.stop_leading();
         self.term = term;
         self.record_append(last, bytes, true);
     }
 
-    /// Records that all entries up to this one are committed.
+    /// Stops counting the entries up to index `commit`.
     pub(crate) fn committed(&mut self, commit: u64) {
         while let Some(first) = self.uncommitted.pop_front_if(|first| first.index <= commit) {
             self.bytes -= first.bytes;
@@ -161,17 +159,14 @@ impl Admission {
         (self.bytes, self.put_bytes, self.forwarded_bytes) = (0, 0, 0);
     }
 
-    /// Sets the free bytes for the log, which the host has reported.
     pub(crate) fn set_free_bytes(&mut self, free_bytes: u64) {
         self.free_bytes = free_bytes;
     }
 
-    /// Sets the free bytes for the log of the fullest peer.
     pub(crate) fn set_peers_free_bytes(&mut self, free_bytes: u64) {
         self.min_peer_free_bytes = free_bytes;
     }
 
-    /// Sets whether the store worker is behind.
     pub(crate) fn set_behind(&mut self, store_behind: bool) {
         self.store_behind = store_behind;
     }

@@ -43,8 +43,8 @@ impl Alarms {
         self.0.iter().filter(|alarm| member(alarm) && kind(alarm)).copied().collect()
     }
 
-    /// Refuses an operation that the raised alarms forbid. The result is the same on every member
-    /// of a cluster of this level.
+    /// Refuses an operation that the raised alarms forbid. The rules depend on the cluster's
+    /// [level](crate::level) (its feature version), so all members decide alike.
     pub(crate) fn check(&self, request: &Request, level: u32) -> Result<()> {
         let is_blocked = match request {
             // Alarms can always be cleared.
@@ -69,7 +69,6 @@ impl Alarms {
         self.0.iter().any(|raised| raised.alarm() == alarm)
     }
 
-    /// Whether this alarm of this member is raised.
     pub(crate) fn is_raised(&self, alarm: AlarmMember) -> bool {
         self.0.binary_search(&alarm).is_ok()
     }
@@ -86,7 +85,6 @@ impl Alarms {
 /// etcd.
 const LEVEL_AUTH_WHILE_CORRUPT: u32 = 4;
 
-/// Whether an operation changes keys or leases.
 fn changes_data(request: &Request) -> bool {
     matches!(
         request,
@@ -136,7 +134,7 @@ mod tests {
         for (request, level, result) in [
             (&put, LEVEL_AUTH_WHILE_CORRUPT, Err(Error::Corrupt)),
             (&users, LEVEL_AUTH_WHILE_CORRUPT, Ok(())),
-            // At this level some members may run older builds.
+            // Below that level CORRUPT blocks user changes, too, to match older builds.
             (&users, before, Err(Error::Corrupt)),
             (&Request::Alarm(raise), before, Ok(())),
         ] {

@@ -1,4 +1,5 @@
-//! The replicated state besides the store's rows: alarms, users, members and the cluster's level.
+//! The replicated state besides keys and leases: alarms, users, members and the cluster's level
+//! (its feature version). It is saved with the *base*, the on-disk part of the store.
 
 use api::Result;
 use mvcc::base::Summary;
@@ -11,7 +12,7 @@ use crate::followed::Followed;
 use crate::log::LogPosition;
 use crate::membership::Members;
 
-/// The part of the replicated state that the node encodes itself, and saves with each base.
+/// The state as it is saved with each base. The store treats it as opaque bytes.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct AppliedState {
     /// The last entry whose changes are in the base.
@@ -22,7 +23,6 @@ pub(crate) struct AppliedState {
     /// Users and roles; `None` before their first change.
     #[prost(message, optional, tag = "3")]
     pub(crate) users: Option<Users>,
-    /// The cluster's level.
     #[prost(uint32, tag = "4")]
     pub(crate) level: u32,
     /// The members; `None` until the first membership change.

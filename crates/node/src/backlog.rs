@@ -1,7 +1,7 @@
-//! Queues the answers for clients that are connected through a link. A large answer is split into
-//! pieces, and each turn of the node sends one piece unless the link's queue is full. So frames
-//! between members never wait long behind an answer. Besides the watch events of one turn, each
-//! link buffers at most one large answer.
+//! Queues the answers for clients behind a link (a connection that also carries raft's messages). A
+//! large answer is split into pieces, and each turn (one round of the node's work) sends one piece
+//! unless the link's send queue is full. So raft's messages never wait long behind an answer.
+//! Besides the watch events of one turn, each link buffers at most one large answer.
 //!
 //! ```text
 //!  large answer ──► pieces ──► one per turn, while the link is not full ──► host
@@ -20,7 +20,7 @@ use crate::caller::Origin;
 use crate::config::LinkId;
 use crate::io::Output;
 
-/// The budget of bytes for each origin in one turn.
+/// The bytes that one turn may send to each [`Origin`]: a link, or the clients in this process.
 const TURN_BYTES: usize = PIECE_BYTES;
 
 /// The frames that wait to be sent to clients.
@@ -61,7 +61,7 @@ impl Backlog {
 
     /// Sends a message to a client in the host's own process. Such a client accepts any size.
     pub(crate) fn reply(&mut self, session: u64, message: ServerMessage) -> Output {
-        // `Watchers::step` limits the events of a turn.
+        // Count only responses: `Watchers::step` already limits the watch events of a turn.
         if let ServerMessage::Response(answer) = &message {
             self.count(Origin::Host, answer.encoded_len());
         }
@@ -131,7 +131,6 @@ impl Backlog {
     }
 }
 
-/// Encodes a message for a client as one frame.
 pub(crate) fn server_frame(session: u64, body: &[u8]) -> Vec<u8> {
     Frame::Server { session, body }.encode()
 }

@@ -6,13 +6,14 @@ use api::bootstrap::{Ballot, Proposal, Vote};
 use api::identity::Formation;
 use litemap::LiteMap;
 
-/// The first [level](crate::level) whose builds support ballots.
+/// The [feature level](crate::level) that introduced ballots.
 pub(crate) const LEVEL: u32 = 4;
 
 /// The delay before a ballot without a majority is retried.
 const RETRY_MS: u64 = 500;
 
-/// The number of times that the retry delay doubles, because disks may be slow.
+/// The maximum number of times that the retry delay doubles. It grows because each vote waits for a
+/// disk sync, which may be slow.
 const RETRY_BACKOFF_STEPS: u32 = 4;
 
 /// Which initial members a proposer is connected to.
@@ -87,7 +88,8 @@ impl Bootstrap {
         }
         self.retries += u32::from(self.attempt.is_some());
         let proposer = name.to_owned();
-        // Round 0 is reserved for the first member by name, so it needs no promises.
+        // Only the first member by name uses round 0, and no ballot precedes it. So it skips the
+        // promise phase and proposes the list at once.
         let proposal = match all_connected && *vote == Vote::default() && self.round == 0 {
             true => Proposal { ballot: Ballot { round: 0, proposer }, list: Some(list()) },
             false => {
@@ -149,7 +151,7 @@ mod tests {
         Formation { members: names.iter().enumerate().map(member).collect(), ..<_>::default() }
     }
 
-    /// Runs a ballot among these voters to its end. Returns the decided list, if any.
+    /// Runs a ballot among these voters to completion. Returns the decided list, if any.
     fn decide(
         bootstrap: &mut Bootstrap,
         mut proposal: Proposal,

@@ -10,9 +10,9 @@ use crate::config::LinkId;
 pub(crate) enum Origin {
     /// In this member's process. Messages are passed without encoding.
     Host,
-    /// Behind a relay.
+    /// Behind a relay, which this member reaches by this connection.
     Link(LinkId),
-    /// In another member, which forwards requests of its own clients: see
+    /// Through another member, which forwards its clients' requests: see
     /// [`leader_requests`](crate::leader_requests).
     Member(RaftId),
 }

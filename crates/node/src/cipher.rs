@@ -1,6 +1,6 @@
-//! Encrypts the frames that members of a private cluster exchange through relays. The operator of a
-//! relay can neither read nor forge them. A replayed frame is detected by the counter in its route,
-//! or by the challenge that it answers.
+//! Encrypts the frames (messages) that members of a private cluster exchange through relays. A
+//! relay's operator can neither read nor forge them. A replayed frame is detected by the counter in
+//! its route (its plaintext header), or during a handshake by its stale challenge.
 //!
 //! ```text
 //!  0        24                              -16
@@ -56,8 +56,8 @@ impl Cipher {
         self.aead.decrypt(&XNonce::from(*nonce), payload).ok()
     }
 
-    /// Derives the nonce of a frame, which is unique. Frames between two boots differ in their
-    /// counter. Hellos have no counter, so their body is hashed as well.
+    /// Derives a unique nonce by hashing the route, which contains a frame counter. Routes of
+    /// handshake frames have no counter, so the body is hashed as well.
     fn nonce(&self, route: &Route, aad: &[u8], body: &[u8]) -> [u8; NONCE_BYTES] {
         let hash = Sha256::new().chain_update(self.salt).chain_update(aad);
         let hash = match route {

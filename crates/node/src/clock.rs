@@ -1,10 +1,11 @@
-//! A member's monotonic time, its timers, and flags for work that is left for the next turn.
+//! A member's monotonic time, its timers, and flags for work that is left for the next turn (one
+//! bounded round of the node's work).
 
 /// All times are in milliseconds.
 #[derive(Default)]
 pub(crate) struct Clock {
     pub(crate) now: u64,
-    /// The sum of all steps back of the host's clock.
+    /// The total by which the host's clock has jumped backwards.
     pub(crate) stepped_back: u64,
     /// The time of raft's last tick.
     pub(crate) ticked: u64,
@@ -15,8 +16,8 @@ pub(crate) struct Clock {
     pub(crate) campaigns: u32,
     /// The term in which `campaign_at` was set.
     pub(crate) campaign_term: u64,
-    /// The time that another candidate of that term gets to win, counted from when this member's
-    /// vote is durable.
+    /// How long this member delays its campaign so that another candidate of that term can win. The
+    /// delay starts when this member's vote is durable.
     pub(crate) campaign_pause: u64,
     /// The time at which this member last transferred leadership to a server.
     pub(crate) transferred_at: Option<u64>,

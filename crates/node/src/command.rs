@@ -7,7 +7,8 @@ use crate::auth::AuthInfo;
 use crate::membership::{Claim, StatusChange};
 use crate::request_id::RequestId;
 
-/// The payload of a log entry. Field 4 belongs to [`LevelChange`](crate::level::LevelChange).
+/// The payload of a log entry. Protobuf tag 4 is reserved for
+/// [`LevelChange`](crate::level::LevelChange), which is decoded from the same bytes.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Command {
     #[prost(message, required, tag = "1")]
@@ -21,7 +22,8 @@ pub(crate) struct Command {
     /// Binds a data directory to a member; set instead of a request.
     #[prost(message, optional, tag = "5")]
     pub(crate) claim: Option<Claim>,
-    /// Changes a member's vote or guest status; set instead of a request.
+    /// Changes whether a member votes, and whether it is permanent or a guest (an invited member
+    /// that may leave at any time); set instead of a request.
     #[prost(message, optional, tag = "6")]
     pub(crate) status_change: Option<StatusChange>,
 }

@@ -13,10 +13,8 @@ use crate::level::LevelChange;
 use crate::log::LogPosition;
 use crate::request_id::RequestId;
 
-/// Committed entries that are not applied yet.
 #[derive(Default)]
 pub(crate) struct Committed {
-    /// The entries, in order.
     pub(crate) entries: VecDeque<Entry>,
     /// The partly applied command that precedes `entries`, if any.
     pub(crate) in_progress: Option<Applying>,
@@ -26,7 +24,8 @@ pub(crate) struct Committed {
 pub(crate) struct Applying {
     pub(crate) position: LogPosition,
     pub(crate) id: RequestId,
-    /// The revision of a physical compaction, which is answered only after its purge.
+    /// For a physical compaction, its revision. The client is answered only after the compacted
+    /// revisions are deleted from disk.
     pub(crate) purges: Option<i64>,
     /// The lease that the command revokes.
     pub(crate) revokes: Option<i64>,
@@ -38,7 +37,7 @@ pub(crate) enum Work {
     Done(Result<Response>),
     /// The user's permissions for the keys of the request's leases are being checked.
     Check(LeaseKeys, Request),
-    /// A write that may take several turns.
+    /// A write that runs in steps, so that a large one does not block the node.
     Write(WriteTxn),
 }
 

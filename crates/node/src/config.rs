@@ -10,12 +10,12 @@ use litemap::LiteMap;
 use crate::auth::SignedTokens;
 use crate::rng::Rng;
 
-/// The number of a link to a relay, a peer or a port. The host chooses it, and does not use it
-/// again while the link is open.
+/// The id of a link: a connection to a relay or a peer. The host (the code that runs the node)
+/// chooses it, and does not reuse it while the link is open.
 pub type LinkId = u32;
 
-/// The default token of a cluster. It is etcd's on every host, so that members of all kinds can
-/// form one cluster.
+/// The default cluster token. All hosts use etcd's default, so that members of all kinds can form
+/// one cluster.
 pub const DEFAULT_TOKEN: &str = "etcd-cluster";
 
 /// What the other end of a link is.
@@ -68,13 +68,14 @@ pub struct Config {
     pub changes: Changes,
     /// The id for the data directory, used if it is empty. The host draws it at random.
     pub incarnation: Incarnation,
-    /// The nonce of this boot. The host draws it at random.
+    /// A random id for this boot (one run of the member), chosen by the host.
     pub nonce: u64,
     /// The seed of all other random numbers. The same seed and inputs give the same outputs.
     pub seed: u64,
-    /// The [level](crate::LEVEL) of this build. The simulator also sets others.
+    /// The [feature level](crate::LEVEL) of this build. The simulator overrides it to imitate other
+    /// versions.
     pub level: u32,
-    /// The build of the page that this member runs in; empty elsewhere.
+    /// The build id of the web page in which this member runs; empty elsewhere.
     pub build: String,
     /// The URLs of the members by name, as far as the host has them. They are only informational.
     pub urls: LiteMap<String, Urls>,
@@ -97,8 +98,8 @@ pub struct Changes {
     /// Whether a member that joins by invitation is permanent, as a server is, or a guest, which
     /// may leave at any time.
     pub is_permanent: bool,
-    /// Whether a guest is removed from the cluster when it leaves, because its data ends with its
-    /// process.
+    /// Whether a guest removes itself from the cluster on shutdown, because its data does not
+    /// outlive its process.
     pub gives_up_place: bool,
     /// Whether the member, as the leader, rejects changes that could lose the quorum
     /// (`--strict-reconfig-check`).
@@ -131,7 +132,7 @@ pub struct Logins {
     /// The seed for tokens and password salts. The host draws it at random for each boot, and keeps
     /// it secret.
     pub secret: u128,
-    /// The cost of bcrypt for a new password (`--bcrypt-cost`). Each step doubles the time.
+    /// The cost of bcrypt for a new password (`--bcrypt-cost`). Each increment doubles the time.
     pub bcrypt_cost: u32,
     /// The idle time after which a token expires, in milliseconds (`--auth-token-ttl`).
     pub token_ms: u64,
@@ -172,23 +173,23 @@ pub struct StorageLimits {
     pub rewrite_bytes: u64,
     /// Bytes of all versions of all keys above which NOSPACE is raised (`--quota-backend-bytes`).
     pub quota_bytes: u64,
-    /// The most keys that a large read visits in one turn.
+    /// The maximum number of keys that a large read visits in one turn (one round of the node's
+    /// work).
     pub read_keys: usize,
-    /// The most entries applied, and the most keys that they visit, in one turn.
+    /// The budget for applying entries in one turn. Each entry and each visited key counts as one.
     pub apply_entries: usize,
-    /// The most rows that watches get, or read from history, in one turn.
+    /// The maximum number of rows that one turn sends to watches or reads from history for them.
     pub watch_rows: usize,
-    /// The most bytes of uncommitted writes that need space in a leader's log. Only large puts
-    /// reach it; later writes then wait for the next sync. It also limits the bytes that a follower
-    /// forwards before it waits for answers.
+    /// The maximum bytes of uncommitted puts (and other writes that grow the store) in a leader's
+    /// log. Only large puts reach it; later writes then wait for the next sync. It also limits the
+    /// bytes that a follower forwards before it waits for answers.
     pub log_bytes: usize,
-    /// Bytes of a snapshot in one frame, approximately. A larger row is sent whole.
+    /// The approximate size of the pieces in which a snapshot is sent. A row is never split.
     pub piece_bytes: usize,
     /// Limits for the requests of this member's clients.
     pub requests: RequestLimits,
 }
 
-/// The default of [`StorageLimits::log_bytes`].
 const LOG_BYTES: usize = 3 * 512 * 1024;
 
 impl StorageLimits {
@@ -222,7 +223,7 @@ impl StorageLimits {
         apply_entries: 1000,
         watch_rows: 10_000,
         log_bytes: LOG_BYTES,
-        // One call reads two pieces or writes one, and blocks the Worker's only thread.
+        // Use smaller pieces, because reading or writing them blocks the Worker's only thread.
         piece_bytes: api::limits::SNAPSHOT_PIECE_BYTES / 4,
         requests: RequestLimits::DEFAULT,
     };
@@ -232,15 +233,15 @@ impl StorageLimits {
         3 * self.flush_bytes
     }
 
-    /// The most bytes of forwarded writes that wait on a leader. Later ones would time out before
-    /// they are proposed. Peers may allow larger requests than this member does.
+    /// The maximum bytes of forwarded writes that a leader queues; further writes would time out
+    /// before being proposed. It assumes the largest configurable request size, because peers may
+    /// have a higher limit than this member.
     pub(crate) const fn forwarded_bytes(&self) -> usize {
         api::limits::VOTERS * (self.log_bytes + REQUEST_BYTES_MAX + REQUEST_OVERHEAD_BYTES)
     }
 
-    /// The free bytes that a write must leave on the log's disk. Writes that need space leave a
-    /// margin for deletions, compactions and alarms, which leave a smaller one for raft's own
-    /// records.
+    /// The free bytes that a write must leave on the log's disk. A put leaves enough for deletions,
+    /// compactions and alarms. These in turn leave enough for raft's own records.
     pub(crate) const fn margin_bytes(&self, needs_space: bool) -> usize {
         if needs_space { self.log_bytes / 6 } else { self.log_bytes / 24 }
     }
@@ -258,7 +259,7 @@ impl StorageLimits {
     /// and a third more, because redb's pages are not full.
     #[must_use]
     pub const fn reserve_bytes(&self) -> u64 {
-        // A layer that is being flushed may be as large as the changes that come after it.
+        // Memory holds two sets of changes: those being flushed, and those made since.
         let in_memory = 2 * self.max_unflushed_bytes() as u64;
         in_memory / 3 * 4
     }

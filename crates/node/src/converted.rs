@@ -1,6 +1,6 @@
-//! Converts a directory of an older format to the current one: the log's slots, its entries, and
-//! the applied state of the base. The crate `migrate` reads the older format; this module does not
-//! know it.
+//! Converts a directory of an older format to the current one: the log's entries, its slots
+//! (metadata records), and the applied state that is saved with the base (the on-disk store). The
+//! crate `migrate` reads the older format; this module only writes the current one.
 
 use api::identity::{Boot, Formation, Incarnation, RaftId};
 use api::maintenance::AlarmMember;
@@ -30,7 +30,7 @@ pub struct LogState {
     pub incarnation: Incarnation,
     /// The initial members, once the cluster has formed.
     pub formation: Option<Formation>,
-    /// The counter of the oldest recorded boot.
+    /// The counter of the oldest recorded boot (one run of the member).
     pub first_boot: u64,
     /// The nonces of all boots, starting with that oldest one.
     pub nonces: Vec<u64>,
@@ -38,7 +38,7 @@ pub struct LogState {
     pub hard_state: Option<Bytes>,
     /// The known peers.
     pub peers: Vec<KnownPeer>,
-    /// The store's generation and the last truncated entry; `None` if there is no store yet.
+    /// The store's position; `None` if there is no store yet.
     pub store: Option<StorePosition>,
 }
 
@@ -56,7 +56,7 @@ pub struct KnownPeer {
 /// The position at which the store ends and the log begins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StorePosition {
-    /// The current generation.
+    /// The number of the current store file.
     pub generation: u64,
     /// The index of the last entry that is no longer in the log.
     pub index: u64,

@@ -1,7 +1,8 @@
 //! The state of a replica: which cluster it follows. This is part of the replicated state.
 //!
 //! While a cluster follows another one, its store changes only by [`Request::Follow`]. The sidecar
-//! forwards the writes of clients to the followed cluster.
+//! (the component that talks to the followed cluster) forwards the writes of clients to the
+//! followed cluster.
 
 use api::follow::FollowRequest;
 use api::session::Request;
@@ -28,7 +29,6 @@ impl Followed {
         Self { cluster: 7, finished: true, incomplete: true }
     }
 
-    /// Whether this cluster follows another one now.
     pub(crate) fn is_following(self) -> bool {
         self.cluster != 0 && !self.finished
     }
@@ -85,7 +85,7 @@ impl Followed {
     /// follow only while it has no data (`is_fresh`).
     pub(crate) fn apply_part(&mut self, part: &FollowRequest, is_fresh: bool) -> Result<()> {
         if self.finished {
-            // The sidecar stops following when it gets this code.
+            // Use `Canceled`, which makes the sidecar stop following.
             return Err(Error::Other(
                 Code::Canceled,
                 "kvorum: this cluster has stopped following another one".into(),

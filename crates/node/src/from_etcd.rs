@@ -1,5 +1,6 @@
 //! Builds the data directory of a member that replaces an etcd member, from etcd's database and
-//! etcd's log.
+//! etcd's log. The *base* is the on-disk store, and the *anchor* is the entry just before the log's
+//! first.
 //!
 //! ```text
 //!  etcd's database     up to entry 120, term 3    ──► the base, and the log's anchor
@@ -8,8 +9,8 @@
 //! ```
 //!
 //! So raft continues where etcd's raft has stopped. A single member commits the entries in its log,
-//! and several members elect the one with the newest log. They need no ballot, because each derives
-//! the same list of members from the same data.
+//! and several members elect the one with the newest log. They need not vote on the initial
+//! members, because each derives the same list of members from the same data.
 
 use api::auth::{AuthUserAddRequest, AuthUserChangePasswordRequest};
 use api::history::StoredAuth;
@@ -35,8 +36,8 @@ use crate::membership::Members;
 use crate::request_id::RequestId;
 use crate::slot;
 
-/// The initial level of a converted cluster: the first level that supports conversion. All members
-/// must use the same one, whatever their builds.
+/// The initial feature level of a converted cluster: the first level that supports conversion. All
+/// members must use the same one, whatever their builds.
 const LEVEL: u32 = 4;
 
 /// The members of an etcd cluster, and which of them is being converted.
@@ -97,9 +98,9 @@ pub struct EtcdCommand {
 }
 
 impl EtcdCluster {
-    /// The list of initial members. Each directory's incarnation is derived from etcd's ids, so
-    /// that all members build the same list, and a copy of a directory is distinguished from the
-    /// original.
+    /// The list of initial members. Each incarnation (the id of a data directory) is derived from
+    /// etcd's ids, so that all members build the same list, and a copy of a directory is
+    /// distinguished from the original.
     fn formation(&self) -> Formation {
         let member = |member: &EtcdMember| InitialMember {
             name: member.name.clone(),
@@ -185,7 +186,7 @@ impl EtcdCluster {
                     ..
                 }) => {
                     *hashed_password = match hashed_password.is_empty() && !password.is_empty() {
-                        // etcd 3.4 hashes the password when the entry is applied.
+                        // etcd 3.4 logs the plain password, so hash it here.
                         true => Hashing::hash_blocking(password, salt(), bcrypt_cost),
                         false => from_base64(hashed_password),
                     };
@@ -194,14 +195,15 @@ impl EtcdCluster {
                 _ => {}
             }
             let auth = match request {
-                // etcd checks these requests before they get into its log, and not again.
+                // Skip permission checks: etcd makes them before it logs these requests.
                 Request::LeaseGrant(_) | Request::Compact(_) | Request::Alarm(_) => {
                     AuthInfo::member()
                 }
-                // In etcd a lease without keys can be revoked without a login.
+                // Revision 0 means "not logged in", so use at least 1: etcd lets anyone revoke a
+                // lease without keys.
                 _ => AuthInfo { user, revision: auth_revision.max(1), member: false },
             };
-            // No member has the id 0, so no caller waits for the answer.
+            // Use member id 0, which no member has, so that none takes the request for its own.
             let id = RequestId { raft: RaftId(0), nonce: 0, sequence: index };
             Command { id, request, auth: Some(auth), ..Command::default() }.encode_to_vec()
         });

@@ -1,5 +1,5 @@
-//! Summaries of frames between members, for a host that shows them to its user. The node itself
-//! does not use them.
+//! Summarizes frames (messages between members), so that a UI can show the traffic. The node itself
+//! does not use this module.
 
 use api::frame::{Frame, PeerBody, Route};
 use api::report::MessageKind;

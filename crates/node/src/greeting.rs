@@ -1,6 +1,8 @@
 //! Handshakes between members, which *greet* each other with [`Hello`] messages. Handshakes form
 //! the cluster, and detect a member whose data directory was wiped, copied or rolled back. A member
-//! is *formed* once its directory holds the *list* of initial members.
+//! is *formed* once its directory holds the *list* of initial members. A *boot* is one run of a
+//! member, an *incarnation* is the id of a data directory, and a *link* is a connection to a peer
+//! or a relay.
 //!
 //! ```text
 //!  peer \ me       │ unformed                       │ formed
@@ -31,8 +33,8 @@ use crate::peers::{Handshake, Path, Peer, Peers};
 /// The delay before an unanswered hello is retried.
 const RETRY_MS: u64 = 300;
 
-/// The number of times that the retry delay doubles. A peer that has refused this member never
-/// answers, but a longer delay would slow down the handshake when a link recovers.
+/// The maximum number of times that the retry delay doubles. Backoff is needed because a peer that
+/// has refused this member never answers. The cap keeps handshakes quick when a link recovers.
 const RETRY_BACKOFF_STEPS: u32 = 3;
 
 /// The most client URLs that are kept for a peer. A longer list is ignored.
@@ -41,18 +43,25 @@ const MAX_URLS: usize = 16;
 /// An action for the node after a hello.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Action {
-    /// Send this frame.
     Send(LinkId, Vec<u8>),
     /// Sync this record, then accept the peer's boot and greet it.
-    RecordBoot { name: String, boot: Boot, record: Record },
+    RecordBoot {
+        name: String,
+        boot: Boot,
+        record: Record,
+    },
     /// Accept a peer whose boot is recorded already, and greet it.
-    Accept { name: String, boot: Boot },
+    Accept {
+        name: String,
+        boot: Boot,
+    },
     /// Sync this list, then start raft. If this member has decided the list, it then sends it to
     /// the others.
     Form(Formation),
     /// Propose a peer's directory as a member, if this member leads.
     Claim(Claim),
-    /// Remove a disconnected guest, because the cluster is full and another member wants to join.
+    /// Remove a disconnected guest (an invited, temporary member), because the cluster is full and
+    /// another member wants to join.
     RemoveGuest(RaftId),
     /// This member is refused, for this reason.
     Refused(String),
@@ -66,11 +75,9 @@ pub(crate) struct Greeting<'a> {
     pub(crate) key: Option<u128>,
     /// The names of the initial members, sorted.
     pub(crate) initial: &'a [String],
-    /// This member's URLs.
     pub(crate) urls: &'a Urls,
     /// The URLs of all members, from the configuration.
     pub(crate) known_urls: &'a LiteMap<String, Urls>,
-    /// Whether this member leads.
     pub(crate) leads: bool,
     /// Whether this member joins a cluster, and never forms one.
     pub(crate) joins: bool,
@@ -83,7 +90,7 @@ pub(crate) struct Greeting<'a> {
     pub(crate) members: &'a Members,
     pub(crate) rules: Rules,
     pub(crate) last_index: u64,
-    /// The level of this build.
+    /// The feature level of this build.
     pub(crate) level: u32,
     pub(crate) identity: &'a mut Identity,
     pub(crate) peers: &'a mut Peers,
@@ -150,7 +157,7 @@ impl Greeting<'_> {
             seen_counter: seen.counter,
             answer: answer(handshake.peer_challenge, self.identity),
             accepted,
-            // The handshake on this link must be complete, too.
+            // Report the handshake as done only if the peer has also answered on this link.
             sure: accepts_us && handshake.answered,
             level: self.level,
         };
@@ -178,7 +185,6 @@ impl Greeting<'_> {
         due.into_iter().filter_map(|(name, path)| self.greet(&name, path)).collect()
     }
 
-    /// Handles a peer's hello.
     pub(crate) fn handle_hello(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
         if self.was_removed(&hello.me) {
             return vec![self.notify_removed(link, &hello.me)];
@@ -195,7 +201,7 @@ impl Greeting<'_> {
         }
         let token_matches = hello.token == self.token || hello.joins || self.is_joining();
         if hello.cluster_name != self.cluster || !token_matches {
-            // If neither member belongs to a cluster, either of them may be misconfigured.
+            // Do not refuse the peer while unformed: this member may be the misconfigured one.
             if self.identity.formation().is_none() {
                 return Vec::new();
             }
@@ -242,7 +248,8 @@ impl Greeting<'_> {
             self.peers.forget(name, (*boot, link));
             return self.send_list(link, name);
         }
-        // The peer may still be added. Only the leader's state is current enough to refuse it.
+        // Ignore the peer, which may yet be added, unless its name is taken. Only the leader
+        // refuses it for that, because a follower's member list may be stale.
         let taken = self.members.iter().find(|member| self.leads && member.name == *name)?;
         let reason = format!(
             "member {name} is registered with another data directory; remove the old member \
@@ -452,7 +459,7 @@ impl Greeting<'_> {
         handshake.level = hello.level;
         if let Some(active) = peer.active.as_mut().filter(|_| accepted) {
             active.accepts_us |= handshake.accepts_us;
-            // The active boot may use another link by now.
+            // The peer may have moved to another link: use the one on which its hello arrived.
             peer.prefer_link(link);
         }
         if answered && !accepted {
@@ -491,8 +498,8 @@ impl Greeting<'_> {
                 list.cluster_id()
             ));
         }
-        // The incarnation is unknown if the peer joined or started after this member's last applied
-        // entry.
+        // Compare incarnations only if one is recorded: this member may not yet have applied the
+        // entry by which the peer joined.
         let known = self.members.get(raft).and_then(|known| known.incarnation);
         if known.is_some_and(|known| known != me.incarnation) {
             return Err("the cluster formed with other data of this member".into());
@@ -511,11 +518,13 @@ impl Greeting<'_> {
         Ok(())
     }
 
-    /// Verifies the proof in a hello that answers the challenge.
+    /// Verifies that the peer's directory continues the one seen last: the hello must contain the
+    /// nonce of that boot, and the log must not have lost acknowledged entries.
     fn verify_proof(&self, hello: &Hello) -> Result<(), String> {
         let member = hello.me.formed.map(|(_, id)| id);
         let seen = self.identity.known_boot(&hello.me.name, member);
-        // This boot has proven its identity before. A second answer may be to an older challenge.
+        // Skip the checks if this boot has passed them before: the hello may answer an older
+        // challenge, whose proof would no longer match.
         if hello.me.boot == seen.boot {
             return Ok(());
         }
@@ -559,7 +568,6 @@ impl Greeting<'_> {
     }
 }
 
-/// The message for a removed member.
 pub(crate) fn removed_message(cluster: ClusterId) -> String {
     format!(
         "the member has been permanently removed from cluster {cluster}. To rejoin, give it an \

@@ -13,9 +13,7 @@ pub(crate) struct Guard<'a> {
     pub(crate) id: u64,
     /// The sender of the frame that carried the message.
     pub(crate) sender: u64,
-    /// This member's term.
     pub(crate) term: u64,
-    /// This member's log.
     pub(crate) log: &'a Log<RaftLog>,
 }
 
@@ -24,7 +22,6 @@ pub(crate) struct Guard<'a> {
 const MAX_TERM_JUMP: u64 = 1 << 40;
 
 impl Guard<'_> {
-    /// Validates a message.
     pub(crate) fn check(&self, message: &Message) -> Result<(), &'static str> {
         self.check_header(message)?;
         self.check_kind(message)
@@ -62,8 +59,8 @@ impl Guard<'_> {
         if message.from != self.sender {
             return Err("the sender differs from the frame's sender");
         }
-        // The sender has completed its handshake, and was not removed. It may be a new member that
-        // is not in this log yet.
+        // Do not require the sender to be a known member: it has passed the handshake, and may have
+        // joined by an entry that is not in this log yet.
         if message.from == self.id {
             return Err("sent by this member itself");
         }
@@ -91,8 +88,8 @@ impl Guard<'_> {
         match message.msg_type() {
             M::MsgAppend => {
                 check_entries(message)?;
-                // A late message of a former leader may contradict entries that were committed
-                // since. raft ignores it.
+                // Skip the conflict check for a former leader's late message: it may contradict
+                // entries that were committed since, and raft ignores it.
                 if message.term < self.term {
                     return Ok(());
                 }
@@ -102,8 +99,8 @@ impl Guard<'_> {
             M::MsgHeartbeat if message.commit > self.log.last_index() => {
                 Err("commit index beyond the end of the log")
             }
-            // A late answer of an earlier term may do this, because this log was truncated since.
-            // raft ignores it.
+            // Check only the current term. A late response from an earlier term may acknowledge
+            // entries that were truncated since, and raft ignores it.
             M::MsgAppendResponse
                 if message.term == self.term && message.index > self.log.last_index() =>
             {
@@ -124,8 +121,8 @@ impl Guard<'_> {
             | M::MsgRequestPreVote
             | M::MsgRequestPreVoteResponse
             | M::MsgTimeoutNow => no_entries(message),
-            // Proposals and offers of snapshots have frames of their own. The other kinds never
-            // leave their member.
+            // Proposals and snapshot offers are sent outside of raft. The other types are local to
+            // a member.
             M::MsgPropose
             | M::MsgSnapshot
             | M::MsgTransferLeader
@@ -190,7 +187,7 @@ fn check_entry(entry: &Entry, (index, term): (u64, u64)) -> Result<(), &'static 
             Ok(_) => Ok(()),
             Err(_) => Err("invalid ConfChange"),
         },
-        // Members are changed one at a time.
+        // `ConfChangeV2` (joint consensus) is never used: members change one at a time.
         _ => Err("ConfChangeV2 or unknown entry type"),
     }
 }

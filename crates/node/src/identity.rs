@@ -1,5 +1,6 @@
-//! The identity of this member, and its records of its peers' boots. They are saved in slots of the
-//! log, and serve to detect wiped, copied and rolled-back data directories.
+//! The identity of this member, and its records of its peers' boots (a boot is one run of a
+//! member). They serve to detect wiped, copied and rolled-back data directories, and are saved in
+//! *slots*: numbered metadata records in the log.
 
 use api::bootstrap::{Proposal, Vote};
 use api::frame::MemberIdentity;
@@ -29,7 +30,7 @@ pub(crate) struct Names {
     pub(crate) incarnation: Incarnation,
     #[prost(message, optional, tag = "5")]
     pub(crate) formation: Option<Formation>,
-    /// The id of this member, if it has joined later.
+    /// The id of this member, if it joined after the cluster had formed.
     #[prost(message, optional, tag = "6")]
     pub(crate) member: Option<RaftId>,
     /// The member's vote on the list of initial members; `None` once the cluster has formed.
@@ -58,7 +59,8 @@ pub(crate) struct KnownBoot {
     /// The last committed index that the peer has acknowledged.
     #[prost(uint64, tag = "3")]
     pub(crate) acknowledged: u64,
-    /// The peer's raft id, if it has joined later. An earlier member may have had the same name.
+    /// The peer's raft id, or 0 for an initial member. It distinguishes the peer from a removed
+    /// member with the same name.
     #[prost(fixed64, tag = "4")]
     pub(crate) member: u64,
 }
@@ -71,10 +73,10 @@ pub(crate) struct KnownBoots {
     pub(crate) peers: Vec<KnownBoot>,
 }
 
-/// Slot 5: the current generation of the store, and where the log begins. One record changes both.
+/// Slot 5: the current generation (store file), and where the log begins. They share a record so
+/// that they change atomically.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct Stored {
-    /// The current generation.
     #[prost(uint64, tag = "1")]
     pub(crate) generation: u64,
     /// The last entry that is no longer in the log. The generation holds all changes up to it.
@@ -85,7 +87,7 @@ pub(crate) struct Stored {
 /// This directory's identity in this boot.
 pub(crate) struct Identity {
     names: Names,
-    /// Caches `names.formed()`, which computes two hashes and is needed in each turn.
+    /// Caches `names.formed()`, which computes two hashes and is called often.
     formed: Option<(ClusterId, RaftId)>,
     boots: Boots,
     known_boots: KnownBoots,
@@ -151,7 +153,6 @@ impl Identity {
         self.formed
     }
 
-    /// The current boot.
     pub(crate) fn boot(&self) -> Boot {
         self.boots.last()
     }
@@ -212,7 +213,7 @@ impl Identity {
         slot::record(slot::KNOWN_BOOTS, self.known_boots.encode_to_vec())
     }
 
-    /// The id of a member if it has joined later, or 0.
+    /// The value for [`KnownBoot::member`]: the raft id, or 0 for an initial member.
     fn joined_id(&self, member: Option<RaftId>) -> u64 {
         let initial = |id: RaftId| {
             let formation = self.names.formation.as_ref();
@@ -222,7 +223,7 @@ impl Identity {
     }
 
     /// Records the last index that a peer has acknowledged. It is persisted only with the next
-    /// [`Self::record_boot`], because the rollback check that uses it only backs up raft's own.
+    /// [`Self::record_boot`], because the rollback check that uses it is only an extra safeguard.
     pub(crate) fn acknowledge(&mut self, peer: &str, member: RaftId, index: u64) {
         let member = self.joined_id(Some(member));
         let known = self.known_boots.of(peer, member);
@@ -297,7 +298,7 @@ pub struct DirectoryOwner {
 /// Fails if the log is damaged, or has the format of an early version.
 pub fn owner(recovered: &wal::Recovered) -> Result<Option<DirectoryOwner>, StartError> {
     let Some(bytes) = recovered.slots.get(&slot::IDENTITY) else { return Ok(None) };
-    // The bytes of another format may decode as a message without these fields.
+    // An older format may decode without an error, but leaves these fields empty.
     match Names::decode(&**bytes) {
         Ok(names) if !names.name.is_empty() && !names.cluster.is_empty() => {
             Ok(Some(DirectoryOwner { name: names.name, has_formed: names.formation.is_some() }))

@@ -1,4 +1,5 @@
-//! The inputs and outputs of a node: its interface to the host.
+//! The inputs and outputs of a node: its interface to the *host*, the code that runs it and does
+//! its I/O. A *link* is a connection to a peer or a relay, and a *frame* is one message on a link.
 
 use api::frame::CloseCode;
 use api::identity::ClusterId;
@@ -52,12 +53,12 @@ pub enum Input<'a> {
         /// The client's message.
         message: ClientMessage,
     },
-    /// This batch and all before it are durable.
+    /// This batch of log records and all before it are durable.
     Persisted {
         /// The batch's number.
         number: u64,
     },
-    /// The job is done, with this result.
+    /// The last [`Output::Job`] is done, with this result.
     Done(Done),
     /// The password is hashed.
     Hashed(Hashing),
@@ -68,7 +69,7 @@ pub enum Input<'a> {
         /// Whether the disk is full or nearly so, and only the reserve is left.
         low: bool,
     },
-    /// The sidecar has sent a message.
+    /// A message from the sidecar, which follows another cluster or writes the archive.
     Sidecar(FromSidecar),
     /// Shut down gracefully: transfer leadership if this member leads, then return
     /// [`Output::Left`].
@@ -97,7 +98,8 @@ pub enum Output {
     },
     /// Make this batch durable, in order, then report [`Input::Persisted`].
     Persist(Batch),
-    /// Run this job without blocking the node, then report [`Input::Done`]. There is one at a time.
+    /// Run this job on the store's file without blocking the node, then report [`Input::Done`].
+    /// Only one job runs at a time.
     Job(Job),
     /// Call [`Hashing::step`] without blocking the node until no rounds are left, then report
     /// [`Input::Hashed`]. There may be several at a time.
@@ -109,22 +111,23 @@ pub enum Output {
         /// The message.
         message: ServerMessage,
     },
-    /// Pass a message to the sidecar. None is returned before the sidecar has sent its tasks.
+    /// Pass a message to the sidecar. This output occurs only after the sidecar has announced its
+    /// tasks.
     Sidecar(ToSidecar),
     /// The other members. Returned once the cluster has formed, and after each change.
     Peers {
         /// The addresses of each member, by name. A host that dials keeps links to them.
         urls: Vec<(String, Vec<String>)>,
-        /// Whether some members are behind relays, or are invited there. A server's own relay
-        /// accepts them then.
+        /// Whether some members are reachable only through a relay, or an invitation is open. If
+        /// so, a server's built-in relay accepts members.
         has_relayed: bool,
         /// Whether this member connects to the relays of all servers, so that it is reachable
         /// through each of them.
         connects_to_relays: bool,
     },
-    /// The state that this member reports has changed.
+    /// This member's status (role, term, indexes, peers) has changed.
     Report(MemberReport),
-    /// The cluster has formed, now or in an earlier boot.
+    /// The cluster has formed, now or before a restart.
     Formed(ClusterId),
     /// The node has shut down gracefully, and ignores all further inputs.
     Left,

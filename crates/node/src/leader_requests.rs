@@ -24,7 +24,8 @@ struct LeaderRequest {
     caller: Caller,
     request: Request,
     deadline: u64,
-    /// The keys of a lease, if the client requested them. They are added to the leader's answer.
+    /// The lease's keys, read locally if the client requested them. They are added to the leader's
+    /// answer.
     keys: Vec<Bytes>,
     /// The term of the leader to which the request was last sent, and the time.
     sent: Option<(u64, u64)>,
@@ -115,7 +116,8 @@ impl LeaderRequests {
 pub(crate) fn is_leader_request(request: &Request) -> bool {
     match request {
         Request::LeaseKeepAlive(_) => true,
-        // A member reads the keys of a lease locally, then asks the leader for the TTL.
+        // With `keys` the request is first served as a local read, which then asks the leader for
+        // the TTL alone.
         Request::LeaseTimeToLive(request) => !request.keys,
         _ => false,
     }

@@ -30,8 +30,8 @@ use api::session::{Request, Response};
 use api::{Error, Result};
 use mvcc::Store;
 
-/// The most revocations that may be proposed and not applied. If more leases expire together, the
-/// others wait, so that clients' writes are proposed in between.
+/// The maximum number of revocations in flight. If more leases expire together, the others wait, so
+/// that clients' writes are proposed in between.
 const MAX_REVOKING: usize = 500;
 
 /// The time after which a revocation is proposed again if it could not be applied.
@@ -53,8 +53,8 @@ pub(crate) struct Leases {
 }
 
 impl Leases {
-    /// Begins to track leases if this member now leads in another `term`, and stops if it no longer
-    /// leads. A new leader gives every lease its whole TTL, and `grace` more.
+    /// Restarts tracking if `term` has changed. `term` is the term in which this member leads, or
+    /// `None`. A new leader gives every lease its whole TTL plus `grace`.
     pub(crate) fn lead(&mut self, term: Option<u64>, now: u64, grace: u64, store: &Store) {
         if self.term == term {
             return;

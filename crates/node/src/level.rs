@@ -1,5 +1,5 @@
-//! The level of a cluster: a version number that tells which operations and fields its log and
-//! store may contain.
+//! The level of a cluster: a feature version that determines which operations and fields its log
+//! and store may contain.
 //!
 //! Protobuf skips fields that a build does not know, so members with different builds could apply
 //! an entry differently. Therefore each build and each cluster has a level:
@@ -20,9 +20,9 @@ use mvcc::check;
 
 use crate::config::StartError;
 
-/// One function for each level from 2 on. It tells whether a request has an operation or a field
-/// that this level has added, also inside of a transaction. Functions are only appended, because
-/// released builds have the earlier ones.
+/// One predicate for each level from 2 on. It returns whether a request uses an operation or a
+/// field that this level introduced, even inside a transaction. Only append to this list: released
+/// builds rely on its order.
 const ADDED: &[fn(&Request) -> bool] = &[
     Request::changes_members,
     |request| matches!(request, Request::MemberAdd(add) if add.invitation.is_some()),
@@ -30,7 +30,8 @@ const ADDED: &[fn(&Request) -> bool] = &[
     |request| matches!(request, Request::Follow(_)),
 ];
 
-/// Whether a request is larger than older builds accept, or gives guests a vote.
+/// Whether a request is larger than older builds accept, sets `max_learners`, or is an invitation
+/// that grants a vote.
 fn is_of_level_4(request: &Request) -> bool {
     let votes = |add: &MemberAddRequest| add.invitation.as_ref().is_some_and(|invite| invite.votes);
     let adds = matches!(request, Request::MemberAdd(add) if add.max_learners > 0 || votes(add));
@@ -46,20 +47,20 @@ pub(crate) fn level_of(request: &Request) -> u32 {
     added.map_or(1, |at| at as u32 + 2)
 }
 
-/// The level of a cluster.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Level {
-    /// The highest level in an applied entry, or in the applied state of the base.
+    /// The highest level that this member has applied, or has loaded from its store.
     pub(crate) agreed: u32,
     /// The term in which this member last proposed a level, and that level.
     pub(crate) proposed: (u64, u32),
 }
 
 impl Level {
-    /// The level in the applied state of a base or in an entry; 0 stands for the first level.
+    /// Validates the cluster's level `agreed` against the build's level `known`. An `agreed` of 0
+    /// (never set) means level 1.
     ///
     /// # Errors
-    /// If the build does not know the level.
+    /// Fails if the cluster's level is above the build's.
     pub(crate) fn new(agreed: u32, known: u32) -> Result<Self, StartError> {
         match agreed <= known {
             true => Ok(Self { agreed: agreed.max(1), proposed: (0, 0) }),
@@ -68,8 +69,8 @@ impl Level {
     }
 }
 
-/// The payload of an entry that raises the level. A [`Command`](crate::command::Command) does not
-/// use its field number.
+/// The payload of an entry that raises the level. [`Command`](crate::command::Command) leaves
+/// protobuf tag 4 unused, so the two payloads can be told apart.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(crate) struct LevelChange {
     #[prost(uint32, tag = "4")]

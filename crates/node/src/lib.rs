@@ -8,15 +8,16 @@
 //!                      └───────────────────────────────┴─ batches for the log┘   reply, report
 //! ```
 //!
-//! A host passes any number of events to [`Node::handle`], then calls [`Node::poll`] until that
-//! returns `None`. Events that are passed in a burst before polling share one batch: one sync, and
-//! one frame to each peer. Times are milliseconds on the host's clock.
+//! A *host* (the code that does the I/O) passes any number of events to [`Node::handle`], then
+//! calls [`Node::poll`] until that returns `None`. Events that are passed in a burst before polling
+//! share one batch of log records: one sync, and one message to each peer. Times are milliseconds
+//! on the host's clock.
 //!
 //! Every output that depends on a [`Batch`](wal::Batch) is held back until the host reports with
 //! [`Input::Persisted`] that the batch is durable. If a sync fails, the host must drop the node.
 //!
-//! Each part has a file of its own, and does not use [`Node`]. The modules in `node/` connect the
-//! parts. A put passes through `node/propose.rs`, `raft_node.rs` and `node/apply.rs`.
+//! The top-level modules are components that do not depend on [`Node`]. The modules in `node/`
+//! connect them. A put passes through `node/propose.rs`, `raft_node.rs` and `node/apply.rs`.
 
 mod admission;
 mod alarms;

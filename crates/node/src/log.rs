@@ -1,5 +1,5 @@
-//! raft's in-memory log: the entries that are not in the store's base yet, and some older ones for
-//! slow followers. The host writes the log on disk, which lags behind.
+//! raft's in-memory log: the entries whose changes are not yet in the *base* (the on-disk store),
+//! and some older ones for slow followers. The log on disk is written asynchronously.
 //!
 //! ```text
 //!            anchor     first                       last
@@ -13,7 +13,6 @@ use std::collections::VecDeque;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{Error, GetEntriesContext, RaftState, Storage, StorageError};
 
-/// The position of an entry in the log.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, prost::Message)]
 pub(crate) struct LogPosition {
     #[prost(uint64, tag = "1")]
@@ -176,7 +175,8 @@ impl Storage for RaftLog {
         let mut bytes = 0;
         let mut entries = Vec::new();
         for entry in self.entries.range(from..(high - self.anchor.index - 1) as usize) {
-            // The size of the entries in a message, estimated. The first one is always included.
+            // Stop when the estimated message size exceeds the limit, but return at least one
+            // entry.
             bytes += entry.data.len() as u64 + ENTRY_OVERHEAD_BYTES;
             if bytes > max_bytes && !entries.is_empty() {
                 break;
@@ -203,8 +203,8 @@ impl Storage for RaftLog {
 
     /// The position of the base. Its data is sent outside of raft.
     ///
-    /// raft silently drops a snapshot that does not have its receiver among the members. So a new
-    /// member has to wait for the next base.
+    /// raft silently drops a snapshot whose configuration lacks the receiver. So a new member has
+    /// to wait until a flush has saved a configuration that includes it.
     fn snapshot(&self, request_index: u64, to: u64) -> raft::Result<Snapshot> {
         let min_index = request_index.max(self.anchor.index);
         let base =

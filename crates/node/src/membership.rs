@@ -11,9 +11,9 @@
 //! quorum depends on it before it has the log. Then the leader promotes it. A *claim* binds an
 //! added member to the data directory that starts as this member.
 //!
-//! An invitation is not bound to a directory: any directory that presents its key is added and
-//! started at once. A member that has joined in this way from a page or a script is a *guest*,
-//! which may leave at any time. [`voting`](crate::voting) has the rules for its vote.
+//! An invitation skips `MemberAdd`: any data directory that presents its key becomes a started
+//! member at once. A member that has joined in this way from a browser tab or a script is a
+//! *guest*, which may leave at any time. [`voting`](crate::voting) has the rules for its vote.
 
 use api::cluster::{Invitation, MemberAddRequest};
 use api::identity::{ClusterId, Formation, Incarnation, InitialMember, RaftId};
@@ -32,17 +32,17 @@ pub(crate) struct ClusterMember {
     /// The name; empty until the member has started.
     #[prost(string, tag = "2")]
     pub(crate) name: String,
-    /// The member's directory, once it has started. No other directory can replace it.
+    /// The id of the member's data directory, once it has started. It never changes.
     #[prost(message, optional, tag = "3")]
     pub(crate) incarnation: Option<Incarnation>,
-    /// The addresses for its peers; empty for an initial member whose addresses are not in the
-    /// list.
+    /// The member's peer URLs; empty for an initial member whose URLs were unknown when the cluster
+    /// formed.
     #[prost(string, repeated, tag = "4")]
     pub(crate) peer_urls: Vec<String>,
     /// Whether the member remains a learner until a client promotes it.
     #[prost(bool, tag = "5")]
     pub(crate) learner: bool,
-    /// Whether the member has a vote.
+    /// Whether the member is a voter in raft now.
     #[prost(bool, tag = "6")]
     pub(crate) votes: bool,
     /// Whether the member has joined by an invitation but is not a guest. Not set for other
@@ -55,7 +55,7 @@ pub(crate) struct ClusterMember {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rules {
     pub(crate) cluster: ClusterId,
-    /// Whether the cluster's level supports guests.
+    /// Whether the cluster's feature level supports guests.
     pub(crate) has_guests: bool,
 }
 
@@ -79,7 +79,6 @@ impl Rules {
 }
 
 impl ClusterMember {
-    /// Whether a directory has started as this member.
     pub(crate) fn is_started(&self) -> bool {
         self.incarnation.is_some()
     }
@@ -162,8 +161,8 @@ pub(crate) struct Members {
 }
 
 impl Members {
-    /// The initial members. Those in `learners` have no vote. A member that was absent gets its
-    /// vote once it is connected and has the log.
+    /// The initial members. Those in `learners` have no vote. A member that was absent when the
+    /// cluster formed gets its vote once it has caught up with the log.
     pub(crate) fn formed(formation: &Formation, learners: &[String]) -> Self {
         let member = |member: &InitialMember, is_present: bool| {
             let learner = learners.contains(&member.name);
@@ -189,7 +188,6 @@ impl Members {
         self.list.is_empty() && self.removed.is_empty()
     }
 
-    /// The members, sorted by id.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &ClusterMember> {
         self.list.iter()
     }
@@ -222,13 +220,12 @@ impl Members {
         !self.invitations.is_empty() || self.list.iter().any(|member| !member.is_started())
     }
 
-    /// Whether some members are behind relays, or are invited there.
+    /// Whether some members are reachable only through a relay, or an invitation is open.
     pub(crate) fn has_relayed(&self) -> bool {
         let is_relayed = |urls: &[String]| urls.is_empty() || urls.iter().any(|u| is_relay_url(u));
         !self.invitations.is_empty() || self.list.iter().any(|member| is_relayed(&member.peer_urls))
     }
 
-    /// The open invitations.
     pub(crate) fn invitations(&self) -> &[Invitation] {
         &self.invitations
     }
@@ -297,7 +294,8 @@ impl Members {
                 if member.votes {
                     return Err(Error::MemberNotLearner);
                 }
-                // The leader decides when the vote of a guest counts.
+                // Promoting a guest that is a learner only makes it eligible. The leader makes it a
+                // voter later, by the rules in `crate::voting`.
                 let counts = !member.learner || !rules.is_guest(member);
                 (member.learner, member.votes) = (false, counts);
                 Ok(member.id)
@@ -440,7 +438,6 @@ impl Members {
     }
 }
 
-/// The reason why no further member can be added.
 pub(crate) fn full_message() -> String {
     format!("a cluster has at most {} members", limits::MEMBERS)
 }

@@ -1,4 +1,5 @@
-//! The outputs of a node. Some are held back until a record is durable.
+//! Queues a node's outputs, and groups log records into *batches* that are each synced as a unit.
+//! Some outputs are held back until a batch is durable.
 
 use std::collections::VecDeque;
 
@@ -11,7 +12,7 @@ use crate::io::Output;
 /// An action that waits until a record is durable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum OnDurable {
-    /// This boot is recorded: the node may send frames.
+    /// This boot (run of the member) is recorded: the node may send messages.
     Start,
     /// The list of members is recorded: raft starts.
     Formed,
@@ -19,17 +20,16 @@ pub(crate) enum OnDurable {
     BootRecorded(String, Boot),
 }
 
-/// Collects records into batches, and outputs for the host.
 #[derive(Default)]
 pub(crate) struct Outbox {
     outputs: VecDeque<Output>,
     records: Vec<Record>,
-    /// Bytes of `records`.
     bytes: usize,
     /// The number of the batch that `records` will become. Invariant: next > durable.
     next: u64,
     durable: u64,
-    /// The batch with the newest identity record. Handshake frames wait until it is durable.
+    /// The batch with the newest identity record: a boot, a bootstrap vote or the member list.
+    /// Handshake messages wait until it is durable.
     barrier: u64,
     held: VecDeque<(u64, LinkId, Vec<u8>)>,
     actions: VecDeque<(u64, OnDurable)>,
@@ -50,7 +50,6 @@ impl Outbox {
         self.next
     }
 
-    /// The number of the last durable batch.
     pub(crate) fn durable(&self) -> u64 {
         self.durable
     }
@@ -75,7 +74,6 @@ impl Outbox {
         self.push(Output::Send { link, frame });
     }
 
-    /// Adds raft's records to the current batch.
     pub(crate) fn record_raft(&mut self, records: Vec<Record>) {
         self.bytes += records.iter().map(Record::encoded_bytes).sum::<usize>();
         self.records.extend(records);
@@ -121,7 +119,7 @@ impl Outbox {
         }
     }
 
-    /// Drops the frames for a link that has closed.
+    /// Drops the held messages for a connection that has closed.
     pub(crate) fn drop_link(&mut self, link: LinkId) {
         self.held.retain(|(_, held, _)| *held != link);
     }

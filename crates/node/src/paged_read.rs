@@ -1,4 +1,4 @@
-//! Large reads. Each turn continues them within a budget, so that they block no other work.
+//! Large reads. They run in steps with a limited budget, so that they block no other work.
 
 use api::lease::LeaseTimeToLiveResponse;
 use api::maintenance::HashKvResponse;
@@ -8,7 +8,7 @@ use mvcc::{Budget, HashCursor, HistoryCursor, LeaseKeysCursor, RangeCursor, Stor
 
 use crate::auth::LeaseKeys;
 
-/// A read that is answered over several turns.
+/// A read in progress.
 #[derive(Debug)]
 pub(crate) enum PagedRead {
     Range(RangeCursor),

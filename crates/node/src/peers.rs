@@ -1,4 +1,5 @@
-//! The other members, and the links by which this one reaches them.
+//! The other members, and the links (connections) by which this member reaches them. A *boot* is
+//! one run of a member. Peers *greet* each other with hello messages: see [`crate::greeting`].
 //!
 //! ```text
 //!  Present ──► handshake begun ──a hello answers the challenge──► boot recorded ──► active ─┐
@@ -24,14 +25,14 @@ use crate::config::{LinkId, LinkKind};
 use crate::rng::Rng;
 use crate::window::Window;
 
-/// The most boots of one member whose frame counters are kept. Usually there is one. With a copied
-/// directory, or a late report that a boot has ended, there are two.
+/// The number of boots per peer for which frame counters are kept. Usually there is one boot. With
+/// a copied directory, or a late report that a boot has ended, there are two.
 const MAX_BOOTS: usize = 4;
 
 /// The maximum number of peers, including unknown ones.
 const MAX_PEERS: usize = 4 * api::limits::MEMBERS;
 
-/// The most handshakes with boots of one name.
+/// The maximum number of handshakes per peer name.
 const MAX_HANDSHAKES: usize = 4 * MAX_BOOTS;
 
 /// A boot of a peer, and a link by which it is reachable.
@@ -53,7 +54,7 @@ pub(crate) struct Handshake {
     pub(crate) unformed: bool,
     /// Whether the peer has answered the challenge and accepts this boot of this member.
     pub(crate) accepts_us: bool,
-    /// The level of the peer's build, once the peer has sent a hello.
+    /// The feature level of the peer's build, once the peer has sent a hello.
     pub(crate) level: u32,
     /// The time at which the last hello was sent to the peer.
     pub(crate) greeted_at: u64,
@@ -68,7 +69,6 @@ pub(crate) struct ActivePeer {
     pub(crate) boot: Boot,
     /// Whether the peer has accepted this boot of this member, too.
     pub(crate) accepts_us: bool,
-    /// The level of the peer's build.
     level: u32,
     /// The time of the first tick at which the peer was connected.
     pub(crate) up_since: Option<u64>,
@@ -82,12 +82,10 @@ struct FrameCounters {
     received: Window,
 }
 
-/// One other member.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Peer {
-    /// Whether the peer is a known member. An unknown peer is also greeted while it is connected:
-    /// it may be about to become a member, or have become one in an entry that this member does not
-    /// have yet.
+    /// Whether the peer is a known member. Unknown peers get a handshake, too: they may be about to
+    /// join, or have joined by a log entry that this member lacks.
     is_member: bool,
     /// The peer's raft id, once the cluster has formed. An active boot's id takes precedence.
     pub(crate) raft: Option<RaftId>,
@@ -123,7 +121,8 @@ impl Peer {
     }
 
     /// Switches to the link on which the active boot's frames arrive, unless that would replace a
-    /// direct link by a relay. If both sides use the same link, no relay closes it as idle.
+    /// direct link by a relay. Then both sides use the same link, so the relay does not close it as
+    /// idle.
     pub(crate) fn prefer_link(&mut self, link: LinkId) {
         let Some(active) = self.active.as_mut().filter(|active| active.link != link) else {
             return;
@@ -153,7 +152,6 @@ impl Peer {
     }
 }
 
-/// A link to a peer or a relay.
 #[derive(Clone, Debug)]
 struct Link {
     kind: LinkKind,
@@ -192,7 +190,7 @@ impl Peers {
         Self { links, by_name, names, cipher: key.map(Cipher::new), decrypt_failures: 0, rng }
     }
 
-    /// Sets the key of the cluster; `None` if the cluster is not private.
+    /// Sets the encryption key; `None` if the cluster is not private.
     pub(crate) fn set_key(&mut self, key: Option<u128>) {
         self.cipher = key.map(Cipher::new);
     }
@@ -286,7 +284,6 @@ impl Peers {
         }
     }
 
-    /// The time since which a member is connected.
     pub(crate) fn up_since(&self, id: RaftId) -> Option<u64> {
         let peer = self.by_name.get(self.names.get(&id)?).filter(|peer| peer.raft == Some(id))?;
         peer.active.as_ref()?.up_since
@@ -314,8 +311,7 @@ impl Peers {
         self.links.get(&link).is_some_and(|link| link.kind == LinkKind::Peer)
     }
 
-    /// Keeps the identity that a peer has sent before this member has started, as it is sent only
-    /// once.
+    /// Saves a peer's identity that arrives while this member is starting. It is not sent again.
     pub(crate) fn keep_early(&mut self, link: LinkId, identity: MemberIdentity) {
         if let Some(link) = self.links.get_mut(&link) {
             link.early_identity = Some(identity);
@@ -427,8 +423,8 @@ impl Peers {
         peer.remove_link((identity.boot, link))
     }
 
-    /// Whether to trust a refusal from the peer with this name. `cluster` is this member's cluster,
-    /// if it has formed. An unknown peer is not trusted: otherwise a stray tab with another token
+    /// Whether to obey when the named peer refuses this member. The peer must have formed, and
+    /// belong to `cluster` if this member has one. Otherwise a stray browser tab with another token
     /// could stop a whole cluster.
     pub(crate) fn may_refuse(&self, name: &str, cluster: Option<ClusterId>) -> bool {
         let Some(peer) = self.by_name.get(name) else { return false };
@@ -448,7 +444,8 @@ impl Peers {
         let accepts_us = handshakes().any(|(_, handshake)| handshake.accepts_us);
         let level = handshakes().map(|(_, handshake)| handshake.level).max().unwrap_or_default();
         if let Some((_, id)) = handshakes().find_map(|(_, handshake)| handshake.identity.formed) {
-            // The name may belong to a new member that is not in this member's log yet.
+            // Take the raft id from the handshake: the name may belong to a new member that is not
+            // in this member's log yet.
             peer.raft = Some(id);
             self.names.insert(id, name.to_owned());
         }
@@ -536,7 +533,6 @@ impl Peers {
         servers.filter_map(|peer| peer.raft).map(|id| id.0).collect()
     }
 
-    /// Whether some member is disconnected.
     pub(crate) fn misses_member(&self) -> bool {
         self.by_name.values().any(|peer| peer.is_member && !peer.is_up())
     }

@@ -1,6 +1,6 @@
 //! The phases of a node.
 
-/// The phase of a node.
+/// The life cycle of a node.
 ///
 /// ```text
 ///  Starting ──► Forming ──► Running ──► Leaving ──► Left
@@ -12,7 +12,7 @@ pub(crate) enum Phase {
     /// The log has not yet recorded this start durably. Until then, the member sends nothing to
     /// other members.
     Starting,
-    /// The cluster has not formed yet.
+    /// The initial members have not yet agreed on the member list, or this member waits to join.
     Forming,
     /// raft runs.
     Running,

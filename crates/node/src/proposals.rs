@@ -22,7 +22,7 @@ use crate::caller::Caller;
 use crate::command::Command;
 use crate::request_id::RequestId;
 
-/// The most bytes of writes that wait on one member. Together with [`limits::PROPOSALS_IN_FLIGHT`]
+/// The maximum bytes of pending writes on one member. Together with [`limits::PROPOSALS_IN_FLIGHT`]
 /// this limits the memory that a burst of writes takes.
 const WAITING_BYTES: usize = 64 * 1024 * 1024;
 
@@ -52,7 +52,6 @@ impl Proposal {
 /// The writes of this member's clients that are not answered.
 #[derive(Default)]
 pub(crate) struct Proposals {
-    /// The sequence number of the newest write.
     last_sequence: u64,
     waiting: BTreeMap<u64, Proposal>,
     /// The writes that have to be sent, in order. The first queue has those that need no space.
@@ -72,12 +71,10 @@ pub(crate) struct Proposals {
 }
 
 impl Proposals {
-    /// The number of writes that wait for an answer.
     pub(crate) fn len(&self) -> usize {
         self.waiting.len()
     }
 
-    /// Adds a client's write, to be proposed.
     pub(crate) fn add(
         &mut self,
         me: (RaftId, u64),
@@ -108,7 +105,7 @@ impl Proposals {
         Ok(())
     }
 
-    /// Returns a request id that this boot has not used.
+    /// Returns a new request id.
     pub(crate) fn next_id(&mut self, (raft, nonce): (RaftId, u64)) -> RequestId {
         self.last_sequence += 1;
         RequestId { raft, nonce, sequence: self.last_sequence }
@@ -154,8 +151,8 @@ impl Proposals {
         self.recent_bytes
     }
 
-    /// Stops counting writes as recent that were sent up to `cutoff`: they may be lost, and other
-    /// writes should not wait until the lost ones expire.
+    /// Removes the writes that were sent up to `cutoff` from [`Self::recent_bytes`]. They may be
+    /// lost, and would otherwise block further forwarding until they time out.
     pub(crate) fn forget_recent(&mut self, cutoff: u64) {
         while let Some((_, sequence)) = self.recent.pop_front_if(|(at, _)| *at <= cutoff) {
             if let Some(proposal) = self.waiting.get_mut(&sequence) {

@@ -1,6 +1,7 @@
 //! A wrapper of the crate `raft`. It checks incoming messages, and sends outgoing ones only once
 //! the state that they reveal is durable. It also removes the crate's sources of randomness: random
-//! numbers and the order of hash maps.
+//! numbers and the order of hash maps. A *batch* is a group of log records that are synced as a
+//! unit.
 //!
 //! ```text
 //!  Ready n ──► records ──► batch b (host syncs) ──► persisted(b) ──► on_persist_ready(n)
@@ -51,18 +52,16 @@ pub(crate) struct RaftStart {
     /// The last entry that is no longer in the log.
     pub(crate) anchor: LogPosition,
     pub(crate) entries: Vec<Entry>,
-    /// The last entry that the store's base holds.
+    /// The last entry whose changes are in the base (the on-disk store).
     pub(crate) applied: u64,
 }
 
 impl RaftStart {
-    /// The index of the last entry of the log.
     pub(crate) fn last_index(&self) -> u64 {
         self.anchor.index + self.entries.len() as u64
     }
 }
 
-/// raft on one member.
 pub(crate) struct RaftNode {
     raw: RawNode<RaftLog>,
     id: u64,
@@ -74,34 +73,32 @@ pub(crate) struct RaftNode {
     campaigns: u64,
     /// The batch that holds the newest change of term or vote.
     vote_batch: u64,
-    /// The last batch with records of raft, and the last one that is durable. Invariant: issued >=
-    /// durable.
+    /// `issued` is the last batch with raft's records, and `durable` the last such batch that is
+    /// synced. Invariant: `issued >= durable`.
     issued: u64,
     durable: u64,
     unsynced: Unsynced,
     admission: Admission,
-    /// Bytes of the largest entry that this boot has appended, or found in the log.
+    /// Bytes of the largest entry that was in the log at startup or was appended since.
     largest_entry: usize,
     /// The pending `Ready`s, as pairs of batch number and `Ready` number. Invariant: both increase.
     readies: VecDeque<(u64, u64)>,
-    /// Messages that wait for a batch. A leader's messages wait for the batch with its vote, which
-    /// may be older than the batches for which others wait.
+    /// Messages that wait for a batch to be durable. Not sorted by batch: a leader's messages wait
+    /// only for `vote_batch`, which may be older.
     held: VecDeque<(u64, Vec<Message>)>,
-    /// Messages that can be sent.
     outbox: Vec<Message>,
-    /// Whether the commit index is the only change of the hard state. It is then written with the
-    /// next batch that has something to sync, because losing it does no harm.
+    /// Whether the hard state has an unwritten change. A new commit index alone does not cause a
+    /// sync, because losing it does no harm; it is written with the next batch.
     hard_state_dirty: bool,
-    /// Whether entries were appended since the last tick.
     appended_since_tick: bool,
     /// ReadIndex requests of peers that came before this leader's first commit of its term. raft
     /// would silently drop them.
     early_reads: Vec<Message>,
-    /// Whether this member counts as the only voter (`--force-new-cluster`), although the log has
-    /// other members that are still to be removed.
+    /// Whether `--force-new-cluster` is in progress. raft then treats this member as the only
+    /// voter, although the other members are not all removed yet.
     alone: bool,
-    /// The index of the last applied entry. raft is notified only up to the durable index, because
-    /// a snapshot is applied before it is durable.
+    /// The index of the last applied entry. It can exceed the durable index after a snapshot, so
+    /// raft gets the lower of the two.
     applied: u64,
 }
 
@@ -238,8 +235,8 @@ impl RaftNode {
 
     /// Tells raft that a heartbeat interval has passed.
     pub(crate) fn tick(&mut self) {
-        // A member whose disk is behind does not stand for election. It would be a slow leader, and
-        // raft requires that the winner's log is durable.
+        // Stop the election timer while the log is unsynced: this member would be a slow leader,
+        // and raft requires that the winner's log is durable.
         if !self.is_leader() && self.durable < self.issued {
             return;
         }
@@ -256,7 +253,7 @@ impl RaftNode {
             return false;
         }
         self.campaigns += 1;
-        // raft refuses this only while a change of members is pending, and there is none.
+        // Ignore the result: raft refuses only while a membership change is pending.
         let _ = self.raw.campaign();
         self.reseed_timeout();
         true
@@ -324,13 +321,13 @@ impl RaftNode {
         let message = Message::decode(bytes).map_err(|error| error.to_string())?;
         self.guard(sender).check(&message)?;
         if message.msg_type() == MessageType::MsgRequestVoteResponse && self.has_unsynced() {
-            // This member's request for votes was not sent yet, and raft requires that the winner's
-            // log is durable.
+            // Drop the vote: raft requires that the winner's log is durable. It cannot answer the
+            // current request for votes anyway, which is held until the sync.
             return Ok(());
         }
         if message.msg_type() == MessageType::MsgReadIndex && !self.is_leader() {
-            // raft would forward the message with its original sender, which no peer accepts. The
-            // sender retries it.
+            // Drop the request; its sender retries. raft would forward it under the original
+            // sender's id, which the leader would reject.
             return Ok(());
         }
         if message.msg_type() == MessageType::MsgAppend && !self.admits_append(bytes.len()) {
@@ -340,8 +337,7 @@ impl RaftNode {
             self.keep_early_read(message);
             return Ok(());
         }
-        // raft also returns errors for messages that it merely ignores, such as a proposal without
-        // a leader. These are no protocol violations.
+        // Ignore the result: raft also returns errors for harmless messages that it drops.
         let _ = self.raw.step(message);
         self.reseed_timeout();
         self.step_early_reads();
@@ -447,7 +443,7 @@ impl RaftNode {
             return Vec::new();
         }
         self.appended_since_tick |= !ready.entries().is_empty();
-        // Entries of this log after the snapshot's position are not those of the current leader.
+        // After a snapshot, discard the whole log: any later entries are from an earlier leader.
         let reset = snapshot.map(|position| Record::Reset { index: position.index + 1 });
         let entries = ready.entries().iter().map(append_record);
         let mut records: Vec<Record> = reset.into_iter().chain(entries).collect();
@@ -465,9 +461,9 @@ impl RaftNode {
         Some(slot::record(slot::HARD_STATE, state.encode_to_vec()))
     }
 
-    /// The record of a commit index that no batch has carried for one tick. It gets a batch of its
-    /// own, so that after a restart without a quorum this member still serves all entries that it
-    /// has applied. Nothing waits for this batch.
+    /// Returns the unwritten hard state if nothing was appended for a whole tick. Writing it lets
+    /// this member serve all entries that it has applied, even after a restart without a quorum.
+    /// Nothing waits for this write.
     pub(crate) fn take_idle_commit(&mut self) -> Option<Record> {
         match std::mem::take(&mut self.appended_since_tick) {
             true => None,

@@ -30,17 +30,15 @@ pub(crate) enum ReadRequest {
     Watch(WatchCreateRequest),
 }
 
-/// A waiting request, and its caller.
 pub(crate) struct Read {
     pub(crate) caller: Caller,
     pub(crate) request: ReadRequest,
     pub(crate) credentials: Option<Credentials>,
-    /// The request's size.
     pub(crate) bytes: usize,
     pub(crate) deadline: u64,
 }
 
-/// The most bytes of reads that wait on one member, as for writes.
+/// The maximum bytes of pending read requests on one member.
 pub(crate) const WAITING_BYTES: usize = 64 * 1024 * 1024;
 
 /// A ReadIndex request. Its context is never used again, because the answer to an earlier request
@@ -62,7 +60,7 @@ pub(crate) struct Reads {
     attempts: VecDeque<Attempt>,
     /// Reads with a confirmed index. Invariant: indexes do not decrease.
     confirmed: VecDeque<(u64, Vec<Read>)>,
-    /// Reads that can be answered, by the origin of their clients.
+    /// Reads that can be answered, grouped by connection, so that a full one blocks no others.
     ready: LiteMap<Origin, VecDeque<Read>>,
     /// Invariant: the number of all reads above.
     count: usize,
@@ -154,12 +152,12 @@ impl Reads {
         }
     }
 
-    /// Whether a read is ready whose origin `accepts` answers.
+    /// Whether a read is ready for an origin that `accepts` returns true for.
     pub(crate) fn is_ready(&self, accepts: impl Fn(Origin) -> bool) -> bool {
         self.ready.keys().any(|origin| accepts(*origin))
     }
 
-    /// The next ready read whose origin `accepts` an answer now.
+    /// Takes the next ready read for an origin that `accepts` returns true for.
     pub(crate) fn take_ready(&mut self, accepts: impl Fn(Origin) -> bool) -> Option<Read> {
         let origin = *self.ready.keys().find(|origin| accepts(**origin))?;
         let reads = self.ready.get_mut(&origin)?;
@@ -195,7 +193,7 @@ impl Reads {
         self.confirmed.iter_mut().for_each(|(_, reads)| reads.retain(&mut keep));
         self.ready.iter_mut().map(|(_, reads)| reads).for_each(|reads| reads.retain(&mut keep));
         self.ready.retain(|_, reads| !reads.is_empty());
-        // An index that never arrives must not hold back later reads.
+        // Drop emptied groups, so that an index that is never applied cannot block later reads.
         self.confirmed.retain(|(_, reads)| !reads.is_empty());
         self.count -= expired.len();
         self.bytes -= bytes;

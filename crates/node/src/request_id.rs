@@ -3,7 +3,8 @@
 use api::identity::RaftId;
 use prost::Message;
 
-/// A globally unique id: no two boots share a nonce, and no boot uses a sequence number twice.
+/// A globally unique id: no two boots (runs of a member) share a nonce, and no boot uses a sequence
+/// number twice.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message)]
 pub(crate) struct RequestId {
     /// The member that received the request.

@@ -17,13 +17,13 @@ use crate::slot;
 /// The position of the log entry that the backup counts as.
 const BACKUP: LogPosition = LogPosition { index: 1, term: 1 };
 
-/// The applied state for the base, with the users and roles of the backup.
+/// The applied state to save with the restored store, with the users and roles of the backup.
 #[must_use]
 pub fn applied_state(auth: StoredAuth) -> Bytes {
     AppliedState::restored(BACKUP, Users::restored(auth)).encode_to_vec().into()
 }
 
-/// The first batch of the log. All members of a cluster must start from the same backup, so its
+/// The first records of the log. All members of a cluster must start from the same backup, so its
 /// `digest` becomes a part of their token, and members with another backup are refused.
 #[must_use]
 pub fn records(config: &Config, digest: u64) -> Vec<Record> {

@@ -1,5 +1,5 @@
-//! The state from which `node/jobs.rs` chooses the store worker's next job: the current and the
-//! next generation of the store's files, and the timers for retries.
+//! The state from which `node/jobs.rs` chooses the next *job*, a background task on the store's
+//! file. Each such file is a numbered *generation*; a snapshot or a copy creates the next one.
 //!
 //! [`Job`] is the request to the host, and [`Done`](mvcc::job::Done) its answer.
 
@@ -38,7 +38,8 @@ pub(crate) enum Next {
     Filling(Source),
     /// The next generation is a complete copy of the current one.
     Copied,
-    /// The next generation is complete, and this batch of the log makes it the current one.
+    /// The next generation is complete. It becomes current once this batch of log records is
+    /// durable.
     Recorded { batch: u64 },
 }
 
@@ -59,7 +60,7 @@ pub(crate) struct StoreScheduler {
     pub(crate) next: Next,
     /// A flush that ran out of disk space, and is to be retried.
     pub(crate) pending_flush: Option<Job>,
-    /// The number of purges in this boot.
+    /// The number of purges (deletions of compacted revisions) since the node started.
     pub(crate) purges: u64,
     /// The time until which purges are postponed, because a client reads the history.
     pub(crate) history_until: u64,
@@ -115,7 +116,8 @@ impl StoreScheduler {
         let size = base.size();
         let mostly_free =
             size > min_size && size / BLOAT_RATIO > base.summary().bytes + min_size / BLOAT_RATIO;
-        // If the last copy hardly saved space, the next one will not either.
+        // Copy again only once the file has doubled since the last copy. Otherwise a file that
+        // cannot shrink would be copied over and over.
         let shrinks = mostly_free && size / 2 > self.copied_bytes;
         let due = shrinks && now >= self.copy_retry_at;
         let wanted = self.requested_generation > self.generation;

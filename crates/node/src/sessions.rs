@@ -1,4 +1,5 @@
-//! Sessions of clients, and the delivery of answers to them.
+//! Sessions of clients, and the delivery of answers to them. A *link* is a connection to a relay,
+//! which carries many sessions. A *turn* is one round of the node's work.
 
 use std::collections::BTreeMap;
 
@@ -72,7 +73,6 @@ impl Sessions {
         self.of_link(link).map(|(_, number)| number).collect()
     }
 
-    /// Whether the clients' link is full.
     pub(crate) fn is_held(&self, origin: Origin) -> bool {
         self.backlog.is_held(origin)
     }
@@ -82,7 +82,6 @@ impl Sessions {
         self.backlog.accepts(origin)
     }
 
-    /// Whether the next turn can send answers that wait.
     pub(crate) fn is_due(&self) -> bool {
         self.backlog.is_due()
     }
@@ -146,7 +145,7 @@ impl Sessions {
 pub(crate) fn lost(origin: Origin, session: u64, error: Error) -> Output {
     let message = ServerMessage::Lost(error);
     match origin {
-        // Members have no session that could end.
+        // `Member` does not occur here: the sessions of peers never end.
         Origin::Host | Origin::Member(_) => Output::Reply { session, message },
         Origin::Link(link) => {
             Output::Send { link, frame: server_frame(session, &message.encode_to_vec()) }

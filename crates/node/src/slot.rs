@@ -1,4 +1,6 @@
-//! The slots of the log: numbered values besides the entries. A new value replaces the old one.
+//! The slots of the log: numbered values besides the entries. A new value replaces the old one. A
+//! *boot* is one run of a member, an *incarnation* is the id of its data directory, and a
+//! *generation* is a store file.
 //!
 //! ```text
 //!  slot 1  Names        names, incarnation, and the list of initial members
@@ -17,7 +19,6 @@ pub(crate) const HARD_STATE: u8 = 3;
 pub(crate) const KNOWN_BOOTS: u8 = 4;
 pub(crate) const STORED: u8 = 5;
 
-/// The record that sets a slot.
 pub(crate) fn record(slot: u8, value: Vec<u8>) -> Record {
     Record::Set { slot, value: Bytes::from(value) }
 }

@@ -6,9 +6,9 @@
 //! only when all of it is received, checked and durable.
 //!
 //! A snapshot is not taken at one moment. The rows of a store are sorted by revision, so later
-//! writes only add rows at the end. The leader reads each piece from its newest base, and keeps no
-//! data for a transfer. So a follower can continue after a lost frame or link, and with a new
-//! leader.
+//! writes only add rows at the end. The leader reads each piece from its newest *base* (the on-disk
+//! store), and keeps no data for a transfer. So a follower can continue after a lost message or
+//! connection, and with a new leader.
 //!
 //! ```text
 //!  revisions   2 ──────────────────────────────────────────────────────────────────►
@@ -22,10 +22,10 @@
 //! there on until the follower has made its last pieces durable and has caught up, but never more
 //! than fits the memory limits.
 //!
-//! Purges are the only problem: they remove rows that were not sent yet. If the row of a deletion
-//! is missing, the follower keeps the deleted key. So a leader postpones purges while a follower
-//! receives a snapshot. If a piece comes from a store with other purges, perhaps of another leader,
-//! the follower starts again.
+//! Only *purges* (deletions of compacted revisions) can break a transfer, because they remove rows
+//! that were not sent yet. If a tombstone is purged, the follower keeps the deleted key. So a
+//! leader postpones purges during a transfer. If a piece comes from a store that was purged
+//! differently, perhaps a new leader's, the follower starts again.
 
 use std::collections::VecDeque;
 
@@ -54,13 +54,13 @@ const ABORT_MS: u64 = 10 * 60 * 1000;
 /// How long after a follower's last request the leader retains the log and history for it.
 const RETAIN_MS: u64 = 60 * 1000;
 
-/// The most pieces in flight to a follower, and the most that it queues for its disk. This is 8
-/// MiB, enough for a link of 200 Mbit/s with a round trip of 300 ms.
+/// The maximum number of pieces in flight to a follower, and of pieces that it queues for its disk.
+/// This is 8 MiB, enough for 200 Mbit/s with a round trip of 300 ms.
 const WINDOW: usize = 16;
 
 /// A snapshot that this leader sends to a follower.
 struct Outgoing {
-    /// The term of the offer.
+    /// The id of the transfer: the term in which it was offered.
     id: u64,
     /// raft's message with the snapshot, encoded.
     message: Vec<u8>,
@@ -73,7 +73,7 @@ struct Outgoing {
     /// The revision at which the next piece begins; `None` before the first request, and after the
     /// last piece.
     next: Option<Revision>,
-    /// The last entry in the snapshot, once its last piece is sent.
+    /// The index of the last entry in the snapshot, once its last piece is sent.
     last: Option<u64>,
 }
 
@@ -114,14 +114,14 @@ struct Incoming {
     timeout: u64,
     /// Pieces that wait to be written. Invariant: at most twice [`WINDOW`].
     pieces: VecDeque<Bytes>,
-    /// The summary of the store from which the last piece was read.
+    /// The metadata of the store from which the latest piece was read.
     summary: Option<Summary>,
     stage: Stage,
 }
 
 /// The stage of a snapshot that this member receives.
 enum Stage {
-    /// The generation for the snapshot does not exist yet.
+    /// The generation (store file) for the snapshot does not exist yet.
     Pending,
     /// The received pieces are written to the generation.
     Filling,
@@ -131,7 +131,7 @@ enum Stage {
 
 impl Incoming {
     /// Whether a piece from a store with this summary continues the received ones. All pieces must
-    /// have the same purges, or a deleted key could reappear.
+    /// come from equally purged stores, or a deleted key could reappear.
     fn continues(&self, summary: &Summary) -> bool {
         let same_purges = self.summary.as_ref().is_none_or(|known| known.purge == summary.purge);
         let end = Revision::first(summary.revision.saturating_add(1));
@@ -156,7 +156,6 @@ pub(crate) struct PieceRequest {
     pub(crate) anew: bool,
 }
 
-/// A received piece.
 pub(crate) struct Piece<'a> {
     pub(crate) id: u64,
     pub(crate) from: Revision,
@@ -204,7 +203,8 @@ impl Snapshots {
         leads: bool,
         awaits: impl Fn(u64) -> bool,
     ) -> Vec<u64> {
-        // A follower that has just received a snapshot still needs the log after it.
+        // Keep a finished transfer while it is recent, because it pins the log that the follower
+        // needs next.
         self.outgoing.retain(|peer, outgoing| leads && (awaits(*peer) || outgoing.is_active(now)));
         let late = |outgoing: &Outgoing| outgoing.contact_at + RETRY_MS <= now;
         let outgoing = self.outgoing.iter();
@@ -327,7 +327,7 @@ impl Snapshots {
                 let from = Source::Peer;
                 Some((JobKind::Begin(from), Job::Begin { generation, from }))
             }
-            // The next generation has an old copy or another snapshot, and has to be removed.
+            // Remove the next generation first: it holds an old copy or another snapshot.
             (Stage::Pending, _) => Some((JobKind::Abandon, Job::Abandon)),
             (Stage::Filling, _) => match incoming.pieces.pop_front() {
                 Some(piece) => Some((JobKind::Fill, Job::Fill(piece))),
@@ -341,7 +341,7 @@ impl Snapshots {
         }
     }
 
-    /// Handles a new generation. If it is the snapshot's, requests the first pieces.
+    /// Called when a generation was created. If it is for this snapshot, requests the first pieces.
     pub(crate) fn begun(&mut self, filling: Next, now: u64) -> Option<PieceRequest> {
         let incoming = self.incoming.as_mut()?;
         if !matches!(incoming.stage, Stage::Pending) || filling != FILLING_FROM_PEER {
@@ -364,7 +364,7 @@ impl Snapshots {
             && matches!(incoming.stage, Stage::Filling)
             && incoming.pieces.len() < 2 * WINDOW;
         if !expected {
-            // The piece is a duplicate, or an earlier piece was lost.
+            // Ignore the piece: it is a duplicate, or an earlier piece was lost.
             return Ok(None);
         }
         if piece.next.is_some_and(|next| next <= piece.from) {
@@ -376,7 +376,7 @@ impl Snapshots {
             incoming.restart();
             return Ok(None);
         }
-        // On a slow link the next piece will take as long as this one.
+        // Adapt the timeout to a slow connection: allow twice the time that this piece took.
         incoming.timeout = (2 * (now - incoming.received_at)).clamp(RETRY_MS, MAX_RETRY_MS);
         incoming.pieces.push_back(Bytes::copy_from_slice(piece.rows));
         (incoming.next, incoming.summary) = (piece.next, Some(summary));

@@ -17,13 +17,13 @@ pub(crate) const ALARM_RETRY_MS: u64 = 2000;
 /// The free space of this member and of its peers.
 #[derive(Debug, Default)]
 pub(crate) struct Space {
-    /// Free bytes for the log, once the host has reported them.
+    /// Free bytes on the log's disk; `None` until they are first reported.
     pub(crate) free_space: Option<u64>,
     /// Free bytes of the peers whose disks are nearly full, with the time of their last report.
     pub(crate) peers: LiteMap<RaftId, (u64, u64)>,
-    /// Whether the log has only its reserve left.
+    /// Whether the log's disk is full, except for the space that the log has reserved.
     pub(crate) log_low: bool,
-    /// Whether the store's last job that wrote to disk ran out of space.
+    /// Whether the store's last disk write ran out of space.
     store_full: bool,
     /// Whether the quota was exceeded, or a snapshot found no space. Then the alarm has to be
     /// raised, even if there is space again by then.
@@ -32,7 +32,8 @@ pub(crate) struct Space {
     pub(crate) alarm_proposed_at: Option<u64>,
     /// The time at which leadership was last transferred because this disk is nearly full or stuck.
     pub(crate) transferred_at: Option<u64>,
-    /// The batch that this leader is syncing, and since when. This reveals a stuck disk.
+    /// The number of the log batch that this leader is syncing, and the time at which it began.
+    /// This reveals a stuck disk.
     pub(crate) syncing: Option<(u64, u64)>,
 }
 
@@ -58,7 +59,6 @@ impl Space {
         if self.alarm_wanted { Err(Error::NoSpace) } else { Ok(()) }
     }
 
-    /// Whether a disk is nearly full.
     pub(crate) fn is_disk_low(&self) -> bool {
         self.log_low || self.store_full
     }
@@ -84,7 +84,8 @@ impl Space {
             return false;
         }
         if is_raised {
-            // If the alarm is disarmed and due again, it is proposed at once.
+            // Reset the retry timer, so that the alarm can be proposed at once after it is
+            // disarmed.
             (self.alarm_wanted, self.alarm_proposed_at) = (false, None);
             return false;
         }

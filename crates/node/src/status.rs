@@ -1,4 +1,5 @@
-//! Rate-limits the reports of a member's state, and defines the counters for a host's metrics.
+//! Rate-limits a member's status reports (role, term, indexes, peers), and defines the counters for
+//! metrics.
 
 use api::report::MemberReport;
 
@@ -21,12 +22,11 @@ impl Reporter {
         self.last = None;
     }
 
-    /// Records that this report is sent.
     pub(crate) fn sent(&mut self, now: u64, report: MemberReport) {
         *self = Self { last: Some(report), sent_at: now, counters_changed: false };
     }
 
-    /// Whether to send a report. This is called in each turn, so it copies nothing.
+    /// Whether to send a report. This is called very often, so it avoids cloning the report.
     pub(crate) fn is_due(&mut self, now: u64, report: &MemberReport) -> bool {
         let Some(last) = &mut self.last else { return true };
         let MemberReport { commit, applied, last: end, synced, revision, .. } = *report;

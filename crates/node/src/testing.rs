@@ -66,7 +66,7 @@ pub struct Forged {
     pub commit: u64,
     /// The entries of the message: term, index, data.
     pub entries: Vec<(u64, u64, Vec<u8>)>,
-    /// The number of the entries' kind: 0 is normal, 1 changes the membership.
+    /// raft's `EntryType` of the entries: 0 is normal, 1 changes the membership.
     pub entry_type: i32,
 }
 
@@ -191,7 +191,7 @@ pub fn show_command(bytes: &[u8]) -> String {
     }
 }
 
-/// Encodes a command, as if a client of this member and boot had requested it.
+/// Encodes a command, as if a client of this member and boot (one run of it) had requested it.
 #[must_use]
 pub fn command(raft: RaftId, nonce: u64, sequence: u64, request: Request) -> Vec<u8> {
     let id = RequestId { raft, nonce, sequence };
@@ -204,7 +204,7 @@ pub fn put_command(raft: RaftId, nonce: u64, sequence: u64, put: PutRequest) -> 
     command(raft, nonce, sequence, Request::Put(put))
 }
 
-/// A command that fails every check: a transaction with a put without a key.
+/// An invalid command: a transaction with a put without a key.
 #[must_use]
 pub fn bad_command(raft: RaftId, nonce: u64, sequence: u64) -> Vec<u8> {
     let put = RequestOp::Put(PutRequest::default());
@@ -212,10 +212,10 @@ pub fn bad_command(raft: RaftId, nonce: u64, sequence: u64) -> Vec<u8> {
     command(raft, nonce, sequence, Request::Txn(txn))
 }
 
-/// The slot of the log that holds raft's hard state: term, vote and commit.
+/// The slot (numbered metadata record) of the log that holds raft's term, vote and commit index.
 pub const HARD_STATE: u8 = slot::HARD_STATE;
 
-/// The slot that names the generation of the store.
+/// The slot that names the current store file.
 pub const STORED: u8 = slot::STORED;
 
 /// Removes the vote from a log.
@@ -223,7 +223,7 @@ pub fn forget_vote(log: &mut Recovered) {
     change_hard_state(log, |state| state.vote = 0);
 }
 
-/// Removes the last entry from a log, unless the store's base holds it.
+/// Removes the last entry from a log, unless it is already flushed to `base`, the on-disk store.
 pub fn forget_last_entry(log: &mut Recovered, base: Option<&SharedBase>) {
     let flushed = base.and_then(|base| AppliedState::of(base.summary()).ok()).unwrap_or_default();
     if let Some((index, _)) = log.entries.pop_if(|(index, _)| *index > flushed.applied.index) {

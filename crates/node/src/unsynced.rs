@@ -1,5 +1,5 @@
-//! Counts the bytes of batches that the host has received and not synced yet, so that a hanging
-//! disk does not fill the memory.
+//! Counts the bytes of log batches (groups of records) that were handed to the disk but are not
+//! synced yet, so that a hanging disk does not fill the memory.
 
 use std::collections::VecDeque;
 
@@ -18,7 +18,6 @@ pub(crate) struct Unsynced {
 }
 
 impl Unsynced {
-    /// Adds a batch that the host gets.
     pub(crate) fn add(&mut self, batch: u64, bytes: usize) {
         self.batches.push_back((batch, bytes));
         self.bytes += bytes;

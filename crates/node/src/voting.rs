@@ -1,5 +1,6 @@
-//! Decides which members vote. Guests may leave at any time, so a guest votes only where its loss
-//! does no harm: as one additional voter if the number of others is even.
+//! Decides which members vote. Guests (invited members such as browser tabs) may leave at any time,
+//! so a guest votes only where its loss does no harm: as one additional voter if the number of
+//! others is even.
 //!
 //! ```text
 //!  others that vote │ majority without guests │ majority with one │ guests that vote
@@ -20,7 +21,6 @@ use crate::membership::{ClusterMember, Members, Rules};
 /// The state of a member, as the leader sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PeerState {
-    /// Whether the member is connected.
     pub(crate) is_connected: bool,
     /// Whether the member has nearly all of the log.
     pub(crate) is_caught_up: bool,
@@ -29,7 +29,6 @@ pub(crate) struct PeerState {
 /// A promotion or a demotion. Raft changes one member at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum VoteChange {
-    /// The member becomes a voter.
     Promote(RaftId),
     /// The guest becomes a learner, and may be promoted again later.
     Demote(RaftId),
@@ -59,7 +58,8 @@ pub(crate) fn next_change(
     let voters = others.iter().filter(|member| member.votes).count();
     let voting: Vec<_> = guests.iter().filter(|member| member.votes).collect();
     let disconnected = voting.iter().find(|guest| !state_of(guest).is_connected);
-    // The guest loses its vote first, so that the two votes never count at the same time.
+    // Demote a guest before promoting a permanent member, so that the guest never raises the
+    // majority.
     let future_voters = if voters == 0 { 0 } else { voters + usize::from(next.is_some()) };
     if voting.len() > max_voting_guests(future_voters) {
         return disconnected.or(voting.last()).map(|guest| VoteChange::Demote(guest.id));

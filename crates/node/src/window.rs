@@ -1,4 +1,5 @@
-//! Accepts each counter once, so that a frame that a link has duplicated or delayed is ignored.
+//! Accepts each counter once, so that a duplicated or long-delayed frame (a message from a peer) is
+//! ignored.
 //!
 //! ```text
 //!   highest - 1023                           highest
@@ -10,7 +11,7 @@
 //! ones. If a slightly higher counter follows, the frames in between were lost, and the window
 //! moves there. So no single frame can make all others look old.
 
-/// The anti-replay window of RFC 4303, 3.4.3, for the frames from one boot of a peer.
+/// The anti-replay window of RFC 4303, 3.4.3, for the frames from one run of a peer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Window {
     /// The highest counter accepted; 0 before the first. Counters start at 1.

@@ -66,7 +66,6 @@ impl Users {
             {
                 Ok(())
             }
-            // All other requests need the role `root`.
             _ => self.check_root(auth),
         }
     }
@@ -102,7 +101,7 @@ impl Users {
     /// Checks a transaction with both of its branches. Its conditions need permission to read,
     /// because the branch that is taken reveals something about their keys.
     fn check_txn(&self, auth: &AuthInfo, txn: &TxnRequest) -> Result<()> {
-        // An empty transaction needs a login, too.
+        // The loops below check nothing in an empty transaction, which also needs a login.
         self.check_login(auth)?;
         for compare in &txn.compare {
             self.check_keys(auth, Read, &compare.key, &compare.range_end)?;
@@ -150,8 +149,8 @@ impl Users {
         perms.map(|perm| KeyRange::new(&perm.key, &perm.range_end))
     }
 
-    /// Prepares the permission check for the keys of a request's leases, if it needs one. Renewing
-    /// or revoking a lease affects all of its keys.
+    /// Returns a check of the keys that are attached to the request's leases, or `None` if no check
+    /// is needed. Renewing or revoking a lease affects all of its keys.
     pub(crate) fn lease_keys(
         &self,
         auth: &AuthInfo,

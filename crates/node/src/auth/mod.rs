@@ -9,8 +9,8 @@
 //!                    checked again once this member has caught up with the leader
 //! ```
 //!
-//! Users and roles are replicated. A token is valid on each member that has applied the entry of
-//! its login, until it has been idle for its TTL. Signed tokens contain their user, so members
+//! Users and roles are replicated. A login is a log entry: each member that applies it accepts the
+//! token, until the token has been idle for its TTL. Signed tokens contain their user, so members
 //! store nothing for them.
 
 mod access;

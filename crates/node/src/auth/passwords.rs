@@ -1,5 +1,5 @@
 //! Hashes passwords with bcrypt, as etcd does. This takes about a tenth of a second, so the host
-//! does it in steps, without blocking the node.
+//! (the code that runs the node) does it in steps, without blocking the node.
 //!
 //! ```text
 //!  UserAdd, UserChangePassword, Authenticate ──► Output::Hash(Hashing) ──► step, step, … ──┐
@@ -22,7 +22,7 @@ use crate::caller::Caller;
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(&BCRYPT, NO_PAD);
 
-/// The costs that bcrypt allows. Each step doubles the time.
+/// The costs that bcrypt allows. Each increment doubles the hashing time.
 pub(crate) const COSTS: RangeInclusive<u32> = 4..=31;
 
 /// The number of bytes of a password that bcrypt uses.
@@ -35,7 +35,7 @@ const PLAINTEXT: &[u8; 24] = b"OrpheanBeholderScryDoubt";
 /// The number of times that bcrypt encrypts the plaintext.
 const ENCRYPTIONS: usize = 64;
 
-/// The hashing of a password, in progress.
+/// A password hash that is being computed.
 #[derive(Clone)]
 pub struct Hashing {
     id: u64,
@@ -98,8 +98,8 @@ impl fmt::Debug for Hashing {
     }
 }
 
-/// Parses the cost and the salt of a stored hash. Accepts any bcrypt version prefix, because other
-/// programs write other ones.
+/// Parses the cost and the salt of a stored hash. Accepts any bcrypt version prefix, because
+/// implementations differ (`$2a$`, `$2b$`, `$2y$`).
 fn parse_hash(hash: &str) -> Option<(u32, [u8; SALT_BYTES])> {
     let mut parts = hash.strip_prefix("$2")?.splitn(3, '$');
     let (_, cost, rest) = (parts.next()?, parts.next()?, parts.next()?);
@@ -148,7 +148,7 @@ impl Passwords {
             return Err(Error::PasswordTooLong);
         }
         let (cost, salt) = match stored {
-            // The stored text is not a hash if the user's password was removed.
+            // A login fails if the user's password was removed: there is no hash to parse.
             Some(stored) => parse_hash(stored).ok_or(Error::AuthFailed)?,
             None => (cost, secret.salt()),
         };
@@ -188,7 +188,7 @@ impl Passwords {
 pub(crate) fn has_password(request: &Request) -> bool {
     match request {
         Request::UserAdd(add) => !add.options.is_some_and(|options| options.no_password),
-        // An empty password removes the old one.
+        // An empty password is not hashed: it removes the user's password.
         Request::UserChangePassword(change) => !change.password.is_empty(),
         _ => false,
     }

@@ -8,8 +8,8 @@ use sha2::{Digest, Sha256};
 
 use super::passwords::SALT_BYTES;
 
-/// Creates and verifies tokens that contain their user, such as JWTs. The host implements this,
-/// because they expire by the wall clock, which a node cannot read.
+/// Creates and verifies tokens that contain their user, such as JWTs. The host (the code that runs
+/// the node) implements this, because they expire by the wall clock, which a node cannot read.
 pub trait SignedTokens: Send + Sync {
     /// Signs a token for a user who has logged in at this auth revision.
     ///
@@ -48,7 +48,6 @@ impl SecretRng {
         salt
     }
 
-    /// A new key for an invitation.
     pub(crate) fn invitation(&mut self) -> Bytes {
         Bytes::copy_from_slice(&self.next()[..Invitation::KEY_BYTES])
     }
@@ -68,7 +67,7 @@ impl SecretRng {
 #[derive(Default)]
 pub(crate) struct Tokens {
     by_token: BTreeMap<String, Token>,
-    /// Logins up to this log index create no token, because they belong to an earlier boot.
+    /// Logins up to this log index create no token, because they predate the restart.
     ignored_up_to: u64,
 }
 

@@ -14,7 +14,6 @@ use api::session::{Request, Response};
 use api::{Bytes, Error, Message, Result, limits};
 use mvcc::KeyRange;
 
-/// All users and roles.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Users {
     #[prost(bool, tag = "1")]
@@ -50,13 +49,13 @@ impl Users {
         self.enabled
     }
 
-    /// Users and roles for a backup.
+    /// Exports users and roles for a backup.
     pub(crate) fn stored(&self) -> StoredAuth {
         let (users, roles) = (self.users.clone(), self.roles.clone());
         StoredAuth { enabled: self.enabled, revision: self.revision(), users, roles }
     }
 
-    /// Users and roles from a backup.
+    /// Imports users and roles from a backup.
     pub(crate) fn restored(stored: StoredAuth) -> Self {
         let StoredAuth { enabled, revision, mut users, mut roles } = stored;
         users.sort_by(|a, b| a.name.cmp(&b.name));
@@ -156,8 +155,8 @@ impl Users {
         })
     }
 
-    /// Limits the size of all users and roles, because they are saved with every change of the
-    /// store's base, and sent to a follower in one frame.
+    /// Limits the size of all users and roles, because they are rewritten with every flush of the
+    /// store, and a snapshot sends them in a single message.
     fn check_size(&self, request: &Request) -> Result<()> {
         let grows = matches!(
             request,

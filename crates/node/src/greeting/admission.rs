@@ -12,8 +12,8 @@ impl Greeting<'_> {
         identity.formed.is_some_and(removed)
     }
 
-    /// Whether a peer may be greeted: it is a member, is about to become one, or has become one in
-    /// an entry that this member lacks. Adds an unknown peer to the table of peers.
+    /// Whether to start a handshake with a peer: it is a member, is about to become one, or has
+    /// joined by a log entry that this member lacks. Adds an unknown peer to the table of peers.
     pub(crate) fn may_greet(&mut self, identity: &MemberIdentity) -> bool {
         if identity.name == self.identity.name() {
             return false;

@@ -1,5 +1,6 @@
 //! Applies committed entries. Only this module changes the store, and it does so in the same way on
-//! every member.
+//! every member. Work is done in *turns*: rounds with a limited budget, between which other events
+//! are handled.
 //!
 //! ```text
 //!  raft ──committed──► entries ──► begin ──► applied, answered
@@ -48,7 +49,7 @@ pub(super) fn apply(store: &mut Store, alarms: &mut Alarms, request: &Request) -
     }
 }
 
-/// Builds below this level hold at most [`OLD_MAX_LEASES`] leases.
+/// Builds below this feature level hold at most [`OLD_MAX_LEASES`] leases.
 const LEVEL_OF_MANY_LEASES: u32 = 4;
 const OLD_MAX_LEASES: usize = 250_000;
 
@@ -98,7 +99,7 @@ impl State {
         }
         self.followed = followed;
         if part.finished {
-            // Leases did not expire while following. Each one now gets its whole TTL.
+            // Leases did not expire while following. Reset their timers to the whole TTL.
             self.leases = Leases::default();
         }
         if let Some(auth) = part.auth {
@@ -125,8 +126,8 @@ impl Node {
     fn run_raft_within(&mut self, budget: &mut Budget) -> Result<(), String> {
         loop {
             self.apply_committed(budget)?;
-            // The remaining entries are applied in the next turn. Batches for the log and messages
-            // to peers are not delayed until then.
+            // When the budget is spent, leave the remaining entries to the next turn. But handle
+            // one more `Ready` if it has log records or messages, so that these are not delayed.
             let is_spent = budget.is_spent();
             if is_spent && !self.raft.as_ref().is_some_and(RaftNode::has_more_than_commits) {
                 return Ok(());
@@ -150,8 +151,8 @@ impl Node {
     fn handle_step(&mut self, step: Step) -> Result<(), String> {
         let mut records = step.records;
         if let Some(position) = step.snapshot {
-            // This is one batch: the log continues after the snapshot, and names the generation
-            // with its data.
+            // Record the switch to the snapshot's store file in the same batch as the log's reset,
+            // so that a crash cannot separate them.
             records.insert(0, self.install_snapshot(position)?);
             if let Some(raft) = &mut self.raft {
                 raft.applied(position.index);
@@ -175,7 +176,7 @@ impl Node {
                 None => {
                     let Some(entry) = self.state.committed.entries.pop_front() else { break };
                     let Some(command) = command_of(&entry)? else {
-                        // The first entry of a leader's term, or a new level.
+                        // An entry without a command begins a leader's term, or raises the level.
                         self.apply_level(LevelChange::level_in(&entry.data))?;
                         budget.spend(0);
                         self.mark_applied(LogPosition::of(&entry));
@@ -192,8 +193,8 @@ impl Node {
             };
             self.advance(applying, budget)?;
             if resumed && self.state.committed.in_progress.is_none() {
-                // The turn ends after a command that took several turns, because the store can
-                // freeze its changes for a flush only between two commands.
+                // End the turn after a long command. A flush can start only between commands, and
+                // another long command would delay it further.
                 budget.exhaust();
             }
         }
@@ -211,7 +212,6 @@ impl Node {
         compacts && self.state.watchers.is_matching_large_change()
     }
 
-    /// Begins to apply the command of a committed entry.
     fn begin(&mut self, position: LogPosition, command: Command) -> Applying {
         let Command { id, request, auth, claim, status_change } = command;
         let purges = match &request {
@@ -293,7 +293,7 @@ impl Node {
         }
     }
 
-    /// The caller of a request, if this member has received it in this boot.
+    /// The caller of a request, if this member has received it since its last start.
     fn caller_of(&mut self, id: RequestId) -> Option<Caller> {
         let is_own = self.me().is_some_and(|(_, me)| me == id.raft);
         if !is_own || id.nonce != self.identity.boot().nonce {

@@ -28,8 +28,8 @@ impl Node {
         let mut bootstrap = std::mem::take(&mut self.bootstrap);
         let times = (self.clock.now, WAIT_ELECTION_TIMEOUTS * self.config.timing.election_ms);
         let list = self.greeting().list();
-        // If some member runs an older build without ballots, the first member decides alone, once
-        // all are connected.
+        // Hold no ballot if some member's build is too old for one. The first member by name then
+        // decides by itself, once all are connected.
         let supports_ballots = list.level >= crate::bootstrap::LEVEL;
         let name = self.config.name.as_str();
         let proposal = supports_ballots
@@ -47,8 +47,8 @@ impl Node {
         Connectivity { initial: self.config.initial.len(), connected: others.len() + 1, is_first }
     }
 
-    /// Asks all connected initial members for their votes, including this one. This member's vote
-    /// is synced before the others get the proposal, so it counts at once.
+    /// Asks all connected initial members for their votes. This member's own vote counts at once,
+    /// because the proposal is not sent until that vote is durable.
     fn put_to_vote(&mut self, proposal: Proposal) {
         if let Some(record) = self.identity.vote_on(&proposal) {
             self.outbox.record_vote(record);

@@ -1,4 +1,5 @@
-//! Schedules the jobs of the store worker: chooses the next one for the host, and takes its result.
+//! Schedules *jobs*: background tasks on the *base*, the on-disk part of the store. A *generation*
+//! is one file that holds a base; a snapshot or a defragmentation creates the next generation.
 //!
 //! ```text
 //!   choose ──► Output::Job ──► host ──► Input::Done ──► the store gets a newer base,
@@ -47,7 +48,8 @@ impl Node {
             Next::Recorded { batch } if batch <= self.outbox.durable() => {
                 return Some((JobKind::Switch, Job::Switch));
             }
-            // A flush writes to the old generation, so the new one would lack its changes.
+            // Start no job until the switch: a flush would write to the old generation, and the new
+            // one would lack its changes.
             Next::Recorded { .. } => return None,
             Next::Copied => {
                 return Some((JobKind::Finish(Source::Local), Job::Finish { summary: None }));
@@ -99,10 +101,9 @@ impl Node {
     fn purge_job(&self) -> Option<(JobKind, Job)> {
         let idle =
             self.scheduler.next == Next::None && self.clock.now >= self.scheduler.space_retry_at;
-        // A purge makes followers that receive a snapshot start over. That is worth it only if an
-        // alarm is raised, or a caller waits for the purge.
+        // A purge restarts snapshot transfers, and breaks backups that read the history in several
+        // requests. So it waits for both, unless an alarm is raised or a caller waits.
         let needed = !self.state.alarms.is_empty() || !self.waits.is_empty();
-        // Backups and archives read the history in several requests, which a purge would break.
         let is_read = self.clock.now < self.scheduler.history_until;
         let due = idle && (needed || !is_read && !self.snapshots.is_sending(self.clock.now));
         let base = self.state.store.base().filter(|_| due)?;
@@ -119,7 +120,6 @@ impl Node {
             || self.state.store.bytes() > limit
     }
 
-    /// Handles the result of a job.
     pub(super) fn handle_job_done(&mut self, done: Done) {
         let Some(kind) = self.scheduler.in_progress.take() else { return };
         match (kind, done) {
@@ -178,7 +178,7 @@ impl Node {
             }
             JobKind::Purge => self.space.set_store_full(true),
             JobKind::Switch | JobKind::Abandon => {}
-            // A failed copy is harmless: the file just stays large.
+            // Raise no alarm for a failed copy: the file just stays large.
             JobKind::Begin(Source::Local) | JobKind::Copy | JobKind::Finish(Source::Local) => {
                 self.scheduler.next = Next::None;
                 self.scheduler.give_up_copy(self.clock.now, reason);
@@ -213,7 +213,6 @@ impl Node {
         self.space.set_store_full(false);
     }
 
-    /// The response to a compaction.
     pub(super) fn compaction_response(&self) -> Response {
         let revision = self.state.store.revision();
         let header = ResponseHeader { revision, ..ResponseHeader::default() };
@@ -239,7 +238,8 @@ impl Node {
     /// Truncates the log, at most up to the last entry in the base, and records the base's
     /// generation.
     pub(super) fn cut_log(&mut self) {
-        // The log already points to the next generation, so it is truncated after the switch.
+        // Wait for the switch: the log already points to the next generation, and the record below
+        // would point back to the old one.
         if matches!(self.scheduler.next, Next::Recorded { .. }) {
             return;
         }
@@ -256,8 +256,7 @@ impl Node {
         }
     }
 
-    /// Whether the store worker is behind: too many changes are only in memory, so writes have to
-    /// wait.
+    /// Whether flushes lag: too many changes are only in memory, so writes have to wait.
     pub(super) fn is_behind(&self) -> bool {
         self.state.store.recent_size().bytes >= self.config.limits.max_unflushed_bytes()
     }

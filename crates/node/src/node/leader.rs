@@ -27,9 +27,9 @@ impl Node {
         self.peers.up().contains(&leader).then(|| (RaftId(leader), raft.term()))
     }
 
-    /// Transfers leadership to a server, if this leader is not a server and cannot reach some
-    /// member. Members behind different relays do not reach each other, but voting servers are
-    /// connected to all relays.
+    /// Transfers leadership to a native server if this leader is not one (a browser tab, say) and
+    /// cannot reach some member. Members behind different relays do not reach each other, but
+    /// voting servers are connected to all relays.
     pub(super) fn transfer_to_server(&mut self) {
         let (now, own_urls) = (self.clock.now, self.config.urls.get(&self.config.name));
         let is_server = own_urls.is_some_and(|urls| !urls.client.is_empty());
@@ -40,14 +40,14 @@ impl Node {
             return;
         }
         let mut servers = self.peers.servers_up();
-        // A server without disk space would transfer leadership back.
+        // Skip servers that have reported a nearly full disk: they would transfer leadership back.
         servers.retain(|peer| !self.space.peers.contains_key(&RaftId(*peer)));
         if raft.transfer_leadership(&servers) {
             self.clock.transferred_at = Some(now);
         }
     }
 
-    /// Whether there are requests for the leader, and it is reachable.
+    /// Whether there are unsent requests, and the leader is reachable.
     pub(super) fn may_ask_leader(&self) -> bool {
         self.state.leader_requests.has_unsent() && self.reachable_leader().is_some()
     }
@@ -68,8 +68,7 @@ impl Node {
         }
     }
 
-    /// Asks the leader for the remaining TTL of a lease. This member has read the keys of the
-    /// lease.
+    /// Asks the leader for the remaining TTL of a lease whose keys this member has already read.
     pub(super) fn ask_for_ttl(&mut self, caller: Caller, lease: LeaseTimeToLiveResponse) {
         let request = LeaseTimeToLiveRequest { id: lease.id, keys: false }.into();
         let deadline = self.clock.now + self.config.timing.request_ms();
@@ -114,7 +113,7 @@ impl Node {
 
     /// Sends a member the answer to its request.
     pub(super) fn answer_member(&mut self, to: RaftId, id: u64, result: Result<Response>) {
-        // The sender retries until its own client's deadline.
+        // Do not send timeouts: the member retries until its own client's deadline.
         if matches!(result, Err(Error::Timeout)) {
             return;
         }

@@ -1,4 +1,4 @@
-//! Checks and raises the cluster's level, which [`crate::level`] explains.
+//! Checks and raises the cluster's level (its feature version), which [`crate::level`] explains.
 
 use api::identity::ClusterId;
 use api::session::Request;
@@ -32,8 +32,8 @@ impl Node {
     pub(super) fn raise_level(&mut self) {
         let Level { agreed, proposed } = self.state.level;
         let Some(raft) = self.raft.as_mut().filter(|_| agreed < self.config.level) else { return };
-        // A disconnected guest does not keep the level down. Its build may be newer when it
-        // returns, and an older build refuses to start.
+        // Ignore disconnected guests (invited, temporary members), so that they cannot block an
+        // upgrade. A guest that returns with too old a build refuses to start.
         let rules = Rules::new(self.identity.formed().map_or(ClusterId(0), |(id, _)| id), LEVEL);
         let members = &self.state.members;
         let is_required = |id| members.get(id).is_none_or(|member| !rules.is_guest(member));

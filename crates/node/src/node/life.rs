@@ -10,11 +10,11 @@ use crate::outbox::OnDurable;
 use crate::phase::Phase;
 use crate::raft_node::RaftNode;
 
-/// The time that a leaving member has to transfer leadership.
+/// How long a leaving member waits for its leadership transfer.
 const TRANSFER_TIMEOUT_MS: u64 = 1000;
 
-/// The time that a leaving member has to answer pending requests. It covers an election with the
-/// default timeout.
+/// How long a leaving member waits for pending requests. It covers an election with the default
+/// timeout.
 const DRAIN_TIMEOUT_MS: u64 = 2000;
 
 impl Node {
@@ -37,8 +37,8 @@ impl Node {
             return self.start_raft();
         }
         match self.greeting().decide() {
-            // Only a cluster with a single initial member forms here. It registers at relays once
-            // the list is durable.
+            // A single initial member forms its cluster at once. `start_raft` then registers it at
+            // the relays.
             Some(list) => self.form(list),
             None => self.register_all(),
         }
@@ -113,7 +113,6 @@ impl Node {
             && (!self.has_waiting_clients() || drain_deadline <= self.clock.now)
     }
 
-    /// Whether clients of this member wait for answers.
     fn has_waiting_clients(&self) -> bool {
         let State { proposals, reads, leader_requests, paged_reads, .. } = &self.state;
         proposals.len() > 0

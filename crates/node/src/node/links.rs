@@ -1,5 +1,5 @@
-//! Handles links to peers and relays, and the frames that arrive on them. Also starts early
-//! elections when the leader is known to be unreachable.
+//! Handles links (connections to peers and relays), and the frames (messages) that arrive on them.
+//! Also starts early elections when the leader is known to be unreachable.
 
 use api::error::Code;
 use api::frame::{ClientKind, CloseCode, Frame, MemberIdentity, PeerBody, Register, Route};
@@ -17,8 +17,8 @@ use crate::phase::Phase;
 use crate::raft_node::RaftNode;
 use crate::sessions::lost;
 
-/// The number of times that the delay between campaigns doubles. It is then longer than an election
-/// timeout.
+/// The maximum number of times that the delay between campaigns doubles. At that cap it is about an
+/// election timeout or more.
 const CAMPAIGN_BACKOFF_STEPS: u32 = 3;
 
 impl Node {
@@ -31,7 +31,8 @@ impl Node {
         let direct = self.peers.is_direct(link);
         let lost = self.peers.link_down(link);
         if direct {
-            // No relay will report that these members are gone.
+            // On a direct link, treat the close as the loss of the peer. A peer behind a relay
+            // counts as lost only when the relay reports it.
             lost.into_iter().for_each(|id| self.handle_peer_lost(id));
         }
         self.outbox.drop_link(link);
@@ -74,7 +75,8 @@ impl Node {
             return;
         }
         match Frame::decode(bytes) {
-            // A starting member cannot answer yet. It keeps only frames that are never resent.
+            // A starting member cannot answer yet. Keep a peer's identity, which is sent only once,
+            // and drop all other frames.
             Ok(frame) if matches!(self.phase, Phase::Starting) => match frame {
                 Frame::Present(identity) if self.peers.is_direct(link) => {
                     self.peers.keep_early(link, identity);
@@ -91,7 +93,7 @@ impl Node {
         match frame {
             Frame::Present(identity) => self.identify_peer(link, identity),
             Frame::Peer { route, body } => self.handle_peer_frame(link, &route, body),
-            // The peer closes this link. The host shows the reason to its user.
+            // Nothing to do: after a refusal the peer closes the link, and the host shows why.
             Frame::Refused { .. } | Frame::Unknown => {}
             _ => {
                 let reason = "a frame that a member may not send to a member".to_owned();
@@ -100,8 +102,8 @@ impl Node {
         }
     }
 
-    /// Handles the identity that a peer sends on a direct link. If the same boot has several links,
-    /// the newest is used.
+    /// Handles the identity that a peer sends on a direct link. Older links to the same boot (run)
+    /// of the peer are closed.
     fn identify_peer(&mut self, link: LinkId, identity: MemberIdentity) {
         let mut greeting = self.greeting();
         if greeting.was_removed(&identity) {
@@ -161,8 +163,8 @@ impl Node {
     fn handle_present(&mut self, link: LinkId, identity: MemberIdentity) {
         let is_new = self.me().is_none() && identity.formed.is_none();
         if is_new && self.is_refused() && self.peers.is_direct(link) {
-            // A member of an earlier cluster refused this member, but a new unformed peer now has
-            // its address.
+            // Try again to form a cluster: the refusal came from a member of an earlier cluster,
+            // and a peer without a cluster has taken its place.
             self.phase = Phase::Forming;
         }
         let is_refused = self.is_refused();
@@ -261,8 +263,8 @@ impl Node {
                         return self.close_if_invalid(link, from, stepped);
                     }
                 }
-                // A burst of appends must not grow into a single batch that is too large for the
-                // log.
+                // Run raft after each frame, so that a burst of appends does not grow into a single
+                // batch that is too large for the log.
                 self.run_raft();
             }
             PeerBody::Forward { term, commands } => self.handle_forwarded(from, term, &commands),
@@ -322,8 +324,8 @@ impl Node {
             CloseCode::Foreign | CloseCode::NameTaken | CloseCode::Rebound => {
                 self.enter_refused(reason);
             }
-            // A member that has joined is not refused: the relay's server just has not applied its
-            // admission yet.
+            // Give up only before joining. Afterwards this code just means that the relay's server
+            // has not yet applied the entry that admitted this member.
             CloseCode::Uninvited if self.identity.formation().is_none() => {
                 self.enter_refused(reason);
             }
@@ -413,8 +415,8 @@ impl Node {
         let decided = list.members.first().is_some_and(|first| first.name == self.config.name);
         let record = self.identity.form(list);
         self.outbox.record_identity(vec![record], OnDurable::Formed);
-        // The leader of a new cluster is known in advance: the member that decided the list stands
-        // for election at once, and the others wait for it.
+        // Avoid a split vote in the first election: the first listed member campaigns at once, and
+        // the others wait.
         let timing = self.config.timing;
         let wait = if decided { 0 } else { timing.campaign_delay(&mut self.rng, 300, 600) };
         self.clock.campaign_at = Some(self.clock.now + wait);
@@ -462,7 +464,8 @@ impl Node {
             self.clock.campaigns = 0;
         }
         let Some(raft) = self.raft.as_mut().filter(|raft| raft.leader() == 0) else {
-            // Before raft starts, the time that `form` has set is kept.
+            // A leader is known, so cancel the campaign. If raft has not started yet, keep the time
+            // that `form` has set for the first election.
             if self.raft.is_some() {
                 self.clock.campaign_at = None;
             }
@@ -472,8 +475,8 @@ impl Node {
         if refused || raft.is_learner() || up <= raft.voters().len() / 2 {
             return;
         }
-        // With slow disks, candidates that retry after the same short pause would collide each
-        // time.
+        // Back off exponentially: with slow disks, candidates that retry after the same short pause
+        // would collide each time.
         let backoff = self.clock.campaigns.min(CAMPAIGN_BACKOFF_STEPS);
         let timing = self.config.timing;
         let mut pause = |low, high| timing.campaign_delay(&mut self.rng, low, high);
@@ -484,13 +487,14 @@ impl Node {
             self.clock.campaign_pause = pause(low, high);
         }
         if let Some(at) = self.clock.campaign_at.as_mut().filter(|_| new_term || raft.is_voting()) {
-            // Another member has just stood for election. It gets time to win, counted from when
-            // this member's vote is durable.
+            // Another member is campaigning. Postpone this member's campaign until its vote is
+            // durable and the candidate has had time to win.
             *at = (now + self.clock.campaign_pause).max(*at);
         }
         let at = *self.clock.campaign_at.get_or_insert_with(|| {
             if raft.awaits_votes() {
-                // A leader that leaves has transferred leadership to this member.
+                // A leadership transfer has already made this member a candidate. Give that
+                // election time to finish.
                 now + pause(low, high)
             } else if raft.led_last() {
                 // The former leader campaigns first, and the others wait, because two candidates at
@@ -500,7 +504,7 @@ impl Node {
                 now + pause(20, 150)
             }
         });
-        // While the log has unsynced batches, the campaign stays due.
+        // `campaign` refuses while the log is unsynced; the next call then tries again.
         if at <= now && raft.campaign() {
             self.clock.campaigns += 1;
             self.clock.campaign_at = Some(now + pause(low, high));

@@ -13,7 +13,7 @@ use crate::io::Output;
 use crate::raft_node::RaftStart;
 
 impl State {
-    /// Applies a change of users and roles, if this is one.
+    /// Applies or answers a request about users and roles; `None` for other requests.
     pub(super) fn apply_users(&mut self, request: &Request) -> Option<Result<Response>> {
         let mut result = self.users.apply(request)?;
         if let Ok(response) = &mut result {
@@ -32,8 +32,9 @@ impl State {
 }
 
 impl Node {
-    /// Makes the tokens of earlier boots invalid, as a restart of etcd does. Members in browsers do
-    /// not call this, because they restart often. Call it before the first input.
+    /// Invalidates the tokens that were issued before this start, as a restart of etcd does.
+    /// Members in browsers do not call this, because they restart often. Call it before the first
+    /// input.
     pub fn void_earlier_logins(&mut self) {
         let start = self.raft_start.as_ref();
         self.state.tokens.ignore_up_to(start.map_or(0, RaftStart::last_index));
@@ -97,7 +98,7 @@ impl Node {
         watch: &WatchCreateRequest,
     ) -> Result<()> {
         let auth = self.resolve_user(session, credentials)?;
-        // An empty key means the smallest one.
+        // Check an empty key as `\0`, the smallest key, which is where such a watch starts.
         let smallest = Bytes::from_static(&[0]);
         let key = if watch.key.is_empty() { &smallest } else { &watch.key };
         self.state.users.check_keys(&auth, PermissionType::Read, key, &watch.range_end)

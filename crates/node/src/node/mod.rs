@@ -1,4 +1,5 @@
-//! The node: passes each input to the part that handles it, and runs all parts in turns.
+//! The node: dispatches each input from its host (the code that does the I/O), and runs all
+//! components in *turns*, rounds with a limited amount of work.
 
 mod apply;
 mod bootstrap;
@@ -64,8 +65,8 @@ use crate::space::Space;
 use crate::status::Reporter;
 use crate::waits::Wait;
 
-/// Counting keys gets the budget of reads divided by this. The share is small, because no caller
-/// waits for the counts.
+/// Counting keys in the background gets this fraction of a turn's read budget. The share is small,
+/// because no caller waits for the count.
 const KEY_COUNT_BUDGET_DIVISOR: usize = 8;
 
 /// One running member.
@@ -108,9 +109,8 @@ struct State {
     level: Level,
     /// The index of the last applied entry.
     applied: u64,
-    /// Committed entries that are not applied yet.
     committed: Committed,
-    /// The last entry that is in the store's base.
+    /// The last entry that is in the base (the on-disk part of the store).
     flushed: LogPosition,
     /// The members at the time of that entry.
     flushed_conf: ConfState,
@@ -143,7 +143,8 @@ impl Node {
         let raft_start = raft_start(recovered, flushed.index)?;
         let mut rng = Rng::new(mix_all(&[config.seed, config.nonce]));
         let others = config.initial.iter().filter(|name| **name != config.name);
-        // Once the cluster has formed, the replicated state has the members.
+        // Use the configured peers only until the cluster has formed. From then on they come from
+        // the replicated state.
         let others = others.filter(|_| identity.formation().is_none());
         let key = identity.formation().map_or(config.cluster_key, Formation::cluster_key);
         let peers = Peers::new(others, key, Rng::new(rng.next()));
@@ -206,8 +207,8 @@ impl Node {
         }
         let now = self.clock.at(now);
         self.advance_time(now);
-        // A host may send these inputs while it carries out the outputs of a turn. They do not
-        // begin a new turn.
+        // Any input allows a new turn, except for these two: a host may send them while it is still
+        // carrying out the outputs of the last turn.
         self.clock.must_yield &= matches!(input, Input::LinkFull { .. } | Input::FreeSpace { .. });
         match input {
             Input::Tick => {}
@@ -282,8 +283,8 @@ impl Node {
         self.state.sessions.deliver(caller.session, message, &mut self.outbox);
     }
 
-    /// Records whether the queue of a link is full. While it is, the watches and reads of the
-    /// link's clients are paused.
+    /// Records whether the send queue of a link (a connection) is full. While it is, the watches
+    /// and reads of the link's clients are paused.
     fn hold_link(&mut self, link: LinkId, full: bool) {
         for session in self.state.sessions.hold(link, full) {
             self.state.watchers.hold(session, full);
@@ -291,7 +292,7 @@ impl Node {
         self.clock.watches_pending = true;
     }
 
-    /// Runs every part once.
+    /// Runs every component once.
     fn turn(&mut self) {
         self.outbox.extend(self.state.sessions.release());
         self.answer_waits();
@@ -303,7 +304,7 @@ impl Node {
         self.send_leader_requests();
         self.begin_read();
         self.run_raft();
-        // Answered writes no longer count against the limit of forwarded bytes.
+        // Forward after applying: the writes just answered no longer count against the byte limit.
         self.forward_waiting();
         self.answer_reads();
         self.resume_reads();
@@ -390,8 +391,8 @@ impl Node {
     }
 }
 
-/// Groups messages so that no frame is too large. A single message always fits: a raft append holds
-/// at most a batch and one request.
+/// Groups messages so that no frame is too large. A single message always fits, because raft limits
+/// an append to `RAFT_BATCH_BYTES` plus one request.
 fn split_into_frames(messages: &[Vec<u8>]) -> Vec<Vec<&[u8]>> {
     let mut groups: Vec<Vec<&[u8]>> = Vec::new();
     let mut left = 0usize;

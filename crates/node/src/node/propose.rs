@@ -19,8 +19,8 @@ use crate::raft_node::RaftNode;
 use crate::request_id::RequestId;
 
 impl Node {
-    /// Proposes waiting writes, if this member leads. Writes of its own clients and writes that
-    /// peers have forwarded take turns. Those that need no space, such as deletions, come first.
+    /// Proposes waiting writes, if this member leads. It alternates between its own clients' writes
+    /// and forwarded ones. Writes that need no disk space, such as deletions, come first.
     pub(super) fn propose_waiting(&mut self) {
         self.clock.proposals_pending = false;
         self.update_admission();
@@ -29,7 +29,7 @@ impl Node {
         if !raft.is_leader() {
             return;
         }
-        // Limit the writes of a turn by number and by bytes, so that other work is not delayed.
+        // Limit the writes of one call by number and by bytes, so that other work is not delayed.
         let (mut bytes, mut steps) = (0, 0);
         for needs_space in [false, true] {
             loop {
@@ -200,8 +200,8 @@ impl Node {
     }
 
     /// Whether this leader rejects puts without proposing them, so that they take no space in the
-    /// log. It does while the NOSPACE alarm is raised and it has applied all committed entries:
-    /// then no member has applied an entry that clears the alarm.
+    /// log. This requires the NOSPACE alarm, and that all committed entries are applied here.
+    /// Otherwise another member might already have cleared the alarm.
     fn refuses_puts(&self) -> bool {
         let is_up_to_date = |raft: &RaftNode| {
             raft.is_leader() && raft.may_read() && raft.commit() <= self.state.applied
@@ -209,14 +209,14 @@ impl Node {
         self.state.alarms.has(AlarmType::NoSpace) && self.raft.as_ref().is_some_and(is_up_to_date)
     }
 
-    /// Answers a write with NOSPACE. If the disk of this member is the cause, it raises the alarm.
+    /// Answers a write with NOSPACE, and requests the alarm if this member's disk is the cause.
     fn answer_no_space(&mut self, sequence: u64) {
         self.space.request_alarm_if_disk_low();
         self.answer_declined(sequence, Error::NoSpace);
     }
 
-    /// Forwards pending writes to the leader, if another member leads: all writes that need no
-    /// space, and the others up to the bytes that a leader admits at once.
+    /// Forwards pending writes to the leader, if another member leads. Writes that need disk space
+    /// are limited to `log_bytes` in flight, which is all that a leader admits at once.
     pub(super) fn forward_waiting(&mut self) {
         let Some(raft) = self.raft.as_ref().filter(|raft| !raft.is_leader()) else { return };
         let (leader, term) = (raft.leader(), raft.term());

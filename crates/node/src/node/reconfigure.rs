@@ -1,5 +1,6 @@
 //! Membership changes. The leader checks each change by etcd's rules, and proposes one at a time,
-//! because raft silently drops a second one.
+//! because raft silently drops a second one. A *guest* is an invited member that may leave at any
+//! time; all other members are *permanent*.
 //!
 //! ```text
 //!  a client's request ──► its member ──► the leader checks it ─────► log ──► apply, on all members
@@ -90,14 +91,14 @@ impl Node {
         })
     }
 
-    /// The key for the link of an invitation. It includes the cluster's key, if the cluster is
+    /// The key that goes into an invitation's URL. It includes the cluster's key, if the cluster is
     /// private.
     fn invitation_key(&self, invitation: &Invitation) -> Bytes {
         let cluster = self.identity.formation().map_or(&[][..], |formation| &formation.key);
         [&invitation.key, cluster].concat().into()
     }
 
-    /// Applies a claim, and notifies the admitted peer on all links to it.
+    /// Binds a data directory to a member, and notifies the admitted peer on all connections to it.
     pub(super) fn apply_claim(&mut self, claim: Claim) -> Result<(), String> {
         let Claim { id, name, incarnation, .. } = claim.clone();
         let rules = self.rules();
@@ -127,16 +128,16 @@ impl Node {
         if let Some(raft) = &mut self.raft {
             raft.apply_conf(&self.state.members.conf())?;
         }
-        // While this member catches up with the log, the name of a replaced member may be in use
-        // twice.
+        // Also exclude this member's name: while it catches up with the log, the member that it has
+        // replaced may still be listed under that name.
         let is_other = |member: &&ClusterMember| {
             member.id != me && member.is_started() && member.name != self.config.name
         };
         let others = self.state.members.iter().filter(is_other);
         let mut others: Vec<_> = others.map(|m| (m.name.clone(), Some(m.id))).collect();
         if self.state.members.get(me).is_none() {
-            // This member has joined, but has not applied its own admission yet. Its configuration
-            // lists the current members.
+            // This member has joined, but has not applied its own admission yet. Its member list is
+            // outdated, so add the peers from its configuration.
             let initial = self.config.initial.iter().filter(|name| **name != self.config.name);
             others.extend(initial.map(|name| (name.clone(), None)));
         }
@@ -178,7 +179,7 @@ impl Node {
         }
     }
 
-    /// The members in the applied state of a base; the initial members if it has none.
+    /// The members that were saved with the store; the initial members if none were.
     pub(super) fn members_in(&self, applied_state: AppliedState) -> Members {
         let (_, _, members) = applied_state.into_parts();
         match self.identity.formation().filter(|_| members.is_empty()) {
@@ -187,7 +188,7 @@ impl Node {
         }
     }
 
-    /// The members for the applied state of a base; `None` while they are the initial ones.
+    /// The members to save with the store; `None` while they are the initial ones.
     pub(super) fn changed_members(&self) -> Option<Members> {
         let initial = self.members_in(AppliedState::default());
         (self.state.members != initial).then(|| self.state.members.clone())
@@ -207,7 +208,7 @@ impl Node {
                 name: if shown.is_empty() { &member.name } else { shown }.clone(),
                 peer_urls: self.peer_urls(&member.name, Some(member.id)),
                 client_urls: peer.map_or(&urls.client, |peer| &peer.client_urls).clone(),
-                // A guest serves clients, which etcd's learners do not.
+                // Do not list a guest as a learner: unlike etcd's learners, it serves clients.
                 is_learner: member.learner && !self.rules().is_guest(member),
                 is_guest: self.rules().is_guest(member),
             }
@@ -225,7 +226,7 @@ impl Node {
     pub(super) fn disconnect_removed(&mut self) {
         let Some((cluster, me)) = self.me() else { return };
         if self.state.members.is_removed(me) {
-            // A guest that leaves has requested its own removal.
+            // Do not halt a guest that is shutting down: it has requested its own removal.
             return match self.phase {
                 Phase::Leaving { .. } => {}
                 _ => self.halt(removed_message(cluster)),
@@ -245,7 +246,8 @@ impl Node {
 
 /// The checks and proposals of the leader.
 impl Node {
-    /// Whether this leader may propose a change now, or has to wait. An error refuses the change.
+    /// Checks a membership change. Returns true if this leader may propose it now, false if it has
+    /// to wait, and an error if it is refused.
     pub(super) fn check_change(&mut self, command: &[u8]) -> Result<bool> {
         let Command { request, .. } = Command::decode(command)
             .map_err(|_| Error::Invalid("the command cannot be read".into()))?;
@@ -323,7 +325,8 @@ impl Node {
         if !learner && !alone {
             self.check_started(started, voters + 1)?;
         }
-        // The new member is not connected yet.
+        // The connected members must be a majority of the enlarged cluster, because the new member
+        // is not connected yet.
         let strict = self.config.changes.strict;
         match strict && voters > 1 && self.connected_count() < voters.div_ceil(2) + 1 {
             true => Err(Error::Unhealthy),
@@ -352,7 +355,7 @@ impl Node {
         let others = self.state.members.iter().filter(|member| member.votes && member.id != id);
         match (votes, others.count()) {
             (true, 0) if self.started_count(Some(id)) == 0 => Err(Error::MemberNotEnoughStarted),
-            // Other members will get their votes soon.
+            // This is the only voter. Wait until another started member is promoted.
             (true, 0) => Ok(false),
             _ if Some(id) != me => Ok(true),
             _ => {
@@ -387,8 +390,7 @@ impl Node {
         }
     }
 
-    /// Removes all other members, one at a time, if this member is to continue alone
-    /// (`--force-new-cluster`).
+    /// With `--force-new-cluster`, removes all other members, one at a time.
     pub(super) fn remove_others(&mut self) {
         if !self.config.changes.force_new_cluster || self.raft.is_none() {
             return;
@@ -405,7 +407,7 @@ impl Node {
             (None, Some(member)) if !member.votes => {
                 self.propose_change(self.own_command(MemberPromoteRequest { id: me.0 }.into()));
             }
-            // Entries that are not applied yet may add more members.
+            // Do not finish yet: entries that are not applied may add more members.
             (None, _) if !is_up_to_date => {}
             (None, _) => {
                 self.config.changes.force_new_cluster = false;

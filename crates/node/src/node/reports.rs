@@ -1,4 +1,5 @@
-//! Reports the state of this member to its host and to consoles.
+//! Reports this member's status (role, term, indexes, peers) to its host and, through relays, to
+//! consoles (clients such as the page).
 
 use api::frame::Frame;
 use api::report::{MemberReport, Role};

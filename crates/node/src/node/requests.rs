@@ -1,5 +1,6 @@
 //! Handles requests of clients: checks them, then reads from the store, forwards them to the
-//! leader, or proposes them.
+//! leader, or proposes them. A *turn* is one round of the node's work, and the *host* is the
+//! process that runs the node.
 
 use api::cluster::{Invitation, MemberAddRequest};
 use api::history::HistoryPartRequest;
@@ -23,16 +24,18 @@ use crate::phase::Phase;
 use crate::read::{Read, ReadRequest};
 use crate::sessions::lost;
 
-/// How long purges are postponed after each request for a part of the history.
+/// How long each request for a part of the history postpones purges (the deletion of compacted
+/// revisions from disk).
 const PURGE_DELAY_MS: u64 = 10_000;
 
 impl Node {
-    /// Handles a message of a client behind a link. If it cannot be decoded, the session ends.
+    /// Handles a message of a client behind a relay. If it cannot be decoded, the session ends.
     pub(super) fn handle_client_frame(&mut self, origin: Origin, session: u64, body: &[u8]) {
         match ClientMessage::decode(body) {
             Ok(mut message) => {
                 if let Some(credentials) = message.credentials_mut() {
-                    // Only the host can vouch for a user, so nothing but a token counts here.
+                    // Keep only the token: a user name without a token is trusted only from the
+                    // host.
                     let token = credentials.take().map(|credentials| credentials.token);
                     *credentials = token.filter(|token| !token.is_empty()).map(Credentials::token);
                 }
@@ -46,7 +49,6 @@ impl Node {
         }
     }
 
-    /// Handles a message of a client.
     pub(super) fn handle_client_message(
         &mut self,
         origin: Origin,
@@ -148,7 +150,8 @@ impl Node {
         }
         check::request(&request, &self.config.limits.requests)?;
         self.state.followed.check(&request)?;
-        // Only the sidecar makes these requests, in a session of the host.
+        // Refuse replication requests from remote clients. Only the sidecar (which follows another
+        // cluster) makes them, from within this process.
         let is_for_host = match &request {
             Request::Follow(_) => true,
             Request::HistoryPart(part) => part.incomplete,
@@ -194,7 +197,6 @@ impl Node {
         Ok(())
     }
 
-    /// Queues a request that only the leader can answer.
     fn queue_leader_request(&mut self, caller: Caller, request: Request) -> Result<()> {
         let deadline = self.clock.now + self.config.timing.request_ms();
         self.state.leader_requests.add(caller, request, Vec::new(), deadline)
@@ -253,7 +255,7 @@ impl Node {
         if !raft.voters().contains(&target) {
             return Err(Error::BadLeaderTransferee);
         }
-        // A transfer to itself needs no message.
+        // Ignore the result: it is false only if the target is this member, which leads already.
         raft.transfer_leadership(&[target]);
         // raft aborts the transfer after one election timeout. A target that got the message in
         // time may need a second timeout to win.
@@ -278,8 +280,8 @@ impl Node {
             }
             Request::MemberAdd(add) => {
                 check_urls(&add.peer_urls)?;
-                // The limit is in the entry, so that all members apply it in the same way, whatever
-                // their own flags say.
+                // Put the limit into the entry, so that all members enforce the same one, whatever
+                // their own flags say. 0 means the default.
                 add.max_learners = match self.config.changes.max_learners {
                     max if add.is_learner && max != LEARNERS as u32 => max,
                     _ => 0,
@@ -314,7 +316,7 @@ impl Node {
         let min_ttl = (self.config.timing.election_ms * 3 / 2).div_ceil(1000);
         grant.ttl = grant.ttl.max(i64::try_from(min_ttl).unwrap_or(i64::MAX));
         while grant.id == 0 {
-            // The ids are positive, as etcd's.
+            // Clear the sign bit, because etcd's lease ids are positive.
             grant.id = (self.rng.next() >> 1).cast_signed();
         }
     }
@@ -334,9 +336,9 @@ impl Node {
             let accepts =
                 |origin| sessions.accepts(origin) && paged_count(origin) < max_paged_reads(origin);
             let Some(read) = reads.take_ready(accepts) else { return };
-            // Its session may have ended meanwhile.
+            // Drop the read if its session has ended meanwhile.
             if sessions.origin(read.caller.session).is_some() {
-                // A read that finds no key also costs budget.
+                // Charge each read a fixed cost, even if it finds no key.
                 budget.spend(0);
                 self.answer_read(read, &mut budget);
             }
@@ -415,8 +417,8 @@ impl Node {
     /// Postpones purges while a client reads the history in parts. Fails if a purge has run since
     /// the first part.
     fn track_history_read(&mut self, part: HistoryPartRequest) -> Result<HistoryPartRequest> {
-        // Archives and replicas read the newest changes every few seconds, and would postpone all
-        // purges. They notice a purge by `MemberState::purged`.
+        // Do not track reads of recent changes: archives and replicas poll every few seconds, and
+        // would postpone purges for ever. They notice a purge by `MemberState::purged`.
         if part.purges == 0 && part.main > 1 {
             return Ok(part);
         }
@@ -467,7 +469,7 @@ impl Node {
     /// Continues one paged read in round-robin order, skipping clients that cannot be sent more.
     pub(super) fn resume_reads(&mut self) {
         let State { paged_reads, sessions, .. } = &mut self.state;
-        // A read whose session has ended is dropped.
+        // Also select a read whose session has ended, so that it is dropped below.
         let accepts = |(caller, _): &(Caller, PagedRead)| {
             sessions.origin(caller.session).is_none_or(|origin| sessions.accepts(origin))
         };
@@ -531,7 +533,7 @@ fn is_read(request: &Request) -> bool {
     }
 }
 
-/// The most concurrent paged reads of one origin, because each buffers its partial result.
+/// The maximum number of concurrent paged reads per origin. Each buffers its partial result.
 fn max_paged_reads(origin: Origin) -> usize {
     match origin {
         Origin::Host | Origin::Member(_) => 8,

@@ -1,4 +1,5 @@
-//! The node's end of the link to its sidecar, which follows another cluster or writes the archive.
+//! The node's interface to its *sidecar*: a component in the same process that follows another
+//! cluster or writes the archive.
 //!
 //! ```text
 //!  client ─► node ─ Route ─► sidecar ─┬─ Reply ─► node ─► client   the followed cluster answered
@@ -18,10 +19,9 @@ use crate::io::Output;
 use crate::raft_node::RaftNode;
 use crate::sessions::lost;
 
-/// The session of the sidecar's own calls, among the sessions of the host.
+/// The session id that is reserved for the sidecar's own calls.
 const SESSION: u64 = u64::MAX;
 
-/// The node's state for its sidecar.
 #[derive(Default)]
 pub(super) struct Sidecar {
     tasks: SidecarTasks,
@@ -53,7 +53,8 @@ impl Node {
     pub(super) fn handle_sidecar(&mut self, message: FromSidecar) {
         match message {
             FromSidecar::SidecarTasks(tasks) => {
-                // Answers for an earlier sidecar must not reach this one.
+                // A new sidecar has started. End the old one's session, so that its pending answers
+                // do not reach the new one.
                 self.end_session(Origin::Host, SESSION);
                 let restored_from = restored_from(&self.config.token).unwrap_or(0);
                 self.sidecar = Sidecar { tasks, restored_from, ..Sidecar::default() };
@@ -77,7 +78,8 @@ impl Node {
     fn reply_for_sidecar(&mut self, SessionAnswer { session, answer }: SessionAnswer) {
         let caller = Caller { session, id: answer.id };
         match (answer.result, self.state.sessions.find(session)) {
-            // Clients reopen a broken stream, but they do not retry a rejected watch.
+            // End the session instead of rejecting the watch: clients reopen a broken stream, but
+            // do not retry a rejected watch.
             (Err(error), Some((origin, session)))
                 if caller.is_watch() && error.code() == Code::Unavailable =>
             {
@@ -113,7 +115,8 @@ impl Node {
         Err(Error::Other(Code::FailedPrecondition, refusal.into()))
     }
 
-    /// The member's state for the sidecar, if there is one and the state has changed.
+    /// The message that sends the sidecar this member's state; `None` if there is no sidecar, or
+    /// the state is unchanged.
     pub(super) fn state_for_sidecar(&mut self) -> Option<Output> {
         if self.sidecar.tasks == SidecarTasks::default() {
             return None;
@@ -134,7 +137,7 @@ impl Node {
     }
 }
 
-/// Parses the id of the archived cluster from the token of a cluster that was restored from it.
+/// If this cluster was restored from an archive, parses the original cluster's id from the token.
 fn restored_from(token: &str) -> Option<u64> {
     u64::from_str_radix(token.strip_prefix(RESTORED_FROM)?.get(..16)?, 16).ok()
 }

@@ -1,5 +1,5 @@
-//! Sends snapshots to followers, and receives those of the leader. [`crate::snapshots`] describes
-//! the exchange.
+//! Sends snapshots to followers, and receives them from the leader. A snapshot is the *base* (the
+//! on-disk store), sent in *pieces* of rows. [`crate::snapshots`] describes the exchange.
 
 use api::frame::PeerBody;
 use api::identity::RaftId;
@@ -18,11 +18,12 @@ use crate::log::LogPosition;
 use crate::scheduler::{JobKind, Next};
 use crate::snapshots::{Piece, PieceRequest};
 
-/// The number of pieces that are sent for one request. Two pieces double the number in flight with
-/// each round trip, and do not delay heartbeats much.
+/// The number of pieces sent per request. The follower sends a request for each piece that it
+/// receives, so the pieces in flight double with each round trip, as in TCP's slow start. A larger
+/// burst would delay heartbeats.
 const PIECES_PER_REQUEST: usize = 2;
 
-/// The number of leases above which they are sent in a frame of their own.
+/// With more leases than this, the leases are sent in a piece of their own.
 const MANY_LEASES: usize = 10_000;
 
 impl Node {
@@ -50,7 +51,6 @@ impl Node {
         self.send_piece_request(request);
     }
 
-    /// Handles a follower's request for pieces.
     pub(super) fn handle_piece_request(
         &mut self,
         from: RaftId,
@@ -74,7 +74,8 @@ impl Node {
             Ok(piece) => piece,
             Err(damage) => return self.halt(damage.0),
         };
-        // Leases are sent with the last piece. If there are many, they get a frame without rows.
+        // The last piece carries the leases. If there are many, add a last piece without rows, so
+        // that no message gets too large.
         let summary = base.summary();
         if !piece.rows.is_empty() && summary.leases.len() > MANY_LEASES {
             piece.next = piece.next.or(Some(Revision::first(summary.revision + 1)));
@@ -93,7 +94,6 @@ impl Node {
         self.send_to(to, &PeerBody::Piece { id, from, next, rows, summary });
     }
 
-    /// Handles the leader's offer of a snapshot.
     pub(super) fn handle_offer(
         &mut self,
         from: RaftId,
@@ -109,8 +109,8 @@ impl Node {
             return Ok(());
         }
         if raft.leader() != from.0 || raft.term() != message.term {
-            // This member has not yet accepted the sender as its leader. The offer is retried after
-            // a heartbeat.
+            // Ignore the offer until a heartbeat has made the sender this member's leader. The
+            // sender retries it.
             return Ok(());
         }
         let (applied, now) = (self.state.applied, self.clock.now);
@@ -119,7 +119,7 @@ impl Node {
         Ok(())
     }
 
-    /// The next job for the snapshot that this member receives.
+    /// The next disk job for the incoming snapshot. Also requests more pieces if there is space.
     pub(super) fn snapshot_job(&mut self) -> Option<(JobKind, Job)> {
         let generation = self.scheduler.next_generation();
         let job = self.snapshots.job(self.scheduler.next, generation)?;
@@ -128,7 +128,7 @@ impl Node {
         Some(job)
     }
 
-    /// Requests the first pieces, once the generation for the snapshot exists.
+    /// Requests the first pieces, once the store file that will hold them is created.
     pub(super) fn snapshot_begun(&mut self) {
         let request = self.snapshots.begun(self.scheduler.next, self.clock.now);
         self.send_piece_request(request);
@@ -141,7 +141,6 @@ impl Node {
         self.send_to(to, &PeerBody::Ask { id, from: (main, sub), anew });
     }
 
-    /// Handles a piece of the leader's snapshot.
     pub(super) fn handle_piece(
         &mut self,
         sender: RaftId,
@@ -167,8 +166,9 @@ impl Node {
         let me = self.me().map_or(0, |(_, me)| me.0);
         let includes_me = conf.voters.contains(&me) || conf.learners.contains(&me);
         let metadata = message.mut_snapshot().mut_metadata();
-        // The last piece contains the leader's current position. The message of a newer leader may
-        // be ahead of it.
+        // The base may have grown during the transfer, so update raft's message to the position
+        // actually received. If that is behind the offer (a new leader may have made it), or this
+        // member is not in the configuration, request more rows instead.
         if at.index >= metadata.index && includes_me {
             (metadata.index, metadata.term) = (at.index, at.term);
             metadata.set_conf_state(conf);
@@ -187,7 +187,7 @@ impl Node {
     }
 
     /// Replaces the store with the snapshot that raft has accepted. Returns the log record that
-    /// points to the new generation.
+    /// points to the new store file.
     pub(super) fn install_snapshot(&mut self, position: LogPosition) -> Result<Record, String> {
         let Some(base) = self.snapshots.take() else {
             return Err("raft has accepted a snapshot that was not received".into());
@@ -205,10 +205,10 @@ impl Node {
         self.state.flushed_conf = self.state.members.conf();
         self.state.followed = applied_state.followed.unwrap_or_default();
         (self.state.alarms, self.state.users, _) = applied_state.into_parts();
-        // The entries that the snapshot replaces may have invalidated some tokens.
+        // Drop all tokens: the entries that the snapshot skips may have invalidated some.
         self.state.tokens.clear();
         (self.state.applied, self.state.flushed) = (position.index, position);
-        // The snapshot holds the changes of these entries.
+        // Drop the committed entries that await applying: the snapshot already includes them.
         self.state.committed = Committed::default();
         self.sync_membership()?;
         self.scheduler.next = Next::Recorded { batch: self.outbox.batch() };
@@ -217,7 +217,7 @@ impl Node {
         let generation = self.scheduler.next_generation();
         let record = self.scheduler.record(Stored { generation, anchor: position });
         for caller in self.state.proposals.take_sent_callers() {
-            // It is unknown whether the snapshot holds these writes.
+            // Fail pending writes with a timeout: it is unknown whether the snapshot includes them.
             self.answer(caller, Err(api::Error::Timeout));
         }
         self.state.watchers.changed(&self.state.store).map_err(|error| error.to_string())?;

@@ -15,18 +15,19 @@ use crate::caller::Caller;
 use crate::raft_node::RaftNode;
 use crate::space::ALARM_RETRY_MS;
 
-/// The bytes that etcd adds to the size of a write, besides key and value.
+/// The overhead that etcd's quota check adds to each write, besides key and value.
 const WRITE_OVERHEAD_BYTES: u64 = 256;
 
-/// The number of election timeouts that the leader's disk may take to sync one batch. A disk that
-/// is only busy takes less.
+/// A leader's disk counts as stuck if one sync takes this many election timeouts. A disk that is
+/// only busy takes less.
 const STUCK_ELECTION_TIMEOUTS: u64 = 5;
 
 /// A dummy caller for the alarm's proposal, for which no client waits.
 const NO_CALLER: Caller = Caller { session: 0, id: 0 };
 
 impl Node {
-    /// Handles the host's report of the log's free bytes. `low` if only the reserve is left.
+    /// Handles a change of the log's free disk space. `low` means that only the space that the log
+    /// has reserved is left.
     pub(super) fn handle_free_space(&mut self, bytes: u64, low: bool) {
         (self.space.free_space, self.space.log_low) = (Some(bytes), low);
         self.send_free_space();
@@ -35,8 +36,8 @@ impl Node {
         let leads = raft.is_leader();
         match low {
             true if leads => self.transfer_to_healthy_disk(),
-            // A follower's log also grows by the leader's entries, so its reserve may not last
-            // until the next tick.
+            // Raise the alarm now, not at the next tick: the leader's entries could use up the
+            // reserved space before then.
             true => self.raise_alarm(),
             false => self.space.transferred_at = None,
         }
@@ -68,8 +69,7 @@ impl Node {
         self.space.set_peer(peer, bytes, self.clock.now);
     }
 
-    /// The admission control with which raft starts. The host may have reported the free space
-    /// before.
+    /// Creates raft's admission control, with the free space if that is already known.
     pub(super) fn admission(&self) -> Admission {
         Admission::new(self.config.limits, self.space.free_space.unwrap_or(u64::MAX))
     }
@@ -138,13 +138,13 @@ impl Node {
             alarm: AlarmType::NoSpace.into(),
         });
         let me = (me, self.identity.boot().nonce);
-        // If too many proposals wait already, the alarm is proposed again later.
+        // Ignore a full proposal queue: the alarm is proposed again later.
         let auth = if self.state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
         let _ = self.state.proposals.add(me, NO_CALLER, (request, auth), now + ALARM_RETRY_MS);
     }
 
-    /// Updates the leader's admission control: whether the store worker is behind, and how much
-    /// space the fullest peer has.
+    /// Updates the leader's admission control: whether flushes lag, and how much space the fullest
+    /// peer has.
     pub(super) fn update_admission(&mut self) {
         let behind = self.is_behind();
         let since = self.clock.now.saturating_sub(self.config.timing.election_ms);

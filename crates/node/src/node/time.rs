@@ -1,4 +1,5 @@
-//! Derives raft's ticks, deadlines and the next wake-up from the host's clock.
+//! Derives raft's ticks, deadlines and the next wake-up from the clock of the host (the code that
+//! runs the node).
 
 use api::Error;
 
@@ -22,12 +23,13 @@ impl Node {
             return self.clock.now;
         }
         let tick = self.clock.ticked + self.config.timing.heartbeat_ms;
-        // An election that is due but cannot be started yet waits for another input.
+        // Ignore an overdue campaign, which would cause a busy loop. It waits for a disk sync or a
+        // peer, and either arrives as an input.
         let campaign = self.clock.campaign_at.filter(|&at| at > self.clock.now);
         campaign.map_or(tick, |at| at.min(tick))
     }
 
-    /// Whether the next turn has work to do without any new input.
+    /// Whether the node has work to do without any new input.
     pub(super) fn has_pending_work(&self) -> bool {
         let Self { clock, state, .. } = self;
         let pending = clock.watches_pending
@@ -50,7 +52,8 @@ impl Node {
             self.handle_suspension();
         }
         let tick = self.config.timing.heartbeat_ms.max(1);
-        // Ticks are always a little late, so only a gap of more than two ticks counts as a stall.
+        // Leases do not age while the process is stalled. Ticks are always a little late, so only
+        // the part of a gap beyond two ticks counts as a stall.
         let stalled = gap.saturating_sub(2 * tick);
         self.state.leases.stall(if self.has_frozen_leases { gap } else { stalled });
         while self.clock.ticked + tick <= now {
@@ -71,8 +74,8 @@ impl Node {
         self.clock.ticked = self.clock.now;
         self.clock.campaign_at = None;
         self.state.reads.restart();
-        // A follower forgets its leader, because after the whole computer has slept no member
-        // leads. If the leader is still in office, its next heartbeat restores it.
+        // A follower forgets its leader, which may have been suspended on the same computer and
+        // stepped down. If it still leads, its next heartbeat restores it.
         match &mut self.raft {
             Some(raft) if raft.is_leader() => raft.step_down(),
             Some(raft) => raft.forget_leader(),
@@ -110,8 +113,8 @@ impl Node {
 
     /// Sends progress notifications to the watches that have requested them, when they are due.
     fn notify_progress(&mut self) {
-        // Ticks are exact multiples of the interval, but the clock is not: after a late tick, the
-        // next one could come too early and find nothing due.
+        // Use the tick's scheduled time. With the actual time, one late tick would make the next
+        // interval look too short, and delay its notification.
         let now = self.clock.ticked;
         if now - self.clock.progress_sent_at < self.config.timing.progress_ms {
             return;

@@ -1,5 +1,5 @@
-//! Promotes members, and demotes and removes guests, by the rules of [`crate::voting`]. Only the
-//! leader does this.
+//! Promotes members, and demotes and removes guests (invited members that may leave at any time),
+//! by the rules of [`crate::voting`]. Only the leader does this.
 
 use api::cluster::{MemberPromoteRequest, MemberRemoveRequest};
 use api::identity::{ClusterId, RaftId};
@@ -44,7 +44,7 @@ impl Node {
     }
 
     /// Finds a member that counts as a guest although it reports that it is permanent: a server
-    /// that joined by an invitation before the cluster's level supported guests.
+    /// that joined by an invitation before the cluster's feature level supported guests.
     fn server_among_guests(&self, rules: Rules) -> Option<StatusChange> {
         let me = self.me().map(|(_, me)| me);
         let is_server = |member: &&ClusterMember| match Some(member.id) == me {
@@ -85,7 +85,8 @@ impl Node {
         self.propose_change(self.own_command(MemberRemoveRequest { id }.into()));
     }
 
-    /// Requests the removal of this member, if it is a guest whose data ends with its process.
+    /// Requests the removal of this member, if it is a guest whose data does not outlive its
+    /// process.
     pub(super) fn request_own_removal(&mut self) {
         let is_ephemeral = self.config.changes.gives_up_place;
         let Some((_, me)) = self.me().filter(|_| is_ephemeral) else { return };
@@ -95,7 +96,7 @@ impl Node {
         if !is_guest || !has_leader {
             return;
         }
-        // Only this member itself waits for the answer.
+        // No client waits for the answer, so use this member's internal session.
         let Some(session) = self.state.sessions.number(Origin::Member(me), 0) else { return };
         let auth = if self.state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
         let remove = MemberRemoveRequest { id: me.0 }.into();

@@ -7,11 +7,11 @@ use raft::eraftpb::Entry;
 
 use super::RaftNode;
 
-/// The most bytes in flight to one follower. The queue of a link holds more.
+/// The maximum bytes in flight to one follower. A connection's send queue is larger than this.
 const INFLIGHT_BYTES: usize = PEER_INFLIGHT_MESSAGES * RAFT_BATCH_BYTES;
 
 /// The number of messages that may be in flight. raft limits messages, not bytes, and sends an
-/// entry that is larger than a batch in a message of its own. So large entries lower the number.
+/// entry above `RAFT_BATCH_BYTES` in a message of its own. So large entries lower the number.
 pub(super) fn inflight_messages(largest_entry: usize) -> usize {
     match largest_entry <= REQUEST_BYTES + REQUEST_OVERHEAD_BYTES {
         true => PEER_INFLIGHT_MESSAGES,

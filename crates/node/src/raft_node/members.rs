@@ -6,7 +6,7 @@ use super::RaftNode;
 use crate::admission::Admit;
 
 impl RaftNode {
-    /// Sets whether this member continues without the others, until they are removed.
+    /// While set, [`Self::apply_conf`] does nothing, so this member stays the only voter.
     pub(crate) fn set_alone(&mut self, alone: bool) {
         self.alone = alone;
     }
@@ -23,7 +23,8 @@ impl RaftNode {
         !self.voters.contains(&self.id)
     }
 
-    /// Whether this leader may propose a change of members. raft silently drops a second one.
+    /// Whether this leader may propose a change of members. raft silently drops a change while
+    /// another is pending.
     pub(crate) fn may_change_members(&self) -> bool {
         self.may_read() && !self.raw.raft.has_pending_conf() && self.admits(0, false) == Admit::Now
     }
@@ -31,7 +32,8 @@ impl RaftNode {
     /// Appends a command that changes the members to the log of this leader.
     pub(crate) fn propose_change(&mut self, command: Vec<u8>) -> bool {
         let bytes = command.len();
-        // The command in the context describes the change.
+        // Only `context` is used: it carries the command, from which each member derives the
+        // change.
         let change = ConfChange { context: command.into(), ..ConfChange::default() };
         let accepted = self.is_leader() && self.raw.propose_conf_change(Vec::new(), change).is_ok();
         if accepted {
@@ -58,8 +60,7 @@ impl RaftNode {
         changes.extend(removed.map(|id| (ConfChangeType::RemoveNode, *id)));
         for (kind, node_id) in changes {
             if kind == ConfChangeType::RemoveNode {
-                // This heartbeat tells the removed member that the entry of its removal is
-                // committed.
+                // Send a last heartbeat, so that the member learns that its removal is committed.
                 self.raw.ping();
             }
             let mut change = ConfChange { node_id, ..ConfChange::default() };
@@ -79,7 +80,8 @@ impl RaftNode {
         self.raw.mut_store().set_conf(conf);
     }
 
-    /// Whether the base lacks a member that may need a snapshot.
+    /// Whether a member may need a snapshot but is missing from the configuration that was saved
+    /// with the store. A flush then has to save the current configuration.
     pub(crate) fn base_lacks_member(&self) -> bool {
         let log = self.raw.store();
         log.anchor().index > 0 && self.members.iter().any(|id| !log.base_has(*id))

@@ -6,12 +6,11 @@ use super::RaftNode;
 use crate::admission::{Admission, Admit, Forwarded};
 
 impl RaftNode {
-    /// The admission control of this member's log.
     pub(crate) fn admission(&mut self) -> &mut Admission {
         &mut self.admission
     }
 
-    /// Updates the admission control at the beginning of a turn in which commands are proposed.
+    /// Updates the admission control with raft's role and commit index. Call it before proposing.
     pub(crate) fn begin_admission_turn(&mut self) {
         if !self.is_leader() {
             return self.admission.stop_leading();

@@ -4,8 +4,8 @@ use raft::eraftpb::{Message, MessageType};
 
 use super::RaftNode;
 
-/// The most ReadIndex requests that are queued until a leader's first commit. Further ones are
-/// dropped, and the peers retry.
+/// The maximum number of ReadIndex requests that a new leader queues until its first commit.
+/// Further ones are dropped, and the peers retry.
 const MAX_EARLY_READS: usize = 1024;
 
 impl RaftNode {
@@ -14,8 +14,8 @@ impl RaftNode {
         self.raw.read_index(context);
     }
 
-    /// Whether an index can be requested: raft silently drops the request before a leader's first
-    /// commit of its term.
+    /// Whether a leader is known and has committed an entry of its term. Before that, raft silently
+    /// drops ReadIndex requests.
     pub(crate) fn may_read(&self) -> bool {
         self.leader() != 0 && self.raw.raft.commit_to_current_term()
     }
@@ -33,8 +33,8 @@ impl RaftNode {
         }
     }
 
-    /// Passes the early requests to raft, once it no longer drops them. The index is then later
-    /// than necessary, which is correct as well. If this member no longer leads, they are dropped.
+    /// Passes the early requests to raft, once it no longer drops them. They get a later index than
+    /// necessary, which is safe. If this member no longer leads, they are dropped.
     pub(super) fn step_early_reads(&mut self) {
         if self.early_reads.is_empty() {
             return;

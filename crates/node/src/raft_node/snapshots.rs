@@ -9,7 +9,7 @@ use crate::config::StorageLimits;
 use crate::log::LogPosition;
 
 impl RaftNode {
-    /// The last truncated entry.
+    /// The *anchor*: the last truncated entry.
     pub(crate) fn anchor(&self) -> LogPosition {
         self.raw.store().anchor()
     }
@@ -20,8 +20,8 @@ impl RaftNode {
         self.raw.raft.raft_log.term(index).ok().filter(|term| *term != 0)
     }
 
-    /// Truncates the log, at most up to the `base`, and not past the `pinned` index that a
-    /// snapshot's receiver needs. Returns the new anchor, if the log was truncated.
+    /// Truncates the log, at most up to `base` (the last flushed entry), and not past the `pinned`
+    /// index that a snapshot's receiver needs. Returns the new anchor, if the log was truncated.
     ///
     /// A leader keeps the entries that its active followers lack. All members keep some entries for
     /// members that reconnect, within the limits. A follower that needs more gets a snapshot.
@@ -38,12 +38,11 @@ impl RaftNode {
             false => log.lowest_anchor(limits.keep_entries, usize::MAX),
         };
         let min_index = log.lowest_anchor(16 * limits.keep_entries, limits.keep_bytes);
-        // The log keeps at most twice as many bytes for a follower that has just received a
-        // snapshot.
+        // Honour `pinned` only up to twice `keep_bytes`, so that the log's memory stays bounded.
         let pinned =
             pinned.map(|index| index.max(log.lowest_anchor(u64::MAX, 2 * limits.keep_bytes)));
         let index = wanted.max(min_index).min(base.index).min(pinned.unwrap_or(u64::MAX));
-        // Each truncation costs a batch, so it is not done for every entry.
+        // Skip small truncations, because each one costs a disk sync.
         let is_small = index < log.anchor().index + limits.keep_entries / 8 + 1;
         if is_small && log.weight().1 <= limits.keep_bytes {
             return None;

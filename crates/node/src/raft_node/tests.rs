@@ -121,7 +121,7 @@ fn a_leaders_uncommitted_writes_fit_into_the_reserve() {
         assert!(needed <= LIMITS.log_reserve_bytes(), "{admitted}");
         // Commands that free space are still admitted.
         assert_eq!(raft.node.admits(bytes, false), Admit::Now);
-        // Once these are committed, there is space for as many again.
+        // Once the admitted writes are committed, as many again are admitted.
         raft.sync();
         assert_eq!(raft.fill(bytes), admitted);
     }
