@@ -131,7 +131,7 @@ impl Branch {
         while !page.has_leader.get_untracked() {
             let (lifecycle, card) = untrack(|| (page.lifecycle(MEMBER), page.card(MEMBER)));
             if !lifecycle.is_some_and(|lifecycle| lifecycle.is_starting() || lifecycle.runs()) {
-                page.terminate_worker(MEMBER);
+                page.release_member(MEMBER);
                 let why = card.note.unwrap_or(card.text);
                 return Err(format!("The branch did not start. Is it open in another tab? {why}"));
             }
@@ -241,7 +241,7 @@ impl Branch {
     /// Removes the branch, and navigates to the cluster's page.
     pub(crate) fn discard(self) {
         self.run("Removing…", async move {
-            self.page.terminate_worker(MEMBER);
+            self.page.release_member(MEMBER);
             self.changes.set(Changes::default());
             if self.is_kept.get_untracked() {
                 self.page.remove_directories().await?;

@@ -121,7 +121,7 @@ impl Page {
         let options =
             InvitationOptions { uses: 1, seconds: REPLACEMENT_INVITATION_SECONDS, votes: false };
         let key = self.invitation(options).await?;
-        self.terminate_worker(&name);
+        self.release_member(&name);
         storage::remove_member(&self.address().cluster, &name).await?;
         self.invited.update_value(|keys| drop(keys.insert(name.clone(), key)));
         self.acquire_member(name, false).await;

@@ -87,7 +87,7 @@ impl Page {
 
     /// Starts the only member of a branch. If it runs already, it is replaced.
     pub(super) fn start_branch(self, name: &str, backup: Option<&[u8]>, in_memory: bool) {
-        self.terminate_worker(name);
+        self.release_member(name);
         self.unbind();
         self.backup.set_value(backup.map(|bytes| Backup { bytes: bytes.into(), token: None }));
         self.force_memory.set_value(in_memory);
@@ -148,12 +148,12 @@ impl Page {
                 _ if is_requested || invited => self.start_worker(&name),
                 Verdict::Start => self.start_worker(&name),
                 Verdict::AwaitHub => {}
-                Verdict::Leave => self.terminate_worker(&name),
+                Verdict::Release => self.release_member(&name),
             }
         }
         for name in self.hosted() {
             if plan::is_of_other_cluster(&name, binding, &directories) {
-                self.terminate_worker(&name);
+                self.release_member(&name);
             }
         }
     }
@@ -212,7 +212,7 @@ impl Page {
     }
 
     fn load_worker(self, name: &str) {
-        self.end_worker(name);
+        self.terminate_worker(name);
         let Some(worker_id) = self.worker_id(name) else { return };
         let (page, owner) = (self, name.to_owned());
         let on_message = move |message| page.handle_worker_message(&owner, worker_id, message);
@@ -339,9 +339,9 @@ impl Page {
         }
         match reaction {
             Reaction::None => {}
-            Reaction::End => self.end_worker(name),
+            Reaction::Terminate => self.terminate_worker(name),
             Reaction::StartAfter(pause_ms) => {
-                self.end_worker(name);
+                self.terminate_worker(name);
                 self.start_after(name.to_owned(), pause_ms);
             }
         }
@@ -375,7 +375,7 @@ impl Page {
         });
     }
 
-    fn end_worker(self, name: &str) {
+    fn terminate_worker(self, name: &str) {
         self.update_host(name, |host| {
             host.worker = None;
             host.is_started = false;
@@ -385,7 +385,7 @@ impl Page {
     }
 
     /// Terminates a member's Worker, and releases its lock.
-    pub(super) fn terminate_worker(self, name: &str) {
+    pub(super) fn release_member(self, name: &str) {
         let host = self.hosts.try_update_value(|hosts| hosts.remove(name)).flatten();
         drop(host);
         self.lifecycles.update(|lifecycles| drop(lifecycles.remove(name)));
@@ -485,12 +485,12 @@ impl Page {
             if self.lifecycle_untracked(&name).is_some_and(|lifecycle| lifecycle.runs()) {
                 self.leave(&name).await;
             }
-            self.terminate_worker(&name);
+            self.release_member(&name);
         });
     }
 
     /// Terminates all members of this page at once. Returns their last lifecycles.
-    pub(super) fn terminate_all_workers(self) -> LiteMap<String, Lifecycle> {
+    pub(super) fn release_all_members(self) -> LiteMap<String, Lifecycle> {
         let hosts = self.hosts.try_update_value(std::mem::take);
         drop(hosts);
         self.local.update(LiteMap::clear);

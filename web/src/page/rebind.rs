@@ -49,7 +49,7 @@ impl Page {
         }
         self.request_rebind().await?;
         self.broadcast(&TabMessage::Rebinding);
-        drop(self.terminate_all_workers());
+        drop(self.release_all_members());
         let chosen = self.chosen_backup.get_value();
         self.backup.set_value(chosen.filter(|_| to == Rebind::Restore));
         let removed = match to {

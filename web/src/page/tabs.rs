@@ -30,7 +30,7 @@ impl Page {
     fn handle_tab_message(self, message: TabMessage) {
         match message {
             TabMessage::HandOver(name) => self.hand_over(name),
-            TabMessage::Rebinding => drop(self.terminate_all_workers()),
+            TabMessage::Rebinding => drop(self.release_all_members()),
             TabMessage::Rebound => {
                 // This fails only if the page is being closed.
                 let _ = window().location().reload();
@@ -46,7 +46,7 @@ impl Page {
     pub(super) fn handle_page_transitions(self) {
         let before: StoredValue<LiteMap<String, Lifecycle>> = StoredValue::new(LiteMap::new());
         let left = window_event_listener_untyped("pagehide", move |_| {
-            before.set_value(self.terminate_all_workers());
+            before.set_value(self.release_all_members());
             self.disconnect();
             self.channel.set_value(None);
         });

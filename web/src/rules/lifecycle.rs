@@ -108,7 +108,7 @@ pub enum Reaction {
     /// Do nothing.
     None,
     /// Terminate the Worker.
-    End,
+    Terminate,
     /// Terminate the Worker, and start another one after this many milliseconds.
     StartAfter(u32),
 }
@@ -219,7 +219,7 @@ impl Lifecycle {
 
     fn end(&mut self, phase: Phase) -> Reaction {
         self.phase = phase;
-        Reaction::End
+        Reaction::Terminate
     }
 }
 
@@ -277,11 +277,14 @@ mod tests {
     #[test]
     fn a_halted_or_refused_start_is_final() {
         let mut lifecycle = running();
-        assert_eq!(lifecycle.apply(0, MemberEvent::Halted("sync failed".into())), Reaction::End);
+        assert_eq!(
+            lifecycle.apply(0, MemberEvent::Halted("sync failed".into())),
+            Reaction::Terminate
+        );
         assert!(lifecycle.can_restart() && !lifecycle.can_stop());
         let mut lifecycle = running();
         let failed = MemberEvent::Failed { reason: "log is damaged".into(), retry: false };
-        assert_eq!(lifecycle.apply(0, failed), Reaction::End);
+        assert_eq!(lifecycle.apply(0, failed), Reaction::Terminate);
         assert_eq!(lifecycle.phase, Phase::Failed("log is damaged".into()));
     }
 
@@ -297,7 +300,7 @@ mod tests {
     fn data_in_memory_is_lost_with_its_worker() {
         let mut lifecycle = running();
         lifecycle.apply(0, MemberEvent::StorageReported(Storage::Memory("private window".into())));
-        assert_eq!(lifecycle.apply(0, MemberEvent::Crashed("trap".into())), Reaction::End);
+        assert_eq!(lifecycle.apply(0, MemberEvent::Crashed("trap".into())), Reaction::Terminate);
         assert_eq!(lifecycle.phase, Phase::Lost);
         assert!(!lifecycle.can_restart() && !lifecycle.can_stop());
     }
@@ -307,7 +310,7 @@ mod tests {
         for last in [MemberEvent::Left, MemberEvent::Crashed("ended".into())] {
             let mut lifecycle = running();
             lifecycle.apply(0, MemberEvent::LeaveRequested);
-            assert_eq!(lifecycle.apply(0, last), Reaction::End);
+            assert_eq!(lifecycle.apply(0, last), Reaction::Terminate);
             assert_eq!(lifecycle.phase, Phase::Stopped);
         }
     }
@@ -315,7 +318,7 @@ mod tests {
     #[test]
     fn a_killed_member_stays_down_and_one_in_memory_cannot_be_killed() {
         let mut lifecycle = running();
-        assert_eq!(lifecycle.apply(0, MemberEvent::Killed), Reaction::End);
+        assert_eq!(lifecycle.apply(0, MemberEvent::Killed), Reaction::Terminate);
         assert!(lifecycle.can_restart() && !lifecycle.is_active());
         let mut lifecycle = running();
         lifecycle.apply(0, MemberEvent::StorageReported(Storage::Memory("refused".into())));

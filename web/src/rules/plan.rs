@@ -71,7 +71,7 @@ pub enum Verdict {
     /// Keep the lock, and decide when the hub has answered.
     AwaitHub,
     /// Release the lock, because the cluster's data is not in this browser.
-    Leave,
+    Release,
 }
 
 /// Whether any directory in this browser belongs to the cluster.
@@ -132,7 +132,7 @@ pub fn verdict(
     match binding {
         Binding::Bound(cluster) if is_home(member, initial, cluster, directories) => Verdict::Start,
         Binding::Bound(_) if membership == Some(Membership::Free) => Verdict::Start,
-        Binding::Bound(_) => Verdict::Leave,
+        Binding::Bound(_) => Verdict::Release,
         Binding::Free => Verdict::Start,
         Binding::Unknown => match directories.get(member) {
             Some(directory) if !directory.clusters.is_empty() => Verdict::Start,
@@ -179,8 +179,8 @@ mod tests {
     fn an_invited_browser_runs_only_its_own_member() {
         let (bound, local) = (Binding::Bound(OURS), formed(&[("ann", OURS)]));
         assert_eq!(verdict("ann", bound, &local), Verdict::Start);
-        assert_eq!(verdict("1", bound, &local), Verdict::Leave);
-        assert_eq!(verdict("ann", bound, &formed(&[("1", OURS)])), Verdict::Leave);
+        assert_eq!(verdict("1", bound, &local), Verdict::Release);
+        assert_eq!(verdict("ann", bound, &formed(&[("1", OURS)])), Verdict::Release);
         assert_eq!(joined(&MEMBERS.map(String::from), &local).as_deref(), Some("ann"));
     }
 
@@ -193,10 +193,10 @@ mod tests {
     #[test]
     fn a_browser_without_the_clusters_data_starts_nothing() {
         let bound = Binding::Bound(OURS);
-        assert_eq!(verdict("1", bound, &Directories::new()), Verdict::Leave);
-        assert_eq!(verdict("1", bound, &formed(&[("1", OTHER)])), Verdict::Leave);
+        assert_eq!(verdict("1", bound, &Directories::new()), Verdict::Release);
+        assert_eq!(verdict("1", bound, &formed(&[("1", OTHER)])), Verdict::Release);
         let unformed = Directories::from_iter([("1".into(), Directory::default())]);
-        assert_eq!(verdict("1", bound, &unformed), Verdict::Leave);
+        assert_eq!(verdict("1", bound, &unformed), Verdict::Release);
     }
 
     #[test]
@@ -220,8 +220,8 @@ mod tests {
             super::verdict("3", &initial, bound, &Directories::new(), Some(membership))
         };
         assert_eq!(verdict(Membership::Free), Verdict::Start);
-        assert_eq!(verdict(Membership::Taken), Verdict::Leave);
-        assert_eq!(verdict(Membership::Unknown), Verdict::Leave);
+        assert_eq!(verdict(Membership::Taken), Verdict::Release);
+        assert_eq!(verdict(Membership::Unknown), Verdict::Release);
     }
 
     #[test]
