@@ -22,7 +22,7 @@ pub(crate) struct Etcd {
 /// The advertised peer URL. The cluster has one member, so nothing connects to it.
 const PEER_URL: &str = "http://127.0.0.1:1";
 
-/// The output of a command.
+/// The exit code, stdout and stderr of a command.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct CommandOutput {
     pub(crate) code: Option<i32>,
@@ -30,7 +30,8 @@ pub(crate) struct CommandOutput {
     pub(crate) err: String,
 }
 
-/// The path in the environment `variable`, or else the binary that `cargo xtask test` has built.
+/// Finds one of etcd's binaries: at the path in the environment variable `variable` if that is set,
+/// or else where `cargo xtask test` builds it.
 pub(crate) fn program(variable: &str, name: &str) -> PathBuf {
     let built = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/etcd").join(name);
     let path = std::env::var_os(variable).map_or(built, PathBuf::from);
@@ -55,7 +56,7 @@ impl Etcd {
         let [client, peer] = free_ports().map(|p| format!("http://127.0.0.1:{p}"));
         let log = File::create(dir.path().join("log")).expect("create a file");
         let child = Command::new(program)
-            // The lowest cost makes password hashing fast.
+            // Use bcrypt's lowest cost, so that tests with passwords run fast.
             .args(["--bcrypt-cost", "4"])
             .arg("--data-dir")
             .arg(dir.path().join("data"))
@@ -116,7 +117,7 @@ fn free_ports() -> [u16; 2] {
 
 fn command(etcdctl: &Path, address: &str, args: &[&str]) -> Command {
     let mut command = Command::new(etcdctl);
-    // `kvorum` behaves as etcdctl when it is invoked under this name.
+    // Set argv[0] in case the binary is `kvorum`, which acts as etcdctl under this name.
     command.arg0("etcdctl").env_clear().arg("--endpoints").arg(address).args(args);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
@@ -125,13 +126,13 @@ fn command(etcdctl: &Path, address: &str, args: &[&str]) -> Command {
 /// Runs etcdctl to completion. The address is replaced by `ENDPOINT` in its output.
 pub(crate) fn run(etcdctl: &Path, address: &str, args: &[&str], input: &[u8]) -> CommandOutput {
     let mut child = command(etcdctl, address, args).spawn().expect("etcdctl starts");
-    // The write fails if the command has ended without reading; its output says why.
+    // Ignore a failed write: the command may exit without reading its input.
     let _ = child.stdin.take().expect("the stream is piped").write_all(input);
     let output = child.wait_with_output().expect("wait for the process");
     CommandOutput {
         code: output.status.code(),
         out: String::from_utf8_lossy(&output.stdout).replace(address, "ENDPOINT"),
-        err: errors(&String::from_utf8_lossy(&output.stderr), address),
+        err: normalize_stderr(&String::from_utf8_lossy(&output.stderr), address),
     }
 }
 
@@ -140,7 +141,7 @@ pub(crate) fn lines(etcdctl: &Path, address: &str, args: &[&str], count: usize) 
     lines_of(command(etcdctl, address, args).spawn().expect("etcdctl starts"), count)
 }
 
-/// The first lines of a program's output. The program is then killed.
+/// Reads up to `count` lines of a process's stdout, and then kills the process.
 pub(crate) fn lines_of(mut child: Child, count: usize) -> Vec<String> {
     use std::io::{BufRead, BufReader};
     let out = BufReader::new(child.stdout.take().expect("the stream is piped"));
@@ -161,7 +162,7 @@ pub(crate) fn lines_of(mut child: Child, count: usize) -> Vec<String> {
 }
 
 /// Normalizes stderr for comparison: of a JSON log line, only the field `error` is kept.
-fn errors(text: &str, address: &str) -> String {
+fn normalize_stderr(text: &str, address: &str) -> String {
     let mut lines = Vec::new();
     for line in text.lines() {
         match serde_json::from_str::<serde_json::Value>(line) {

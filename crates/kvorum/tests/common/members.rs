@@ -1,5 +1,5 @@
-//! In-process members like those in a browser: real nodes that connect to a hub by WebSocket, and
-//! store their data in memory.
+//! Members that run inside the test process. Like members in a browser, they reach each other by
+//! WebSockets to a hub. They store their data in memory.
 
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -16,7 +16,7 @@ use tokio_tungstenite::tungstenite::Message;
 
 use super::{Hub, Socket, WAIT};
 
-/// The link number of the hub's socket.
+/// The id by which the node refers to its only link (connection), the WebSocket to the hub.
 const RELAY_LINK: u32 = 0;
 
 const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
@@ -82,7 +82,7 @@ impl Member {
         }
     }
 
-    /// The member's last report.
+    /// The latest status that the member has published, such as its role and its leader.
     pub(crate) fn report(&self) -> Option<MemberReport> {
         self.report.borrow().clone()
     }
@@ -147,12 +147,12 @@ pub(crate) async fn leader(members: &[Member]) -> usize {
     }
 }
 
-/// A random number that distinguishes members and runs.
 fn random() -> u64 {
     use std::hash::{BuildHasher, RandomState};
     RandomState::new().hash_one(Instant::now())
 }
 
+/// Drives a node, which does no I/O itself, and gives it a clock, a socket and storage.
 struct MemberHost {
     node: Node,
     journal: Journal<MemDirectory>,
@@ -187,7 +187,8 @@ impl MemberHost {
         }
     }
 
-    /// Exchanges frames until the socket closes (false) or the member is stopped (true).
+    /// Exchanges frames with the hub. Returns true if the member is stopped, and false if the
+    /// socket closes.
     async fn exchange(&mut self, socket: &mut Socket, stopped: &mut mpsc::Receiver<()>) -> bool {
         loop {
             for frame in self.drain() {
@@ -218,17 +219,17 @@ impl MemberHost {
     fn drain(&mut self) -> Vec<Vec<u8>> {
         let mut frames = Vec::new();
         loop {
-            let (mut written, mut busy) = (false, false);
+            let (mut has_unsynced, mut has_job) = (false, false);
             while let Some(output) = self.node.poll() {
                 match output {
                     Output::Send { frame, .. } => frames.push(frame),
                     Output::Persist(batch) => {
                         self.journal.append(batch).expect("append to the log");
-                        written = true;
+                        has_unsynced = true;
                     }
                     Output::Job(job) => {
                         self.store_worker.begin(job);
-                        busy = true;
+                        has_job = true;
                     }
                     Output::Hash(mut hashing) => {
                         while !hashing.step(u64::MAX) {}
@@ -246,17 +247,17 @@ impl MemberHost {
                     | Output::Left => {}
                 }
             }
-            if !written && !busy {
+            if !has_unsynced && !has_job {
                 return frames;
             }
-            if written {
+            if has_unsynced {
                 let number = self.journal.sync().expect("sync");
                 self.node.handle(self.now(), Input::Persisted { number });
             }
-            while busy {
+            while has_job {
                 if let Progress::Done(done) = self.store_worker.step().expect("step the job") {
                     self.node.handle(self.now(), Input::Done(done));
-                    busy = false;
+                    has_job = false;
                 }
             }
         }

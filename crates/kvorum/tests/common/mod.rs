@@ -112,13 +112,13 @@ impl Hub {
         Ok(tokio_tungstenite::connect_async(request).await?.0)
     }
 
-    /// Opens a WebSocket with this query.
+    /// Opens a WebSocket with this URL query, including its `?`.
     pub(crate) async fn socket_at(&self, query: &str) -> Socket {
         let url = format!("ws://{}/relay{query}", self.address());
         tokio_tungstenite::connect_async(url).await.expect("open the WebSocket").0
     }
 
-    /// Opens a WebSocket as the page does.
+    /// Opens a WebSocket with the `Origin` header of the hub's own page.
     pub(crate) async fn socket(&self) -> Socket {
         let origin = format!("http://{}", self.address());
         self.socket_with(&[("origin", origin)]).await.expect("open the WebSocket")
@@ -127,13 +127,13 @@ impl Hub {
 
 impl Drop for Hub {
     fn drop(&mut self) {
-        // The process may have ended already.
+        // Ignore errors: the process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// Starts a hub in a directory.
+/// Starts a hub that serves the page from `dir/site`, and logs to `dir/stderr`.
 pub(crate) fn spawn(dir: &Path, url: &str, data: &Path) -> Child {
     let log = File::create(dir.join("stderr")).expect("create a file");
     Command::new(env!("CARGO_BIN_EXE_kvorum"))
@@ -199,13 +199,13 @@ pub(crate) async fn receive(socket: &mut Socket) -> Vec<u8> {
     }
 }
 
-/// Waits for the close of a socket. Returns its code and reason, and ignores earlier frames.
+/// Skips messages until the WebSocket is closed. Returns the close code and the reason.
 pub(crate) async fn closed(socket: &mut Socket) -> (u16, String) {
     loop {
         let next = tokio::time::timeout(WAIT, socket.next()).await.expect("no timeout");
-        match next.expect("a close frame before the end").expect("a message") {
+        match next.expect("a close frame precedes the end of the stream").expect("a message") {
             Message::Close(Some(close)) => return (close.code.into(), close.reason.to_string()),
-            Message::Close(None) => panic!("a close without a reason"),
+            Message::Close(None) => panic!("the close frame has no code and reason"),
             _ => {}
         }
     }

@@ -40,8 +40,8 @@ impl Mount {
         Some(mount)
     }
 
-    /// Like [`new`](Self::new), but reports a skipped test. The message is written directly to
-    /// stderr, because the test runner captures `eprintln!` of passing tests.
+    /// Like [`new`](Self::new), but on failure prints that the test is skipped. It writes directly
+    /// to stderr, because the test runner hides `eprintln!` output of passing tests.
     pub(crate) fn or_skip(mib: u32) -> Option<Self> {
         let mount = Self::new(mib);
         if mount.is_none() {
@@ -70,7 +70,7 @@ impl Mount {
         ["--user", "--mount", "--preserve-credentials", &target, "--"].map(Into::into).into()
     }
 
-    /// The path of the data from outside of the namespace.
+    /// The path by which processes outside the namespace reach the member's data directory.
     pub(crate) fn data(&self) -> PathBuf {
         self.outside_path("data")
     }
@@ -107,7 +107,7 @@ impl Mount {
 
 impl Drop for Mount {
     fn drop(&mut self) {
-        // The process may have ended already.
+        // Ignore errors: the process may have exited already.
         let _ = self.holder.kill();
         let _ = self.holder.wait();
     }

@@ -22,11 +22,14 @@ use tonic::transport::Channel;
 
 use super::{WAIT, wait_for_exit};
 
-/// A member. Dropping it kills the process.
+/// A member that runs as `kvorum server`. Dropping it kills the process.
 pub(crate) struct Server {
     pub(crate) name: String,
+    /// The port for clients.
     pub(crate) client: u16,
+    /// The port for peers.
     pub(crate) peer: u16,
+    /// The value of `--initial-cluster`; empty to omit the flag.
     cluster: String,
     flags: Vec<String>,
     program: PathBuf,
@@ -40,8 +43,8 @@ pub(crate) struct Server {
     dir: TempDir,
 }
 
-/// A port that remains free for the whole test, even while its server is down. It is below the
-/// ephemeral port range.
+/// Picks an unused port below the ephemeral range, so that the kernel does not assign it to another
+/// socket while its server is down.
 pub(crate) fn free_port() -> u16 {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     const FIRST: u32 = 11_000;
@@ -85,7 +88,7 @@ pub(crate) fn members(names: &[&str]) -> Vec<Server> {
     servers.collect()
 }
 
-/// A server that joins these members once it is added to their cluster.
+/// Configures a server that will join the cluster of `others`. The test must call `member add`.
 pub(crate) fn joiner(name: &str, others: &[&Server]) -> Server {
     let mut server = members(&[name]).remove(0).with(&["--initial-cluster-state", "existing"]);
     for other in others {
@@ -94,7 +97,7 @@ pub(crate) fn joiner(name: &str, others: &[&Server]) -> Server {
     server
 }
 
-/// A server that joins by an invitation.
+/// Configures a server that joins by an invitation. `join` is the whole flag, `--join=LINK`.
 pub(crate) fn guest(name: &str, join: &str) -> Server {
     let mut server = members(&[name]).remove(0).with(&[join]);
     server.cluster.clear();
@@ -214,7 +217,7 @@ impl Server {
             cluster => vec!["--initial-cluster", cluster],
         };
         let child = self
-            .program()
+            .command()
             .args(&self.leading_args)
             .args(["--log", "info", "server", "--name", &self.name])
             .args(["--listen-client-urls", &client, "--advertise-client-urls", &client])
@@ -224,7 +227,7 @@ impl Server {
             .arg(self.data())
             .args(&self.flags)
             .env_remove("KVORUM_LOG")
-            // The lowest cost makes password hashing fast.
+            // Use bcrypt's lowest cost, so that tests with passwords run fast.
             .env("ETCD_BCRYPT_COST", "4")
             .envs(self.env.iter().cloned())
             .stdin(Stdio::null())
@@ -241,7 +244,7 @@ impl Server {
         self.ready().await;
     }
 
-    fn program(&self) -> Command {
+    fn command(&self) -> Command {
         let Some(blocks) = self.file_blocks else { return Command::new(&self.program) };
         let mut shell = Command::new("sh");
         let limit = format!("trap '' XFSZ; ulimit -f {blocks}; exec \"$0\" \"$@\"");
@@ -337,7 +340,7 @@ impl Server {
         String::from_utf8_lossy(&answer).into_owned()
     }
 
-    /// The number of syncs of the log in this run.
+    /// How often the member has synced its log since it was last started.
     pub(crate) async fn syncs(&self) -> u64 {
         let page = self.get("/metrics").await;
         let count = page
@@ -350,7 +353,7 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         if let Some(mut child) = self.child.take() {
-            // The process may have ended already.
+            // Ignore errors: the process may have exited already.
             let _ = child.kill();
             let _ = child.wait();
         }
@@ -430,7 +433,7 @@ async fn put_loop(
         }
         let key = format!("load/{number}/{n}");
         let put = clients[endpoint].put(put(&key, &key));
-        // The outcome of a put that takes longer is unknown, so it does not count.
+        // Record only acknowledged puts: after an error or a timeout, the outcome is unknown.
         match tokio::time::timeout(Duration::from_secs(2), put).await {
             Ok(Ok(_)) => {
                 keys.push(key);
@@ -445,7 +448,7 @@ async fn put_loop(
     keys
 }
 
-/// Asserts that a member has all of these keys.
+/// Asserts that a member has all of these keys, which a [`Load`] has written.
 pub(crate) async fn assert_has_keys(server: &Server, keys: &[String]) {
     let mut kv = server.kv().max_decoding_message_size(usize::MAX);
     let request = pb::RangeRequest { range_end: "load0".into(), ..get("load/") };
@@ -458,7 +461,7 @@ pub(crate) async fn assert_has_keys(server: &Server, keys: &[String]) {
         lost.len(),
         keys.len()
     );
-    assert!(answer.kvs.iter().all(|pair| pair.key == pair.value), "a value was never written");
+    assert!(answer.kvs.iter().all(|pair| pair.key == pair.value), "a value differs from its key");
 }
 
 /// Copies the files of a data directory.

@@ -15,7 +15,7 @@ mod side;
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use common::etcd::{Etcd, program as tool};
+use common::etcd::{Etcd, program as find_binary};
 use common::server::{Server, members};
 use program::{LEASES, Step};
 use serde_json::{Value, json};
@@ -23,21 +23,20 @@ use shrink::shrink;
 use side::Side;
 use tempfile::TempDir;
 
-/// All programs use the same two servers, whose stores are emptied in between.
 const STEPS_PER_PROGRAM: usize = 200;
 /// The test stops after this many distinct differences.
 const MAX_DIFFERENCES: usize = 8;
 
-/// The two servers under comparison.
+/// The two servers under comparison. They run all programs, and are emptied before each.
 struct Pair {
     etcd: Side,
     kvorum: Side,
     /// The store's revision when the program began.
-    base: i64,
+    base_revision: i64,
     processes: (Etcd, Server, TempDir),
 }
 
-/// A difference between the two servers.
+/// The differing answers of the two servers, and the index of the step that caused them.
 struct Difference {
     step: usize,
     etcd: Value,
@@ -65,9 +64,9 @@ async fn random_programs_get_the_same_answers_as_from_etcd() {
     let (mut found, mut seen_paths) = (Vec::new(), BTreeSet::new());
     for n in 0..programs {
         let program =
-            script.clone().unwrap_or_else(|| program::program(seed + n, STEPS_PER_PROGRAM));
+            script.clone().unwrap_or_else(|| program::generate(seed + n, STEPS_PER_PROGRAM));
         let Err(difference) = pair.run(&program).await else { continue };
-        // Other differences for the same path probably have the same cause.
+        // Report only the first difference per request path: later ones likely share its cause.
         if seen_paths.insert(path(&program, &difference).to_owned()) {
             let report = pair.explain(program, difference).await;
             println!("program {}:\n{report}", seed + n);
@@ -93,12 +92,13 @@ impl Pair {
             Ok(dir) => dir,
             Err(_) => tempfile::tempdir().expect("create a temp dir"),
         };
-        let etcd = Etcd::start_in(dir(), &tool("ETCD", "etcd"), &tool("ETCDCTL", "etcdctl"));
+        let etcd =
+            Etcd::start_in(dir(), &find_binary("ETCD", "etcd"), &find_binary("ETCDCTL", "etcdctl"));
         let dir = dir();
         let mut server = members(&["default"]).remove(0).at(dir.path().join("data"));
         server.start_and_wait().await;
         let (real, ours) = (Side::new(&etcd.address), Side::new(&server.address()));
-        Self { etcd: real, kvorum: ours, base: 1, processes: (etcd, server, dir) }
+        Self { etcd: real, kvorum: ours, base_revision: 1, processes: (etcd, server, dir) }
     }
 
     /// Runs a program up to the first difference.
@@ -107,16 +107,18 @@ impl Pair {
             *self = Self::start().await;
         }
         for (index, step) in program.iter().enumerate() {
-            // Drain the watches first: which events a cancel or compaction cuts off is a race.
+            // Let the watches catch up before a cancel or a compaction. Otherwise it would depend
+            // on timing which events they still deliver.
             let is_cancel = step.message.get("cancel_request").is_some();
             if is_cancel || step.path == "/v3/kv/compaction" {
                 self.compare_watches(index).await?;
             }
             let answers = tokio::join!(
-                self.etcd.send_step(step, self.base),
-                self.kvorum.send_step(step, self.base)
+                self.etcd.send_step(step, self.base_revision),
+                self.kvorum.send_step(step, self.base_revision)
             );
-            // etcd may answer from its cache of the hashes taken at its last compactions.
+            // Do not compare a hash that etcd cached at an earlier compaction. Such an answer is
+            // recognized by its different `compact_revision`.
             let is_cached = step.path == "/v3/maintenance/hashkv"
                 && answers.0["compact_revision"] != answers.1["compact_revision"];
             if !is_cached {
@@ -151,33 +153,36 @@ impl Pair {
         let delete_all = Step::new("/v3/kv/deleterange", json!({"key": "\0", "range_end": "\0"}));
         let leases = LEASES.map(|id| Step::new("/v3/lease/revoke", json!({"ID": id})));
         let steps: Vec<Step> = leases.chain([delete_all]).collect();
-        let mut bases = [0; 2];
-        for (side, base) in [&mut self.etcd, &mut self.kvorum].into_iter().zip(&mut bases) {
+        let mut revisions = [0; 2];
+        for (side, base_revision) in
+            [&mut self.etcd, &mut self.kvorum].into_iter().zip(&mut revisions)
+        {
             side.close_watches();
             for step in &steps {
                 let answer = side.send_step(step, 1).await;
-                *base = answer["header"]["revision"].as_str().map_or(0, |r| r.parse().unwrap_or(0));
+                *base_revision =
+                    answer["header"]["revision"].as_str().map_or(0, |r| r.parse().unwrap_or(0));
             }
-            let compaction = json!({"revision": *base, "physical": true});
+            let compaction = json!({"revision": *base_revision, "physical": true});
             side.send_step(&Step::new("/v3/kv/compaction", compaction), 1).await;
         }
-        self.base = bases[0];
-        bases[0] > 0 && bases[0] == bases[1]
+        self.base_revision = revisions[0];
+        revisions[0] > 0 && revisions[0] == revisions[1]
     }
 
     /// Shrinks a failing program. Returns its script, followed by the two differing answers.
-    async fn explain(&mut self, mut program: Vec<Step>, mut last: Difference) -> String {
-        program.truncate(last.step + 1);
-        let failing_path = path(&program, &last).to_owned();
+    async fn explain(&mut self, mut program: Vec<Step>, mut latest: Difference) -> String {
+        program.truncate(latest.step + 1);
+        let failing_path = path(&program, &latest).to_owned();
         let program = shrink(program, async |program| match self.run(program).await {
             Err(difference) if path(program, &difference) == failing_path => {
-                last = difference;
+                latest = difference;
                 true
             }
             _ => false,
         });
         let program = program.await;
         let lines: Vec<String> = program.iter().map(Step::to_string).collect();
-        format!("{}\n  etcd   {}\n  kvorum {}", lines.join("\n"), last.etcd, last.kvorum)
+        format!("{}\n  etcd   {}\n  kvorum {}", lines.join("\n"), latest.etcd, latest.kvorum)
     }
 }

@@ -47,8 +47,8 @@ impl Step {
     }
 
     /// Encodes the message for the gateway: bytes in base64, and revisions shifted so that
-    /// revision 1 (an empty store) becomes `base`, the store's revision when the program began.
-    pub(crate) fn json(&self, base: i64) -> String {
+    /// revision 1 (an empty store) becomes `base_revision`, the revision when the program began.
+    pub(crate) fn json(&self, base_revision: i64) -> String {
         let mut message = self.message.clone();
         visit(&mut message, &mut |name, value| {
             if let (true, Some(text)) = (BYTES_FIELDS.contains(&name), value.as_str()) {
@@ -57,7 +57,7 @@ impl Step {
             }
             if let (true, Some(revision @ 1..)) = (REVISION_FIELDS.contains(&name), value.as_i64())
             {
-                *value = revision.saturating_add(base - 1).into();
+                *value = revision.saturating_add(base_revision - 1).into();
             }
         });
         message.to_string()
@@ -82,8 +82,8 @@ pub(crate) fn visit(value: &mut Value, visitor: &mut impl FnMut(&str, &mut Value
     }
 }
 
-/// The random program for a seed.
-pub(crate) fn program(seed: u64, steps: usize) -> Vec<Step> {
+/// Generates the random program for a seed.
+pub(crate) fn generate(seed: u64, steps: usize) -> Vec<Step> {
     let mut generator = Generator { random: Random::new(seed), revision: 1, watches: 0 };
     let mut program = Vec::with_capacity(steps);
     while program.len() < steps {
@@ -104,7 +104,7 @@ impl Generator {
     fn step(&mut self, program: &mut Vec<Step>) {
         let (path, message) = match self.below(100) {
             0..30 => ("/v3/kv/range", self.range()),
-            30..33 => (RANGE_STREAM, self.stream()),
+            30..33 => (RANGE_STREAM, self.range_stream()),
             33..56 => ("/v3/kv/put", self.put()),
             56..64 => ("/v3/kv/deleterange", self.delete(true)),
             64..79 => ("/v3/kv/txn", self.txn(2)),
@@ -113,14 +113,15 @@ impl Generator {
                 let revision = json!({"revision": self.some_revision()});
                 ("/v3/kv/compaction", merged([revision, physical]))
             }
-            // For a negative revision, etcd returns no hash.
+            // Avoid negative revisions, for which etcd returns no hash to compare.
             81..84 => ("/v3/maintenance/hashkv", json!({"revision": self.some_revision().max(0)})),
             84..88 => {
                 let ttl = self.one_of(&[1000_i64, 1000, 70_000, 9_000_000_000, 9_000_000_001]);
                 ("/v3/lease/grant", json!({"ID": self.lease(), "TTL": ttl}))
             }
             88 => {
-                // A lease must not expire while answers are compared.
+                // Revoke a short-lived lease at once, so that it cannot expire while answers are
+                // compared.
                 let (id, ttl) = (self.lease(), self.one_of(&[-1, 0, 1]));
                 program.push(Step::new("/v3/lease/grant", json!({"ID": id, "TTL": ttl})));
                 ("/v3/lease/revoke", json!({"ID": id}))
@@ -149,13 +150,13 @@ impl Generator {
         values[self.below(values.len() as u64) as usize]
     }
 
-    /// A message with this field at a probability of `per_mille` in 1000, or else an empty message.
+    /// Returns `{name: value}` in `per_mille` of 1000 calls, and otherwise `{}`.
     fn maybe(&mut self, per_mille: u64, name: &str, value: Value) -> Value {
         if self.random.in_1000(per_mille) { json!({ name: value }) } else { json!({}) }
     }
 
     fn key(&mut self) -> &'static str {
-        // Sometimes the key is empty, which is usually an error.
+        // Include the empty key, to compare the errors that most requests return for it.
         self.one_of(&[
             "a", "a", "a", "aa", "ab", "b", "b", "b", "b\0", "c", "c", "d", "\u{ff}", "\0", "",
         ])
@@ -207,9 +208,10 @@ impl Generator {
         merged(parts)
     }
 
-    fn stream(&mut self) -> Value {
+    fn range_stream(&mut self) -> Value {
         let mut range = self.range();
-        // With a sort order, etcd counts only the keys that it returns.
+        // Remove the limit from a sorted request. With a limit, the answers would differ, because
+        // etcd's `count` would include only the keys that it returns.
         if range.get("sort_order").is_some() {
             range["limit"] = 0.into();
         }
@@ -252,7 +254,7 @@ impl Generator {
             let ops: Vec<Value> = (0..self.below(4)).map(|_| self.op(depth)).collect();
             parts.push(json!({ branch: ops }));
         }
-        // All changes of a transaction have the same revision.
+        // Each write above advanced the estimate, but a transaction creates at most one revision.
         self.revision = self.revision.min(revision + 1);
         merged(parts)
     }
@@ -261,8 +263,8 @@ impl Generator {
         match self.below(20) {
             0..8 => json!({"request_put": self.put()}),
             8..13 => json!({"request_range": self.range()}),
-            // etcd crashes on an open-ended delete combined with a put of a later key, because its
-            // check for duplicate keys misses the overlap.
+            // Avoid open-ended deletes. etcd crashes if the same transaction puts a key in that
+            // range, because its check for duplicate keys misses the overlap.
             13..17 => json!({"request_delete_range": self.delete(false)}),
             17 if self.random.in_1000(100) => json!({}),
             _ if depth > 0 => json!({"request_txn": self.txn(depth - 1)}),

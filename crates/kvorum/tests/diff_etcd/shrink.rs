@@ -1,4 +1,5 @@
-//! Reduces a program with a difference to the steps that cause it.
+//! Shrinks a program (a sequence of requests) that etcd and Kvorum answer differently, until only
+//! the steps that cause the difference remain.
 
 use serde_json::Value;
 
@@ -13,21 +14,21 @@ pub(crate) async fn shrink(
     mut differs: impl AsyncFnMut(&[Step]) -> bool,
 ) -> Vec<Step> {
     let mut tries = 0;
-    let mut size = program.len().div_ceil(2);
-    while size > 0 && tries < MAX_TRIES {
+    let mut chunk_len = program.len().div_ceil(2);
+    while chunk_len > 0 && tries < MAX_TRIES {
         let (mut index, mut has_changed) = (0, false);
         while index < program.len() && tries < MAX_TRIES {
             let mut fewer = program.clone();
-            fewer.drain(index..(index + size).min(program.len()));
+            fewer.drain(index..(index + chunk_len).min(program.len()));
             tries += 1;
             if differs(&fewer).await {
                 (program, has_changed) = (fewer, true);
             } else {
-                index += size;
+                index += chunk_len;
             }
         }
-        // Repeat the last pass until nothing changes: one removal may enable another.
-        size = if size == 1 && has_changed { 1 } else { size / 2 };
+        // Halve the size, but repeat size 1 until nothing changes: one removal may enable another.
+        chunk_len = if chunk_len == 1 && has_changed { 1 } else { chunk_len / 2 };
     }
     for index in 0..program.len() {
         let mut part = 0;
@@ -45,7 +46,8 @@ pub(crate) async fn shrink(
     program
 }
 
-/// A message without its nth part, which is a field or a value of a list. Outer parts come first.
+/// Copies a message without its nth field or list element; `None` if it has too few. The fields of
+/// an object are counted before those nested in them.
 fn without(message: &Value, nth: usize) -> Option<Value> {
     let (mut message, mut skip) = (message.clone(), nth);
     remove(&mut message, &mut skip).then_some(message)

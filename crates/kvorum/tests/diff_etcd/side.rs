@@ -1,4 +1,5 @@
-//! A client for one of the two servers. It sends steps, and normalizes the answers for comparison.
+//! A client for one side of the comparison, etcd or Kvorum. It sends the steps (requests) of a test
+//! program, and normalizes the answers.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +22,7 @@ use crate::common::WAIT;
 use crate::program::{RANGE_STREAM, Step, visit};
 
 const WATCH: &str = "/v3/watch";
-/// How often to repeat a progress request. etcd ignores these while a watch is behind.
+/// How often to repeat a progress request, because etcd drops it while a watch is catching up.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(20);
 /// The key that is put to advance the revision.
 const FILLER_KEY: &str = "~";
@@ -60,18 +61,18 @@ impl Side {
     }
 
     /// Sends a step, and returns the normalized answer.
-    pub(crate) async fn send_step(&mut self, step: &Step, base: i64) -> Value {
+    pub(crate) async fn send_step(&mut self, step: &Step, base_revision: i64) -> Value {
         let (path, is_stream) = match step.path.as_str() {
             RANGE_STREAM => ("/v3/kv/range", true),
             path => (path, false),
         };
         let Some(call) = gateway::call(path) else { return json!("there is no such path") };
-        let request = match call.request.protobuf(step.json(base).as_bytes()) {
+        let request = match call.request.protobuf(step.json(base_revision).as_bytes()) {
             Ok(request) => request,
             Err(error) => return json!(error.0),
         };
         if path == WATCH {
-            return self.watch(&step.message, base, request).await;
+            return self.watch(&step.message, base_revision, request).await;
         }
         let method = if is_stream { "/etcdserverpb.KV/RangeStream" } else { call.method };
         let answers = match timeout(WAIT, self.call(method, request)).await {
@@ -85,7 +86,7 @@ impl Side {
         normalize(&call.response.json(&answer).unwrap_or_else(|| "null".into()))
     }
 
-    /// Returns the answers to a call with one request.
+    /// Sends one request, and returns all messages of the response.
     async fn call(&self, method: &'static str, request: Vec<u8>) -> Result<Vec<Bytes>, Status> {
         let mut grpc = Grpc::new(self.channel.clone()).max_decoding_message_size(usize::MAX);
         grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
@@ -99,12 +100,12 @@ impl Side {
     }
 
     /// Starts or cancels a watch. Returns the answer.
-    async fn watch(&mut self, message: &Value, base: i64, request: Vec<u8>) -> Value {
+    async fn watch(&mut self, message: &Value, base_revision: i64, request: Vec<u8>) -> Value {
         let stream = self.stream.get_or_insert_with(|| Watches::open(self.channel.clone()));
         let start = message["create_request"]["start_revision"].as_i64().unwrap_or_default();
-        stream.max_start_revision = stream.max_start_revision.max(start + base - 1);
+        stream.max_start_revision = stream.max_start_revision.max(start + base_revision - 1);
         let canceled = message["cancel_request"]["watch_id"].as_i64().map(|id| id.to_string());
-        // Cancelling an unknown watch has no answer.
+        // Do not cancel an unknown watch: the server would send no answer to wait for.
         if canceled.as_ref().is_some_and(|id| !stream.live.contains(id)) {
             return json!("no such watch");
         }
@@ -124,7 +125,8 @@ impl Side {
         let filler = Step::new("/v3/kv/put", json!({"key": FILLER_KEY}));
         let max_start_revision = self.stream.as_ref().map_or(0, |stream| stream.max_start_revision);
         let mut revision = 0;
-        // A stream reports no progress while one of its watches starts at a future revision.
+        // Advance the store past the start revisions of all watches, because a stream reports no
+        // progress while one of its watches starts in the future.
         while revision <= max_start_revision {
             let put = self.send_step(&filler, 1).await;
             revision = number(&put["header"]["revision"]).max(revision + 1);
@@ -135,10 +137,10 @@ impl Side {
         let started = std::time::Instant::now();
         while started.elapsed() < WAIT {
             let _ = stream.requests.send(progress.clone());
-            let passed = |answer: &Value| {
+            let is_caught_up = |answer: &Value| {
                 answer["watch_id"] == "-1" && number(&answer["header"]["revision"]) >= revision
             };
-            if timeout(PROGRESS_INTERVAL, stream.receive_until(passed)).await.is_ok() {
+            if timeout(PROGRESS_INTERVAL, stream.receive_until(is_caught_up)).await.is_ok() {
                 stream.events.retain(|_, events| !events.is_empty());
                 return json!(std::mem::take(&mut stream.events));
             }
@@ -202,8 +204,8 @@ impl Watches {
         if is_canceled && self.live.contains(&id) {
             events.push(json!({"ends": [answer["compact_revision"], answer["cancel_reason"]]}));
             self.live.retain(|live| *live != id);
-            // Cancel the watch, as etcd's clients do. Until then the stream gets no progress
-            // reports.
+            // The server has ended the watch. Cancel it anyway, as etcd's clients do, or the stream
+            // gets no more progress notifications.
             let cancel = json!({"cancel_request": {"watch_id": id}}).to_string();
             let schema = gateway::call(WATCH).expect("the gateway has the watch path").request;
             let _ =
@@ -228,7 +230,8 @@ fn join_parts(parts: &[Bytes]) -> Vec<u8> {
     joined.encode_to_vec()
 }
 
-/// Removes ids and times from an answer, decodes its bytes as text, and sorts unordered lists.
+/// Removes ids and times from an answer, decodes its bytes as text, and sorts the lists that etcd
+/// returns in random order.
 fn normalize(json: &str) -> Value {
     let mut answer: Value = serde_json::from_str(json).unwrap_or_default();
     let is_ttl_response = answer.get("grantedTTL").is_some();
@@ -241,7 +244,6 @@ fn normalize(json: &str) -> Value {
             if name == "keys" {
                 values.iter_mut().for_each(|value| *value = text(value));
             }
-            // etcd returns them in a random order.
             values.sort_by_key(Value::to_string);
         }
         _ => {}

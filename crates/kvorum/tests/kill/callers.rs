@@ -1,4 +1,5 @@
-//! Clients that send many kinds of requests, and a watch that receives all events.
+//! The load on the cluster: callers (clients) that send random requests, and a watch that receives
+//! all events.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -136,13 +137,13 @@ impl Caller {
                 return;
             }
             let (value, request) = self.request(n);
-            let writes = value.is_some();
+            let is_write = value.is_some();
             self.record.sent(&self.name, value, request.clone());
             let kv = &mut self.clients[endpoint];
             match timeout(REQUEST_TIMEOUT, send(kv, request)).await {
                 Ok(Ok(response)) => {
                     self.record.answered(&self.name, response);
-                    self.acknowledged.fetch_add(writes.into(), Ordering::Relaxed);
+                    self.acknowledged.fetch_add(is_write.into(), Ordering::Relaxed);
                 }
                 Ok(Err(_)) | Err(_) => {
                     self.record.failed(&self.name);
@@ -155,8 +156,8 @@ impl Caller {
 
     /// Generates a request. For a write, also returns the unique value that identifies it.
     fn request(&mut self, n: u64) -> (Option<Bytes>, Request) {
-        let length = self.length();
-        let value: Bytes = format!("{}-{n}{}", self.name, "-".repeat(length)).into();
+        let padding = self.padding_len();
+        let value: Bytes = format!("{}-{n}{}", self.name, "-".repeat(padding)).into();
         let (key, other) = (self.key(), self.key());
         let put = |key: Bytes| PutRequest { key, value: value.clone(), ..PutRequest::default() };
         let read = |key| RangeRequest { key, ..RangeRequest::default() };
@@ -173,7 +174,7 @@ impl Caller {
             60..70 => {
                 let range_end = if self.random.below(3) == 0 { "k2".into() } else { Bytes::new() };
                 let delete = DeleteRangeRequest { key, range_end, prev_kv: true };
-                // A deletion has no unique value, so the transaction also puts one.
+                // Also put the unique value, so that the watch's events identify this request.
                 let put_unique = RequestOp::Put(put("unique".into()));
                 let success = vec![RequestOp::DeleteRange(delete), put_unique];
                 Request::Txn(TxnRequest { success, ..TxnRequest::default() })
@@ -205,8 +206,8 @@ impl Caller {
         format!("k{}", self.random.below(KEYS)).into()
     }
 
-    /// The padding of a value. Usually none; sometimes enough to span several disk pages.
-    fn length(&mut self) -> usize {
+    /// Picks how many bytes to add to a value: usually none, sometimes several disk pages.
+    fn padding_len(&mut self) -> usize {
         match self.random.below(20) {
             0 => self.random.below(20_000) as usize,
             _ => 0,
@@ -238,7 +239,6 @@ async fn watch(
             ..pb::WatchCreateRequest::default()
         };
         let create = pb::WatchRequest::Create(create);
-        // The stream of requests stays open.
         let requests = tokio_stream::StreamExt::chain(
             tokio_stream::once(create),
             tokio_stream::pending::<pb::WatchRequest>(),
@@ -247,7 +247,7 @@ async fn watch(
         let opened = timeout(REQUEST_TIMEOUT, client.watch(requests)).await;
         if let Ok(Ok(answers)) = opened {
             let mut answers = answers.into_inner();
-            // A member without a leader sends nothing, so another one is tried.
+            // On a timeout, move on to the next member: one without a leader sends no events.
             while let Ok(Ok(Some(answer))) = timeout(REQUEST_TIMEOUT, answers.message()).await {
                 if answer.canceled {
                     return Err(format!("a watch from {} was ended: {answer:?}", next()));
@@ -267,11 +267,11 @@ fn record_events(
     let mut watched_events = watched_events.lock().unwrap_or_else(PoisonError::into_inner);
     for event in answer.events {
         let revision = event.kv.mod_revision;
-        let last = watched_events.len() as i64 + 1;
-        match watched_events.last_mut().filter(|_| revision == last) {
+        let last_revision = watched_events.len() as i64 + 1;
+        match watched_events.last_mut().filter(|_| revision == last_revision) {
             Some(events) => events.push(event),
-            None if revision == last + 1 => watched_events.push(vec![event]),
-            None => return Err(format!("a watch saw {revision} after {last}")),
+            None if revision == last_revision + 1 => watched_events.push(vec![event]),
+            None => return Err(format!("a watch saw {revision} after {last_revision}")),
         }
     }
     Ok(())

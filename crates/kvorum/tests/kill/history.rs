@@ -1,4 +1,4 @@
-//! Compares the requests and answers of clients with the order of events in a watch.
+//! Checks that the answers to clients agree with the order of writes that a watch has observed.
 //!
 //! This reuses the simulator's `strict_serializability` checker, which needs the order of all
 //! writes. Each write creates one revision and puts a unique value, so a watch from the first
@@ -15,7 +15,7 @@ use sim::invariants::Violation;
 use sim::invariants::strict_serializability::History;
 use sim::truth::CommittedLog;
 
-/// The requests and answers of clients, in order. Clones share the same record.
+/// All requests and answers of the clients, in order. Clones append to the same list.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Record(Arc<Mutex<Vec<Entry>>>);
 
@@ -55,7 +55,8 @@ impl Record {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Checks that all answers agree with the watch, which begins at revision 2.
+    /// Checks that all answers agree with `watched_events`, which has one entry per revision. The
+    /// first is revision 2, because an empty store is at revision 1.
     pub(crate) fn check(&self, watched_events: Vec<Vec<Event>>) -> Result<CheckedHistory, String> {
         let mut checker = HistoryChecker { watched_events, ..HistoryChecker::default() };
         for entry in self.entries().drain(..) {
@@ -85,7 +86,7 @@ impl CheckedHistory {
     pub(crate) fn read(&self, range: RangeRequest) -> RangeResponse {
         match self.log.model().read_at(&Request::Range(range), self.revision()) {
             Response::Range(response) => response,
-            _ => unreachable!("a range is read"),
+            _ => unreachable!("a range request gets a range response"),
         }
     }
 }

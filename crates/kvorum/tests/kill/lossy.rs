@@ -25,7 +25,7 @@ pub(crate) struct LossyDirectory {
 }
 
 impl LossyDirectory {
-    /// Opens the directory at `path`. Only the first `syncs` syncs of all files work.
+    /// Opens the directory at `path`. Only the first `syncs` syncs work, counted over all files.
     pub(crate) fn open(path: &Path, syncs: u64) -> Result<Self, FileError> {
         let inner = Arc::new(StdDirectory::open(path)?);
         Ok(Self { inner, removed: Arc::default(), syncs_left: Arc::new(syncs.into()) })
@@ -43,7 +43,7 @@ impl Directory for LossyDirectory {
     }
 
     fn open(&self, name: &str) -> Result<Option<LossyFile>, FileError> {
-        // Opening a file syncs the directory, which makes earlier removals durable, too.
+        // Carry out the pending removals now, because opening a file syncs the directory.
         for name in std::mem::take(&mut *lock(&self.removed)) {
             self.inner.remove(&name)?;
         }
@@ -76,7 +76,7 @@ struct UnsyncedWrites {
     /// The changed pages, by number.
     pages: BTreeMap<u64, Vec<u8>>,
     length: u64,
-    /// The length of the prefix of the synced file that has not been truncated since.
+    /// How many bytes of the file on disk are still valid, after unsynced truncations.
     valid_length: u64,
 }
 
@@ -112,7 +112,7 @@ impl LossyFile {
         }
         self.inner.set_len(unsynced.length)?;
         let mut pages: Vec<_> = std::mem::take(&mut unsynced.pages).into_iter().collect();
-        // Write the pages in a scrambled order.
+        // Scramble the order, so that a kill during the sync leaves an arbitrary subset of pages.
         pages.sort_by_key(|(number, _)| number.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         for (number, page) in pages {
             let offset = number * PAGE_BYTES;
@@ -128,11 +128,11 @@ impl LossyFile {
 fn parts(offset: u64, count: usize) -> impl Iterator<Item = (u64, std::ops::Range<usize>)> {
     let mut done = 0;
     std::iter::from_fn(move || {
-        let index = offset + done as u64;
-        let size = ((PAGE_BYTES - index % PAGE_BYTES) as usize).min(count - done);
+        let part_offset = offset + done as u64;
+        let size = ((PAGE_BYTES - part_offset % PAGE_BYTES) as usize).min(count - done);
         let part = done..done + size;
         done = part.end;
-        (size > 0).then_some((index, part))
+        (size > 0).then_some((part_offset, part))
     })
 }
 

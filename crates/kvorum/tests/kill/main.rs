@@ -7,8 +7,8 @@
 //!  kills ─► a, b, c ◄─ this program, as `kvorum server` on files that lose unsynced data
 //! ```
 //!
-//! The members run this test program, so the product contains no code for lossy disks. If the disks
-//! ignore syncs, the same checks must fail.
+//! The members run this test binary instead of `kvorum`, so that the product needs no code for
+//! lossy disks. Two tests make the disks ignore syncs, to prove that the checks detect lost writes.
 
 mod callers;
 #[path = "../common/mod.rs"]
@@ -28,9 +28,10 @@ use history::CheckedHistory;
 use lossy::LossyDirectory;
 use tokio::time::sleep;
 
-/// The environment variable with the number of working syncs. If set, this binary runs as a member.
+/// If this environment variable is set, the binary runs as a member. Its value is the number of
+/// syncs that the disk performs before it starts to ignore them.
 const SYNCS_VAR: &str = "KVORUM_TEST_SYNCS";
-/// The environment variable with the number of rounds of kills, and its default.
+/// The environment variable that sets how often members are killed, and its default.
 const ROUNDS: (&str, u64) = ("KVORUM_TEST_ROUNDS", 20);
 const SEED_VAR: &str = "KVORUM_TEST_SEED";
 const CALLERS: u64 = 12;
@@ -84,12 +85,12 @@ fn killed_at_random() {
         block_on(run_cluster(rounds, u64::MAX, seed)).unwrap_or_else(|failure| panic!("{failure}"));
     let (answered, revision) = (history.answered, history.revision());
     println!("{answered} answers up to revision {revision} in {:?}", started.elapsed());
-    assert!(answered > 20 * rounds, "there was no load");
+    assert!(answered > 20 * rounds, "too few requests were answered");
 }
 
 /// Checks that lost writes are detected if only the first `syncs` syncs work.
 fn assert_loss_detected(syncs: u64) {
-    let failure = block_on(run_cluster(1, syncs, 7)).err().expect("the fault is detected");
+    let failure = block_on(run_cluster(1, syncs, 7)).err().expect("the checks must fail");
     println!("detected: {failure}");
     let symptoms = ["was acknowledged, and", "strict_serializability", "a watch saw"];
     assert!(symptoms.iter().any(|text| failure.contains(text)), "unexpected failure: {failure}");
@@ -116,10 +117,10 @@ async fn run_cluster(rounds: u64, syncs: u64, seed: u64) -> Result<CheckedHistor
     let mut callers = Callers::start(&servers, CALLERS, seed);
     let mut random = Random(seed);
     for round in 0..rounds {
-        // A single round kills all members, so there must be writes that can be lost.
+        // A run of one round tests that a loss is detected, so let many writes happen first.
         let min_writes = if rounds == 1 { 500 } else { 1 };
         callers.wait_for_writes(min_writes + random.below(150)).await?;
-        // Usually one member is killed, sometimes two or all.
+        // Usually kill one member, sometimes two or all. A run of one round always kills all.
         let (chosen, spared) = (random.below(3), random.below(3));
         let victims: Vec<usize> = match random.below(6) {
             0 | 1 if rounds > 1 => (0..3).filter(|index| *index as u64 != spared).collect(),
@@ -167,7 +168,8 @@ fn with_logs(error: &str, servers: &[Server]) -> String {
     format!("{error}{}", printed.collect::<String>())
 }
 
-/// Compacts history that the watch has received. The member may be down.
+/// Compacts up to `revision`, which the watch must have passed. Ignores errors, because the member
+/// may be down.
 async fn compact(server: &Server, revision: i64) {
     if revision > 1 {
         let request = pb::CompactionRequest { revision, ..pb::CompactionRequest::default() };
@@ -181,7 +183,7 @@ async fn settle(servers: &[Server]) -> Result<i64, String> {
     loop {
         let mut revisions = Vec::new();
         for server in servers {
-            // After a linearizable read, a member has everything that was committed before.
+            // Use a linearizable read, so that the member first applies all committed writes.
             let read = RangeRequest { key: "k".into(), ..RangeRequest::default() };
             let answer = server.kv().range(read).await.ok();
             revisions.extend(answer.map(|answer| answer.into_inner().header.revision));
@@ -218,7 +220,7 @@ async fn check_contents(server: &Server, history: &CheckedHistory) -> Result<(),
     Ok(())
 }
 
-/// The hash of a member's store at a revision.
+/// Returns the hash of a member's store at a revision, and the store's compact revision.
 async fn hash(server: &Server, revision: i64) -> Result<(u32, i64), String> {
     let mut client = MaintenanceClient::new(server.channel());
     let answer = client.hash_kv(pb::HashKvRequest { revision }).await;

@@ -52,7 +52,7 @@ async fn wait_until_archived(servers: &[&Server]) {
                 .lines()
                 .find_map(|line| line.strip_prefix("kvorum_archived_until_seconds "))
                 .expect("the metric exists");
-            // The metric has whole seconds, rounded down.
+            // Wait for a later second, because the metric is rounded down to whole seconds.
             if until.trim().parse::<u64>().expect("a number") > written.as_secs() {
                 return;
             }
@@ -98,7 +98,7 @@ async fn the_state_before_a_deletion_is_restored_from_a_bucket() {
         assert!(restored.status.success(), "{}", text(&restored));
         text(&restored)
     };
-    // The last revision before the deletion is 22: the first put made revision 2.
+    // The 21 puts before the deletion created revisions 2 to 22.
     let printed = restore("time", &["--at", &before]);
     assert!(printed.contains("restored revision 22, of "), "{printed}");
     restore("revision", &["--at", "22", "--bump-revision", "1000", "--mark-compacted"]);
@@ -123,10 +123,10 @@ async fn the_state_before_a_deletion_is_restored_from_a_bucket() {
     assert_eq!(ctl(&newest, &["get", "--prefix", "k"]), "k1\nafter\n");
     let hash =
         |server: &Server| ctl(server, &["endpoint", "hashkv"]).replace(&server.address(), "");
-    assert_eq!(hash(&newest), hash(&first), "the stores are equal");
+    assert_eq!(hash(&newest), hash(&first), "the restored store must equal the original");
 
     let list = archive(&bucket.env(), &["list", url]);
-    assert!(text(&list).lines().count() == 2, "one span without a gap: {}", text(&list));
+    assert!(text(&list).lines().count() == 2, "expected one range of revisions: {}", text(&list));
     let late = archive(&bucket.env(), &["restore", url, "--at", "999", "never"]);
     assert!(text(&late).contains("ends at revision 24"), "{}", text(&late));
     assert!(!first.printed().contains(SECRET));
@@ -150,7 +150,7 @@ async fn acknowledged_writes_are_restored_after_all_disks_are_lost() {
     bucket.listen();
     let keys = load.stop().await;
 
-    // The acknowledged keys get archived even while more writes arrive.
+    // Keep writing, to check that the archive catches up even under load.
     let more_load = Load::start(&servers, 8);
     let alive: Vec<&Server> = servers.iter().filter(|server| server.is_running()).collect();
     wait_until_archived(&alive).await;
@@ -198,7 +198,8 @@ async fn a_member_that_stops_archives_its_last_changes() {
     assert!(restored.status.success(), "{}", text(&restored));
     assert_eq!(ctl(&started_from(&data).await, &["get", "k"]), "k\nlast\n");
 
-    // A cluster that restarts from data older than its archive must report that.
+    // Restart from an old copy of the directory. The member must log that its history now differs
+    // from the archived one.
     let backup = dir.path().join("older");
     server::copy_dir(&server.data(), &backup);
     server.start_and_wait().await;
@@ -228,7 +229,7 @@ async fn compacted_history_stays_until_it_is_archived() {
     ctl(&server, &["put", "k", "1"]);
     wait_until_archived(&[&server]).await;
     bucket.stop().await;
-    // The compaction below drops revisions 3 and 4 entirely.
+    // Create revisions 3 to 5 during the outage. Compacting at 5 would normally discard 3 and 4.
     ctl(&server, &["put", "k", "2"]);
     ctl(&server, &["del", "k"]);
     ctl(&server, &["put", "k", "3"]);
@@ -236,7 +237,7 @@ async fn compacted_history_stays_until_it_is_archived() {
     let compaction = tokio::task::spawn_blocking(move || {
         run(kvorum(), &address, &["compact", "5", "--physical", "--command-timeout", "20s"], b"")
     });
-    // Reading revision 3 fails once the compaction is applied.
+    // Wait until the compaction is applied, which makes reads at revision 3 fail.
     let is_compacted =
         || run(kvorum(), &server.address(), &["get", "k", "--rev", "3"], b"").code != Some(0);
     let started = Instant::now();
@@ -249,7 +250,7 @@ async fn compacted_history_stays_until_it_is_archived() {
     wait_until_archived(&[&server]).await;
 
     let list = text(&archive(&bucket.env(), &["list", url]));
-    assert_eq!(list.lines().count(), 2, "one span without a gap: {list}");
+    assert_eq!(list.lines().count(), 2, "expected one range of revisions: {list}");
     let dir = tempfile::tempdir().expect("create a temp dir");
     let data = dir.path().join("data");
     let args = ["restore", url, "--at", "3", "--data-dir", data.to_str().expect("a UTF-8 path")];
@@ -282,7 +283,12 @@ async fn an_empty_member_restores_the_archive_only_with_the_flag() {
     ctl(&server, &["put", "k", "b"]);
     wait_until_archived(&[&server]).await;
     let list = archive(&[], &["list", &url, "--archive-key-file", &key]);
-    assert_eq!(text(&list).lines().count(), 3, "two clusters: {}", text(&list));
+    assert_eq!(
+        text(&list).lines().count(),
+        3,
+        "expected a row for each of two clusters: {}",
+        text(&list)
+    );
 
     // A cluster with unrelated data must not write to this archive.
     let mut other = server::start_one().await;

@@ -19,32 +19,32 @@ pub(crate) fn state(etcdctl: &Path, address: &str) -> String {
     let hash = run(etcdctl, address, &["endpoint", "hashkv", "-w", "json"], b"").out;
     let hash: Value = serde_json::from_str(&hash).expect("JSON");
     let leases = run(etcdctl, address, &["lease", "list"], b"").out;
-    // A leader sorts leases by their remaining TTL.
+    // Sort the leases, because a leader lists them by remaining TTL, which differs between servers.
     let mut leases: Vec<&str> = leases.lines().collect();
     leases.sort_unstable();
     let hash = &hash[0]["HashKV"];
     format!("{} {} {leases:?}", hash["hash"], hash["compact_revision"])
 }
 
-fn write(etcdctl: &Path, address: &str, round: &str, compacted: &str) {
+fn write(etcdctl: &Path, address: &str, key_prefix: &str, compact_revision: &str) {
     let ok = |args: &[&str], input: &[u8]| {
         let printed = run(etcdctl, address, args, input);
         assert_eq!(printed.code, Some(0), "{args:?}: {printed:?}");
         printed.out
     };
     for i in 0..4 {
-        ok(&["put", &format!("{round}{i}"), "--"], &vec![b'x'; 300_000]);
+        ok(&["put", &format!("{key_prefix}{i}"), "--"], &vec![b'x'; 300_000]);
     }
-    ok(&["put", &format!("{round}1"), "new"], b"");
+    ok(&["put", &format!("{key_prefix}1"), "new"], b"");
     let lease = ok(&["lease", "grant", "9000"], b"");
     let lease = lease.split(' ').nth(1).expect("the lease id");
-    ok(&["put", &format!("{round}leased"), "x", "--lease", lease], b"");
-    ok(&["del", &format!("{round}2")], b"");
-    ok(&["compact", compacted], b"");
-    ok(&["put", &format!("{round}last"), "x"], b"");
+    ok(&["put", &format!("{key_prefix}leased"), "x", "--lease", lease], b"");
+    ok(&["del", &format!("{key_prefix}2")], b"");
+    ok(&["compact", compact_revision], b"");
+    ok(&["put", &format!("{key_prefix}last"), "x"], b"");
 }
 
-/// etcd's etcdutl, and this program under that name.
+/// The real etcdutl, and `kvorum`, which acts as etcdutl when it is invoked under that name.
 fn utls() -> [PathBuf; 2] {
     [program("ETCDUTL", "etcdutl"), env!("CARGO_BIN_EXE_kvorum").into()]
 }
@@ -96,7 +96,7 @@ async fn a_backup_moves_from_etcd_to_servers_and_back() {
         let _ = fs::remove_dir_all(server.data());
         restore(etcdutl, &etcdctl, &first.address, &server.name, server.cluster(), &server.data());
     }
-    // A crash at the beginning of a restore leaves this file.
+    // Simulate a crash at the beginning of a restore, which leaves an empty log file behind.
     fs::write(servers[0].data().join("log-00000001"), "").expect("write the file");
     servers.iter_mut().for_each(Server::start);
     for server in &servers {
@@ -105,7 +105,7 @@ async fn a_backup_moves_from_etcd_to_servers_and_back() {
     }
     write(&etcdctl, &servers[1].address(), "b", "12");
 
-    // After its first start, a restored directory continues with its own data.
+    // On a restart, the member must keep its new writes instead of importing the backup again.
     servers[0].kill();
     servers[0].start_and_wait().await;
     let started = Instant::now();
@@ -127,7 +127,10 @@ async fn a_backup_moves_from_etcd_to_servers_and_back() {
         &data,
     );
     let backup = fs::read(data.with_extension("backup")).expect("read the file");
-    assert!(!String::from_utf8_lossy(&backup).contains("clusterVersion"), "etcd 3.6 would panic");
+    assert!(
+        !String::from_utf8_lossy(&backup).contains("clusterVersion"),
+        "this key crashes etcd 3.6"
+    );
     let last = Etcd::start_in(dir, &etcd, &etcdctl);
     assert_eq!(state(&etcdctl, &last.address), state(&etcdctl, &servers[2].address()));
 }
@@ -142,14 +145,14 @@ fn with_pages_of(size: usize, backup: &[u8]) -> Vec<u8> {
     let mut larger = vec![0; database.len() / PAGE * size];
     let mut id = 0;
     while id * PAGE < database.len() {
-        // A page's header counts the overflow pages that follow it.
+        // Copy each page together with its overflow pages, whose number is in its header.
         let bytes = (overflow_pages(&database[id * PAGE..]) as usize + 1) * PAGE;
         larger[id * size..][..bytes].copy_from_slice(&database[id * PAGE..][..bytes]);
         id += bytes / PAGE;
     }
     // Patch the page size and the FNV-1a checksum of both meta pages, then append the SHA-256.
-    for begin in [0, size] {
-        let meta = &mut larger[begin + 16..][..64];
+    for page_offset in [0, size] {
+        let meta = &mut larger[page_offset + 16..][..64];
         meta[8..12]
             .copy_from_slice(&u32::try_from(size).expect("the size fits in u32").to_le_bytes());
         let checksum = meta[..56].iter().fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| {
@@ -192,13 +195,13 @@ async fn backups_of_machines_with_larger_pages_are_read() {
             assert_eq!(status(&name)[field], status("4096")[field], "{size}: {field}");
         }
         assert_eq!(status(&name)["totalSize"], larger.len() - 32, "{size}");
-        // If the first meta page is invalid, the second one is used.
+        // Zero the first meta page. The reader must fall back to the second.
         larger[..size].fill(0);
         fs::write(path("torn"), &larger).expect("write the file");
         assert_eq!(status("torn"), status(&name), "{size}");
     }
 
-    // Start on an etcd directory with 16 KiB pages, and on a directory restored from such a backup.
+    // Start a server from the file with 16 KiB pages: first as etcd's database, then by a restore.
     for is_restored in [false, true] {
         let mut second = server::members(&["default"]).remove(0);
         let (data, url) = (second.data(), second.peer_url());
@@ -219,8 +222,8 @@ async fn backups_of_machines_with_larger_pages_are_read() {
     }
 }
 
-/// A backup is read in parts. A concurrent compaction must not drop the tombstone of a key whose
-/// put is already in the backup.
+/// A backup streams the history in parts. If it has sent a key's put, a concurrent compaction must
+/// not drop the key's tombstone, or the restore would bring the key back.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_has_no_key_that_was_deleted_before_it() {
     let server = server::start_one().await;
@@ -232,14 +235,15 @@ async fn a_backup_has_no_key_that_was_deleted_before_it() {
     }
     let delete = pb::DeleteRangeRequest { key: "a".into(), ..<_>::default() };
     kv.delete_range(delete).await.expect("delete");
-    let last = kv.put(server::put("b", "")).await.expect("put").into_inner().header.revision;
+    let last_revision =
+        kv.put(server::put("b", "")).await.expect("put").into_inner().header.revision;
     let mut backup = MaintenanceClient::new(server.channel())
         .snapshot(pb::SnapshotRequest {})
         .await
         .expect("start the snapshot")
         .into_inner();
     let mut file = backup.message().await.expect("receive").expect("a part").blob.to_vec();
-    let compaction = pb::CompactionRequest { revision: last, physical: false };
+    let compaction = pb::CompactionRequest { revision: last_revision, physical: false };
     kv.compact(compaction).await.expect("compact");
     tokio::time::sleep(Duration::from_millis(500)).await;
     while let Some(part) = backup.message().await.expect("receive") {

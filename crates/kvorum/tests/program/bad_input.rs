@@ -44,7 +44,7 @@ async fn post(server: &Server, path: &str, mime: &str, body: &[u8]) -> String {
     send(server.client, &[head.as_bytes(), body].concat(), false).await
 }
 
-/// A gRPC message whose header claims this length.
+/// Encodes a gRPC message whose length prefix is `length`, whatever the size of `body`.
 fn frame(length: u32, body: &[u8]) -> Vec<u8> {
     [&[0], &length.to_be_bytes()[..], body].concat()
 }
@@ -79,7 +79,7 @@ async fn only_the_sender_of_bad_input_gets_an_error() {
         async move { client.watch(nothing).await }
     });
     let silent = join_all(silent).await;
-    assert!(silent.iter().all(Result::is_ok), "idle watch streams are accepted");
+    assert!(silent.iter().all(Result::is_ok), "idle watch streams must be accepted");
 
     let range = "/etcdserverpb.KV/Range";
     let web = "application/grpc-web+proto";
@@ -127,7 +127,7 @@ async fn only_the_sender_of_bad_input_gets_an_error() {
     }
 
     stop.store(true, Ordering::Relaxed);
-    let count = other.await.expect("all its puts succeed");
+    let count = other.await.expect("all puts of the other client succeed");
     let read = server.kv().range(get("a")).await.expect("range").into_inner();
     assert_eq!((read.kvs[0].version, read.header.revision), (count, count + 1));
     let request =

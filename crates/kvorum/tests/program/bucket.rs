@@ -39,7 +39,7 @@ impl Bucket {
         let listener = tokio::net::TcpListener::from_std(listener).expect("a socket");
         let service = self.service.clone();
         self.serving = Some(tokio::spawn(async move {
-            // All connections end with this task.
+            // Keep the connections in a `JoinSet`, so that aborting this task also closes them.
             let mut connections = JoinSet::new();
             while let Ok((socket, _)) = listener.accept().await {
                 let service = service.clone();

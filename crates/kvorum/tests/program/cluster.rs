@@ -1,4 +1,4 @@
-//! etcd's gRPC API through a hub, served by three in-process members.
+//! Calls etcd's gRPC API at a hub, which forwards the calls to three members in the test process.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -143,7 +143,7 @@ async fn many_watches_share_a_stream() {
     let canceled = watch.next().await;
     assert_eq!((canceled.canceled, canceled.watch_id), (true, 0));
 
-    // Watch ids belong to their stream.
+    // Each stream numbers its watches separately, so id 0 is assigned again.
     let mut other = Watch::open(channel).await;
     other.create(prefix("a/", "a0")).await;
     assert_eq!(other.next().await.watch_id, 0);
@@ -193,7 +193,7 @@ async fn members_and_their_state_are_shown() {
     let mut names: Vec<&str> = list.iter().map(|member| member.name.as_str()).collect();
     names.sort_unstable();
     assert_eq!(names, ["1", "2", "3"]);
-    // Clients reach members without an address through the hub.
+    // These members have no address of their own, so they are listed with the hub's.
     assert!(list.iter().all(|m| m.client_urls == [format!("http://{}", hub.address())]));
     let status = MaintenanceClient::new(channel).status(pb::StatusRequest {}).await;
     let status = status.expect("a status").into_inner();
@@ -238,7 +238,7 @@ async fn health_reports_problems_and_writes_nothing() {
     for _ in 0..3 {
         assert!(hub.get("/health", &[]).await.starts_with("HTTP/1.1 200"));
     }
-    // Health checks write nothing, because any web site can make a browser send them.
+    // A health check must not append to the log, because any web site can make a browser send one.
     assert_eq!(status().await.raft_index, before.raft_index);
 
     let mut alarm = pb::AlarmRequest { member_id: before.leader, ..Default::default() };
@@ -333,7 +333,7 @@ async fn a_stopping_hub_ends_its_watches() {
     watch.create(prefix("a/", "a0")).await;
     assert!(watch.next().await.created);
     let stopping = std::thread::spawn(move || hub.terminate());
-    // etcd's clients reopen a watch after this error, but not after a stream that ends cleanly.
+    // The stream must end with an error, because etcd's clients reopen a watch only in that case.
     let error = watch.answers.message().await.expect_err("the hub stops");
     assert_eq!((error.code(), error.message()), (Code::Unavailable, "etcdserver: server stopped"));
     assert!(stopping.join().expect("no panic").success());
@@ -397,8 +397,9 @@ async fn a_transaction_nested_too_deeply_harms_no_member() {
     });
     send(&mut console, register.encode()).await;
     // The message is encoded by hand, from the inside out, because prost's encoder would overflow
-    // the stack. Fields 2 and 4 wrap a transaction in `success` and `request_txn`, and also in the
-    // call's `request`. Field 1 makes the call a `ClientMessage`.
+    // the stack. Each level wraps a transaction in protobuf tag 4 (`request_txn`) and tag 2
+    // (`success`). The outermost pair doubles as the tags of `Request::Txn` and `Call::request`,
+    // and tag 1 wraps that call in a `ClientMessage`.
     const DEPTH: usize = 100_000;
     let mut body = VecDeque::new();
     for field in [4, 2].repeat(DEPTH).into_iter().chain([1]) {

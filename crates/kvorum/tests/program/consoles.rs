@@ -1,5 +1,6 @@
-//! Misbehaving consoles (clients at `/relay`) that request more than they read, or more than a
-//! member can handle. They may lose their own link, but must not affect other clients.
+//! Misbehaving consoles (clients such as the page, which connect by a WebSocket to `/relay`). They
+//! request more than they read, or more than a member can handle. They may lose their own link
+//! (connection to the relay), but must not affect other clients.
 
 use std::time::Duration;
 
@@ -58,11 +59,11 @@ async fn a_console_that_does_not_read_does_not_slow_the_member() {
     let server = loaded_server().await;
     let mut other = console(&server.address()).await;
     let mut greedy = console(&server.address()).await;
-    // The answers are much larger than any queue.
+    // Request far more data than the relay can queue, and never read it.
     for session in 1..=20 {
         send(&mut greedy, request_frame(session, range_all())).await;
     }
-    // A client with small requests is served meanwhile, on the same link of the member.
+    // The other console must still be served, although its answers share the member's link.
     for session in 1..=20 {
         let key = "l/00".into();
         let request = Request::Range(RangeRequest { key, ..RangeRequest::default() });
@@ -86,7 +87,7 @@ async fn a_console_that_does_not_read_does_not_slow_the_member() {
     assert!(!server.printed().contains("relay disconnected the member"), "{}", server.printed());
 }
 
-/// The identity of the member `name`, as a page sends it after a start.
+/// The identity with which a newly created member in a browser registers at the relay.
 fn member(name: &str, incarnation: u128) -> ClientKind {
     let (incarnation, boot) = (Incarnation(incarnation), Boot { counter: 1, nonce: 7 });
     ClientKind::Member(MemberIdentity { name: name.into(), incarnation, boot, formed: None })
@@ -114,7 +115,6 @@ async fn consoles_that_ask_too_much_get_an_error() {
             .expect("the console keeps its link");
         sent_bytes += frame_bytes.len();
         assert!(sent_bytes < 400 * MIB, "no request is refused");
-        // Reads all frames that have arrived.
         while let Ok(bytes) = timeout(Duration::from_millis(1), receive(&mut greedy)).await {
             match Frame::decode(&bytes).expect("a frame") {
                 Frame::Server { session: 7, body } => break 'asking ServerMessage::decode(body),
@@ -139,7 +139,7 @@ async fn consoles_that_ask_too_much_get_an_error() {
         }
     }
     assert!(served * frame_bytes.len() > 90 * MIB, "{served}");
-    // Once the queue has space, the member gets new sessions again.
+    // The member's queue has drained, so the relay must forward new requests to it again.
     for session in 8.. {
         assert!(session < 50, "no new session reaches the member");
         send(&mut greedy, request_frame(session, Request::Status(StatusRequest {}))).await;

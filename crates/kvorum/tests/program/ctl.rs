@@ -14,7 +14,7 @@ use crate::common::etcd::{CommandOutput, Etcd, lines_of, program};
 
 const FORMATS: [&str; 5] = ["simple", "fields", "json", "protobuf", "table"];
 
-/// The real etcdctl, and this program under the same name.
+/// The real etcdctl, and `kvorum`, which acts as etcdctl when it is invoked under that name.
 fn etcdctls() -> [PathBuf; 2] {
     [program("ETCDCTL", "etcdctl"), PathBuf::from(env!("CARGO_BIN_EXE_kvorum"))]
 }
@@ -30,21 +30,21 @@ fn command(program: &Path, address: &str, args: &[&str]) -> Command {
     command
 }
 
-/// Runs a command to its end.
+/// Runs a command to completion, and normalizes its output for comparison.
 fn run(program: &Path, address: &str, args: &[&str], input: &str) -> CommandOutput {
     let mut child = command(program, address, args).spawn().expect("spawn the process");
-    // The write fails if the command has ended without reading; its output says why.
+    // Ignore a failed write: the command may exit without reading its input.
     let _ = child.stdin.take().expect("the stream is piped").write_all(input.as_bytes());
     let output = child.wait_with_output().expect("wait for the process");
-    // Each byte becomes a character, because the output may not be text.
+    // Map each byte to one character, because the output may not be valid UTF-8.
     let out: String = output.stdout.iter().copied().map(char::from).collect();
     let err = String::from_utf8_lossy(&output.stderr);
     let mut err: Vec<&str> = err.lines().filter(|line| !line.starts_with('{')).collect();
-    // If an answer cannot be printed in protobuf, etcdctl prints Go's error with a memory address.
+    // Replace etcdctl's error for an answer without a protobuf form: it contains a memory address.
     let unsupported = "Error: protobuf not supported as output format";
     let is_go = |line: &str| line.starts_with("Error: marshal unsupported for type");
     err.iter_mut().filter(|line| is_go(line)).for_each(|line| *line = unsupported);
-    // After an error in flags, each program prints its own usage.
+    // Compare only the first line of a usage error, because the usage texts differ.
     if err.iter().any(|line| line.starts_with("Usage:")) {
         err.truncate(1);
     }
@@ -55,7 +55,7 @@ fn run(program: &Path, address: &str, args: &[&str], input: &str) -> CommandOutp
     }
 }
 
-/// Removes durations, and with them the width of tables.
+/// If the output contains a duration, removes it, along with the table padding that depends on it.
 fn without_times(text: &str) -> String {
     let is_timed = text.to_lowercase().contains("took");
     // Each character is one byte of output: `c2 b5` is `µ`, and `e2 94 80` is a table's `─`.
@@ -298,7 +298,7 @@ fn writing_commands_print_the_same_as_etcdctl() {
     let programs = etcdctls();
     let mut differences = Vec::new();
     for format in FORMATS {
-        // Both servers have the same ids, except for those of leases.
+        // Give each etcdctl its own etcd. Their cluster and member ids are equal; lease ids differ.
         let servers = [etcd(), etcd()];
         let leases = servers.each_ref().map(|etcd| {
             let printed = run(&programs[0], &etcd.address, &["lease", "grant", "5000"], "");
@@ -327,7 +327,7 @@ fn await_next_second() {
     std::thread::sleep(Duration::from_secs(1) - Duration::from_nanos(now.subsec_nanos().into()));
 }
 
-/// Masks the id of a lease, and its remaining TTL.
+/// Masks a lease's id and its remaining TTL.
 fn without_lease(printed: CommandOutput, id: &str) -> CommandOutput {
     let number = i64::from_str_radix(id, 16).expect("a hexadecimal number");
     // The id as a protobuf varint: seven bits per byte, plus a continuation bit.
@@ -419,7 +419,7 @@ fn a_backup_is_complete() {
         let printed = run(program, &etcd.address, &["snapshot", "save", &path], "");
         let bytes = std::fs::read(&path).expect("read the file");
         std::fs::remove_file(&path).expect("remove the file");
-        // A hash follows the database.
+        // A complete backup consists of whole database pages, followed by a 32-byte hash.
         assert_eq!(bytes.len() % 512, 32);
         printed
     });

@@ -2,8 +2,8 @@
 //! was written by an earlier `kvorum server`, and `NAME.txt` records the answers of that server.
 //! The current build must give the same answers.
 //!
-//! `KVORUM_KEEP_DIRECTORY=NAME cargo test -p kvorum --test program directories` adds a directory
-//! of this build.
+//! `KVORUM_KEEP_DIRECTORY=NAME cargo test -p kvorum --test program directories` saves a new such
+//! fixture, written by the current build.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -48,7 +48,7 @@ async fn fill(server: &Server) {
     let delete = json!({ "key": base64("k1") });
     let txn = json!({ "success": [{ "request_put": leased }, { "request_delete_range": delete }] });
     post(server, "/v3/kv/txn", &txn.to_string()).await;
-    // A physical compaction returns only after the changes have been flushed to the store.
+    // Compact physically, to force the changes so far into the store's file.
     post(server, "/v3/kv/compaction", r#"{"revision":"25","physical":true}"#).await;
     for n in 30..39 {
         put(n).await;
@@ -68,14 +68,14 @@ async fn directories_of_all_versions_are_served() {
     let mut archives: Vec<_> =
         files.filter(|file| file.extension().is_some_and(|end| end == "gz")).collect();
     archives.sort();
-    assert!(!archives.is_empty(), "no directory is kept in {FIXTURES}");
+    assert!(!archives.is_empty(), "no fixtures found in {FIXTURES}");
     for archive in archives {
         let mut server = members(&["default"]).remove(0);
         fs::create_dir(server.data()).expect("create a directory");
         tar(&["-xzf"], &archive, &server.data(), &[]);
         server.start_and_wait().await;
         check_answers(&server, &answers_path(&archive)).await;
-        // The server also accepts writes.
+        // Clear the alarm that the fixture contains, and check that the server accepts writes.
         let member = &post(&server, "/v3/maintenance/status", "{}").await["header"]["member_id"];
         let alarm = json!({ "action": "DEACTIVATE", "memberID": member, "alarm": "NOSPACE" });
         post(&server, "/v3/maintenance/alarm", &alarm.to_string()).await;
@@ -107,7 +107,7 @@ async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
     for server in &mut servers[..2] {
         fs::create_dir(server.data()).expect("create a directory");
         tar(&["-xzf"], &fixtures.join(format!("{}.tar.gz", server.name)), &server.data(), &[]);
-        // The first member has no majority, and waits for the second.
+        // Do not wait for readiness yet: the first member has no majority without the second.
         server.start();
     }
     servers[0].ready().await;
@@ -115,7 +115,7 @@ async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
     let key = base64("new");
     post(&servers[0], "/v3/kv/put", &json!({ "key": key }).to_string()).await;
     assert!(servers[0].terminate().success());
-    // The directory is now in the current format.
+    // Restart, to check that the member can read its upgraded directory.
     servers[0].start_and_wait().await;
     let read = post(&servers[0], "/v3/kv/range", &json!({ "key": key }).to_string()).await;
     assert_eq!(read["count"], "1");
@@ -123,7 +123,7 @@ async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
 
 /// Saves a directory and the answers of its server.
 async fn save_fixture(name: &str) {
-    // All but the last ten entries are flushed to the store.
+    // Flush every ten entries, so that the fixture has data in the store's file as well as the log.
     let mut server = members(&["default"]).remove(0).with(&["--snapshot-count", "10"]);
     server.start_and_wait().await;
     fill(&server).await;
@@ -134,7 +134,7 @@ async fn save_fixture(name: &str) {
     assert!(server.terminate().success());
     let archive = Path::new(FIXTURES).join(format!("{name}.tar.gz"));
     fs::write(answers_path(&archive), answers).expect("write the file");
-    // The file `reserve` only preallocates disk space.
+    // Exclude files without data: `reserve` only preallocates disk space.
     tar(&["--exclude=./reserve", "--exclude=./lock", "-czf"], &archive, &server.data(), &["."]);
 }
 
@@ -142,9 +142,9 @@ fn answers_path(archive: &Path) -> PathBuf {
     archive.with_extension("").with_extension("txt")
 }
 
-fn tar(first: &[&str], archive: &Path, directory: &Path, last: &[&str]) {
+fn tar(before_args: &[&str], archive: &Path, directory: &Path, after_args: &[&str]) {
     let mut tar = Command::new("tar");
-    tar.args(first).arg(archive).arg("-C").arg(directory).args(last);
+    tar.args(before_args).arg(archive).arg("-C").arg(directory).args(after_args);
     assert!(tar.status().expect("run tar").success(), "{}", archive.display());
 }
 

@@ -43,7 +43,7 @@ async fn alarms(server: &Server) -> Vec<pb::AlarmMember> {
 async fn alarm(server: &Server, action: AlarmAction) -> Vec<pb::AlarmMember> {
     let mut found = Vec::new();
     let raised = match action {
-        // Clears the current alarms, as `etcdctl alarm disarm` does.
+        // List the raised alarms, to clear each of them as `etcdctl alarm disarm` does.
         AlarmAction::Deactivate => Box::pin(alarms(server)).await,
         _ => vec![pb::AlarmMember::default()],
     };
@@ -84,10 +84,10 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     }
     assert_eq!(alarms(&server).await[0].alarm, pb::AlarmType::NoSpace as i32);
     assert!(server.printed().contains("etcdctl alarm disarm"), "{}", server.printed());
-    assert!(!server.has_exited(), "the log reserves space for entries such as the alarm");
+    assert!(!server.has_exited(), "the member must survive on the space reserved for its log");
     assert_eq!(count(&server, "k", "l").await, acknowledged as i64);
 
-    // Starting needs some disk space, too, and must still succeed.
+    // A restart on the full disk must succeed, although starting needs some space, too.
     server.kill();
     server.start_and_wait().await;
     assert_eq!(count(&server, "k", "l").await, acknowledged as i64);
@@ -105,7 +105,7 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     for n in 0..100 {
         let put = put(&format!("w{n:03}"), &value);
         if kv.put(put.clone()).await.is_err() {
-            // The changes before the deletion have to be flushed first.
+            // The disk can fill up again until the changes before the deletion are flushed. Retry.
             disarm_until_writable(&server).await;
             kv.put(put).await.expect("space was freed");
         }
@@ -171,7 +171,7 @@ async fn fill_at_once(names: &[&str], mib: u32) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_of_one_member_does_not_affect_the_others() {
-    // With large values, a few writes fill the disk before the alarm is raised.
+    // Also try large values, of which a few fill the disk before the alarm can be raised.
     for bytes in [100_000, 1_000_000] {
         fill_one_disk(bytes).await;
     }
@@ -195,7 +195,7 @@ async fn fill_one_disk(bytes: usize) {
     }
     assert_ne!(leader(&servers).await, 0, "the member with the full disk must not lead");
     mount.clear();
-    // The member with the full disk has to notice that there is space again.
+    // Retry the disarming, because the member needs some time to notice the free space.
     for server in &servers {
         disarm_until_writable(server).await;
     }
@@ -223,19 +223,19 @@ async fn a_read_only_directory_is_reported() {
     assert_eq!(read.kvs[0].value, "1");
 }
 
-/// Starts a member that must refuse its directory without changing it.
+/// Starts a member that must exit without changing `file`. Returns its error message.
 fn assert_start_fails(server: &mut Server, file: &Path) -> String {
     let before = fs::read(file).expect("read the file");
     server.start();
     let (status, printed) = server.wait_for_exit();
     assert_eq!(status.code(), Some(1), "{printed}");
     let last = printed.lines().rfind(|line| line.starts_with("kvorum: ")).expect("an error line");
-    assert!(fs::read(file).expect("read the file") == before, "nothing is overwritten");
+    assert!(fs::read(file).expect("read the file") == before, "the file must not change");
     assert!(last.contains(&server.data().display().to_string()), "{last}");
     last.to_owned()
 }
 
-/// Restores the file of a refused member, which must then have all keys.
+/// Restores the undamaged contents of `file`, and checks that the member starts with all keys.
 async fn repair_and_check(server: &mut Server, file: &Path, good: &[u8], keys: &[String]) {
     fs::write(file, good).expect("write the file");
     server.start_and_wait().await;
@@ -248,7 +248,8 @@ fn flip_bit(file: &Path, offset: usize) {
     fs::write(file, bytes).expect("write the file");
 }
 
-/// Starts members, and flushes most of their data to the stores. The last member is stopped.
+/// Starts a cluster, writes keys until most are flushed to the store's file, and stops the last
+/// member. Returns the members and the keys.
 async fn flushed_cluster(names: &[&str]) -> (Vec<Server>, Vec<String>) {
     let mut servers = members(names);
     servers = servers.into_iter().map(|s| s.with(&["--snapshot-count", "50"])).collect();
@@ -273,7 +274,7 @@ async fn a_damaged_log_is_reported_and_the_others_continue() {
     let log = servers[2].data().join("log-00000001");
     let good = fs::read(&log).expect("read the file");
     let end = good.iter().rposition(|byte| *byte != 0).expect("the log is not empty");
-    // The end stays intact, because damage there looks like a torn write, and is truncated.
+    // Do not damage the end of the log: the member would take that for a torn write, and cut it.
     for offset in [20, end / 2] {
         flip_bit(&log, offset);
         let printed = assert_start_fails(&mut servers[2], &log);
@@ -281,7 +282,7 @@ async fn a_damaged_log_is_reported_and_the_others_continue() {
         assert!(printed.contains("replace this member"), "{printed}");
         fs::write(&log, &good).expect("write the file");
     }
-    // A log of a later format version, with a valid checksum.
+    // Raise the format version in the log's header, and recompute the header's checksum.
     let mut newer = good.clone();
     newer[8] = 2;
     let checksum = crc32c(&newer[..44]).to_le_bytes();
@@ -296,7 +297,7 @@ async fn a_damaged_log_is_reported_and_the_others_continue() {
     repair_and_check(&mut servers[2], &log, &good, &keys).await;
 }
 
-/// A crash may write only the second of a batch's two pages.
+/// Simulates a torn write: an append spans two pages, and only the second reaches the disk.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_incomplete_end_of_the_log_is_reported_and_cut() {
     let (mut servers, keys) = flushed_cluster(&["a"]).await;
@@ -310,7 +311,7 @@ async fn an_incomplete_end_of_the_log_is_reported_and_cut() {
     assert_has_keys(&servers[0], &keys).await;
 }
 
-/// The store's file has two copies of redb's header, each with a checksum.
+/// The store's file has two checksummed copies of the header of redb, the storage engine.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_copy_of_the_stores_header_is_enough() {
     let (mut servers, keys) = flushed_cluster(&["a", "b", "c"]).await;
@@ -370,7 +371,7 @@ async fn damaged_rows_are_never_returned() {
     };
     for offsets in ["load/0/3", "load/3/50", "load/7/99"].map(copies) {
         images.iter().for_each(|(path, bytes)| fs::write(path, bytes).expect("write the file"));
-        assert!(!offsets.is_empty(), "the row is in the file");
+        assert!(!offsets.is_empty(), "the row was not found in the file");
         offsets.iter().for_each(|offset| flip_bit(&store, *offset));
         server.start();
         let printed =
@@ -392,7 +393,7 @@ async fn read_until_damage_is_reported(server: &mut Server, keys: &[String]) -> 
         match kv.range(range.clone()).await {
             Ok(answer) => {
                 let found = answer.into_inner().kvs;
-                // The read may succeed, if the member has replayed the keys from its log.
+                // A complete answer must be correct. It can come from replaying the log.
                 if found.len() >= keys.len() {
                     assert!(found.iter().all(|pair| pair.key == pair.value), "wrong data");
                     server.kill();

@@ -38,6 +38,7 @@ pub(crate) fn wait_for_log(dir: &Path, line: &str) -> String {
     }
 }
 
+/// Sends SIGTERM, and waits for the exit. Returns the signal that ended the process, if any.
 pub(crate) fn terminate(child: &mut Child) -> Option<i32> {
     let kill = Command::new("kill").args(["-TERM", &child.id().to_string()]).status();
     assert!(kill.expect("run kill").success());
@@ -48,7 +49,7 @@ pub(crate) fn terminate(child: &mut Child) -> Option<i32> {
 async fn a_server_logs_readiness_and_exits_by_sigterm() {
     let dir = tempfile::tempdir().expect("create a temp dir");
     let [client, peer] = [free_port(), free_port()].map(|port| format!("http://127.0.0.1:{port}"));
-    // etcd's own tests use names of this length.
+    // Use a long name, as etcd's own tests do.
     let name = "a-member-of-".repeat(8);
     let mut child = etcd(dir.path())
         .args(["-name", &name, "--listen-client-urls", &client])

@@ -1,5 +1,5 @@
-//! Runs the real etcdctl against a hub with three members, servers, and the real etcd. The output
-//! must be the same.
+//! Runs the real etcdctl against Kvorum and against the real etcd, and compares the output. Kvorum
+//! runs either as servers, or as three members behind a hub.
 //!
 //! With plain `cargo test` these tests are ignored, because etcd has to be built first. `cargo
 //! xtask test` builds it and runs them.
@@ -138,7 +138,7 @@ const COMMANDS: &[&[&str]] = &[
     &["lease", "keep-alive", "--once", "1234abcd"],
 ];
 
-/// Removes ids, terms, and message sizes, which depend on them.
+/// Masks the cluster id, the member id and the raft term, which differ between clusters.
 fn without_ids(printed: CommandOutput) -> CommandOutput {
     let mut out = String::new();
     for line in printed.out.lines() {
@@ -158,7 +158,7 @@ fn without_json_ids(line: &str) -> String {
     let Ok(mut json) = serde_json::from_str::<serde_json::Value>(line) else {
         return line.to_owned();
     };
-    // Answers about leases have no separate header.
+    // Lease responses have these fields at the top level instead of in `header`.
     if let Some(all) = json.as_object_mut().filter(|all| all.contains_key("cluster_id")) {
         ["cluster_id", "member_id", "raft_term"].iter().for_each(|name| drop(all.remove(*name)));
     }
@@ -331,7 +331,7 @@ fn lease_outputs(etcdctl: &Path, address: &str) -> Vec<(String, CommandOutput)> 
         let CommandOutput { code, out, err } =
             without_ids(run(etcdctl, address, &args.split(' ').collect::<Vec<_>>(), b""));
         let mut out = out.replace(&id, "ID").replace(&number, "ID");
-        // Some seconds may have passed.
+        // Mask the remaining TTL, which depends on timing.
         for left in 400..=500 {
             out = out.replace(&format!("remaining({left}s)"), "remaining(TIME)");
             for end in [',', '}'] {
@@ -352,7 +352,7 @@ fn lease_outputs(etcdctl: &Path, address: &str) -> Vec<(String, CommandOutput)> 
 async fn etcdctl_runs_elections() {
     let (_, etcdctl) = programs();
     let servers = server::start_three().await;
-    // A killed `elect` remains the leader until its lease expires, so each has its own election.
+    // Use a new election each time, because a killed `elect` leads until its lease expires.
     for (server, name) in servers.iter().zip(["e1", "e2", "e3"]) {
         let printed = lines(&etcdctl, &server.address(), &["elect", name, "me"], 2);
         assert!(

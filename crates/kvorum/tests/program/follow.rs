@@ -1,4 +1,4 @@
-//! `--follow`: a Kvorum server as a replica of a real etcd.
+//! `--follow`: a Kvorum server as a replica, which continuously copies the data of a real etcd.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -27,7 +27,7 @@ async fn value(server: &Server, key: &str) -> String {
     answer.kvs.first().map_or_else(String::new, |pair| String::from_utf8_lossy(&pair.value).into())
 }
 
-/// Waits until both have the same history, leases and compact revision.
+/// Waits until both servers have the same history, leases and compact revision.
 async fn wait_until_equal(etcdctl: &Path, one: &Server, other: &Server) {
     let started = Instant::now();
     loop {
@@ -73,7 +73,7 @@ async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
         writer.kv().put(put("turn", &n.to_string())).await.expect("put");
         assert_eq!(value(reader, "turn").await, n.to_string());
     }
-    // The replication lag is measured once a second.
+    // Poll until the reported lag is zero, because it is updated only once a second.
     let started = Instant::now();
     while !run_line(&etcdctl, &ours.address(), "endpoint status").contains(" 0 revisions behind") {
         assert!(started.elapsed() < WAIT, "{}", ours.printed());
@@ -85,8 +85,9 @@ async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
     for line in ["del a", "put c 2", "put c 3", "del turn", "put d 1", "put d 2"] {
         at_etcd(line);
     }
-    let last = etcd.kv().put(put("e", "1")).await.expect("put").into_inner().header.revision;
-    at_etcd(&format!("compact {}", last - 1));
+    let last_revision =
+        etcd.kv().put(put("e", "1")).await.expect("put").into_inner().header.revision;
+    at_etcd(&format!("compact {}", last_revision - 1));
     ours.start_and_wait().await;
     wait_until_loaded(&ours).await;
     wait_until_equal(&etcdctl, &etcd, &ours).await;
@@ -185,7 +186,10 @@ async fn a_replica_lets_etcd_check_logins() {
     let finish = [&root[..], &["follow", "finish"]].concat();
     let printed = run(Path::new(env!("CARGO_BIN_EXE_kvorum")), &ours.address(), &finish, b"");
     assert_eq!(printed.code, Some(0), "{printed:?}");
-    assert!(as_ann(&["get", "a"]).err.contains("permission denied"), "checked by the replica");
+    assert!(
+        as_ann(&["get", "a"]).err.contains("permission denied"),
+        "the replica must deny it too"
+    );
     let read = [&root[..], &["get", "a"]].concat();
     assert_eq!(run(&etcdctl, &ours.address(), &read, b"").out, "a\n1\n");
 }
@@ -225,7 +229,7 @@ async fn a_replica_may_follow_only_some_keys() {
     let at_etcd = |line: &str| run_line(&etcdctl, &etcd.address(), line);
     for line in ["get a/ --prefix -w json", "get b/ --prefix", "get a --from-key"] {
         let (ours, theirs) = (at_replica(line), at_etcd(line));
-        // The headers differ in member id and term.
+        // Compare only what follows the header, which has a different member id and term.
         let without_ids =
             |text: &str| text.split_once("\"kvs\"").map_or(text.into(), |parts| parts.1.to_owned());
         assert_eq!(without_ids(&ours), without_ids(&theirs), "{line}");

@@ -10,8 +10,7 @@ use crate::backup::state;
 use crate::common::etcd::{Etcd, program, run};
 use crate::common::server::{self, Load, Server, assert_has_keys, put};
 
-/// The writes before etcd is killed. etcd syncs its database ten times a second, so the last writes
-/// are only in its log.
+/// The commands that prepare etcd's data.
 const WRITES: &[&str] = &[
     "put a first",
     "put a second",
@@ -43,7 +42,7 @@ fn dump(etcdctl: &Path, address: &str) -> Vec<String> {
         ["get --from-key a -w fields", "user list", "user get ann", "role list", "role get reader"];
     let answers = commands.iter().map(|line| {
         let answer = run_line(etcdctl, address, line);
-        // The header contains the member and its term.
+        // Drop the ids and the raft term, which differ between the servers.
         let is_comparable = |line: &&str| !line.contains("ID\"") && !line.contains("RaftTerm");
         answer.lines().filter(is_comparable).collect::<Vec<_>>().join("\n")
     });
@@ -79,10 +78,12 @@ async fn continues_after(stop_etcd: fn(Etcd) -> tempfile::TempDir) {
     WRITES.iter().for_each(|line| drop(run_line(&etcdctl, &first.address, line)));
     let url = format!("http://{}", first.address);
     let mut kv = KvClient::new(Channel::from_shared(url).expect("a URL").connect_lazy());
-    let mut last = 0;
+    // etcd commits its database only every 100 ms, so after a kill the last of these puts exist
+    // only in its write-ahead log.
+    let mut last_revision = 0;
     for i in 0..100 {
         let answer = kv.put(put(&format!("last{i}"), "x")).await.expect("put").into_inner();
-        last = answer.header.revision;
+        last_revision = answer.header.revision;
     }
     let dir = stop_etcd(first);
     let copied = tempfile::tempdir().expect("create a temp dir");
@@ -95,14 +96,14 @@ async fn continues_after(stop_etcd: fn(Etcd) -> tempfile::TempDir) {
     let theirs = Etcd::start_in(copied, &etcd, &etcdctl);
     let restored = dump(&etcdctl, &ours.address());
     assert_eq!(restored, dump(&etcdctl, &theirs.address));
-    assert!(restored[0].contains(&format!("\"Revision\" : {last}")), "{}", restored[0]);
+    assert!(restored[0].contains(&format!("\"Revision\" : {last_revision}")), "{}", restored[0]);
 
-    // From now on, the server uses its own files.
+    // Later writes must go to Kvorum's own files, and leave etcd's untouched.
     run_line(&etcdctl, &ours.address(), "put new x");
     ours.kill();
     ours.start_and_wait().await;
     assert!(run_line(&etcdctl, &ours.address(), "get new").contains('x'));
-    assert_eq!(checksums(&dir.path().join("data/member")), before, "etcd's files are as they were");
+    assert_eq!(checksums(&dir.path().join("data/member")), before, "etcd's files must not change");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -120,7 +121,7 @@ async fn three_servers_keep_what_three_etcds_had_acknowledged() {
     let run_by_kvorum =
         |member: Server| member.with_program(env!("CARGO_BIN_EXE_kvorum"), Vec::new());
     let mut members: Vec<_> = members.into_iter().map(run_by_kvorum).collect();
-    // A majority serves. The third member then catches up.
+    // Start two members first, which must serve as a majority. The third must then catch up.
     for group in [0..2, 2..3] {
         members[group.clone()].iter_mut().for_each(Server::start);
         for member in &members[group] {
@@ -144,7 +145,7 @@ fn assert_diff_reads(member: &Server) {
 /// Runs the real etcd in place of `kvorum`, with the ports and the directory of this server.
 pub(crate) fn run_by_etcd(server: Server) -> Server {
     let etcd = program("ETCD", "etcd").into_os_string();
-    // The script removes the first arguments, which only `kvorum` needs.
+    // `shift 3` drops the arguments `--log info server`, which etcd does not accept.
     server.with_program("sh", vec!["-c".into(), "shift 3; exec \"$0\" \"$@\"".into(), etcd])
 }
 

@@ -1,4 +1,4 @@
-//! Compares the JSON gateway with that of the real etcd, for tools such as curl and for browsers.
+//! Tests the JSON gateway, which serves curl and browsers, and compares it with the real etcd's.
 
 use futures_util::{SinkExt, StreamExt};
 use serde_json::{Value, json};
@@ -52,7 +52,7 @@ async fn post(address: &str, path: &str, body: &str) -> Answer {
 async fn call(address: &str, path: &str, body: &str) -> (u16, Value) {
     let mut answer = post(address, path, body).await;
     let json = answer.next().await.expect("an answer");
-    assert_eq!(answer.next().await, None, "one line");
+    assert_eq!(answer.next().await, None, "expected only one line");
     (answer.status, json)
 }
 
@@ -188,14 +188,14 @@ fn normalize(value: &mut Value) {
             }
         }
         Value::Array(values) => values.iter_mut().for_each(normalize),
-        // Go's protobuf library randomly uses non-breaking spaces in its errors.
+        // Replace non-breaking spaces, which Go's protobuf library randomly puts in its errors.
         Value::String(text) => *text = text.replace('\u{a0}', " "),
         _ => {}
     }
 }
 
-/// For each stream, its first request and the number of lines to compare. The key `foo` was put
-/// twice and then deleted, lease 77 exists, and the history is compacted at revision 2.
+/// For each stream: its path, its requests, and the number of lines to compare. Beforehand, `foo`
+/// is put twice and deleted, the history is compacted at revision 2, and lease 77 is granted.
 const STREAMS: &[(&str, &str, usize)] = &[
     ("/v3/watch", r#"{"create_request":{"key":"Zm9v"}}"#, 1),
     ("/v3/watch", r#"{"createRequest":{"key":"Zm9v","startRevision":"3","prevKv":true}}"#, 2),
@@ -498,7 +498,7 @@ async fn streams_are_answered_as_by_etcd() {
 async fn browsers_get_the_same_headers_as_from_etcd() {
     let etcd = Etcd::start(&program("ETCD", "etcd"), &program("ETCDCTL", "etcdctl"));
     let server = server::members(&["default"]).remove(0);
-    // This is etcd's default.
+    // Allow all origins, as etcd does by default.
     let mut server = server.with(&["--cors", "*"]);
     server.start_and_wait().await;
     let mut differences = Vec::new();

@@ -75,7 +75,7 @@ async fn a_proxy_shares_watches_and_caches_reads() {
         |answer: tonic::Response<pb::RangeResponse>| answer.into_inner().kvs[0].value.clone();
     assert_eq!(value(via_proxy.range(read()).await.expect("range")), "1");
     at_etcd.put(put("a", "2")).await.expect("put");
-    assert_eq!(value(via_proxy.range(get("a")).await.expect("range")), "2", "not cached");
+    assert_eq!(value(via_proxy.range(get("a")).await.expect("range")), "2", "must not be cached");
     via_proxy.put(put("a", "3")).await.expect("put");
     assert_eq!(value(via_proxy.range(read()).await.expect("range")), "3");
     for stream in &mut streams {

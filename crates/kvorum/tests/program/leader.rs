@@ -27,7 +27,7 @@ fn is_no_leader(status: &Status) -> bool {
 }
 
 /// A serializable read.
-fn stale() -> pb::RangeRequest {
+fn serializable_read() -> pb::RangeRequest {
     pb::RangeRequest { serializable: true, ..get("a") }
 }
 
@@ -35,7 +35,6 @@ fn stale() -> pb::RangeRequest {
 async fn watch(channel: &Channel, requires_leader: bool) -> Result<Answers, Status> {
     let create = pb::WatchCreateRequest { key: "a".into(), ..Default::default() };
     let requests = tokio_stream::iter([pb::WatchRequest::Create(create)]);
-    // The client sends no more requests, but keeps the stream open.
     let requests = requests.chain(tokio_stream::pending());
     let request = match requires_leader {
         true => require_leader(requests),
@@ -73,9 +72,9 @@ impl Clients {
         let mut kv = KvClient::new(self.channel.clone());
         let started = Instant::now();
         loop {
-            match kv.range(require_leader(stale())).await {
+            match kv.range(require_leader(serializable_read())).await {
                 Err(error) if is_no_leader(&error) => break,
-                // The member may not have noticed the loss of the leader yet.
+                // Retry: the member may not have noticed the loss of the leader yet.
                 answer => assert!(started.elapsed() < WAIT, "{answer:?}"),
             }
             sleep(Duration::from_millis(10)).await;
@@ -89,10 +88,11 @@ impl Clients {
         let mut late =
             watch(&self.channel, true).await.expect("a new watch first waits for a leader");
         assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
-        let read = kv.range(stale()).await.expect("needs no leader").into_inner();
+        let read = kv.range(serializable_read()).await.expect("needs no leader").into_inner();
         assert_eq!(read.kvs[0].value, "1");
 
-        // Watches are canceled after three election timeouts, of which the first may be under way.
+        // Watches end after three election timeouts without a leader. The first may have begun
+        // before `started`, so the lower bound is less than that.
         let error = next(&mut self.strict_watch).await.expect_err("no leader");
         assert!(is_no_leader(&error), "{error}");
         let elapsed = started.elapsed();
@@ -141,7 +141,7 @@ async fn a_hub_rejects_clients_that_require_a_leader() {
     let channel = Channel::from_shared(url).expect("a URL").connect_lazy();
     let leader = members::leader(&members).await;
     let mut clients = Clients::start(channel).await;
-    // The leader serves the streams, and continues to run.
+    // Kill the followers, and keep the old leader running, because it serves the watch streams.
     for (index, member) in members.iter_mut().enumerate() {
         if index != leader {
             member.kill();
@@ -178,7 +178,7 @@ async fn a_watch_continues_when_its_leader_stops() {
         let leader = members::leader(&members).await;
         let watching = tokio::spawn(watch_with_retry(channel.clone()));
         sleep(Duration::from_millis(100)).await;
-        // This member serves the watch.
+        // Kill the leader, which is also the member that serves the watch.
         members[leader].kill();
         members::leader(&members).await;
         // Give the client time to reopen its watch.

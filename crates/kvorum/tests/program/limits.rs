@@ -20,8 +20,8 @@ fn code_and_text<T: std::fmt::Debug>(answer: Result<T, Status>) -> (Code, String
     (status.code(), status.message().to_owned())
 }
 
-/// The largest value is forwarded by a follower, accepted by a member with a lower limit for its
-/// own clients, sent to a watch, and received in a snapshot.
+/// A value of the maximum size is forwarded by a follower, sent to a watch, and transferred in a
+/// snapshot. It also replicates to a member that has a lower `--max-request-bytes`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_value_of_ten_megabytes_works_everywhere() {
     let mut servers = members(&["a", "b", "c"]);
@@ -41,7 +41,7 @@ async fn a_value_of_ten_megabytes_works_everywhere() {
     assert!(events.message().await.expect("receive").expect("a message").created);
 
     let value = "v".repeat(10 * MIB - 100);
-    // Large requests are rejected until all members have announced that they support them.
+    // Retry, because large requests are rejected until all members have announced their support.
     let started = Instant::now();
     while let Err(status) = kv.put(put("k", &value)).await {
         assert_eq!(status.message(), "etcdserver: not capable");
@@ -121,7 +121,7 @@ async fn a_learner_serves_the_same_requests_as_in_etcd() {
     assert!(health.contains(r#""health":"true""#), "{health}");
 }
 
-/// With simple tokens, as in etcd, users have to log in again after a restart.
+/// As in etcd, tokens of the default type `simple` do not survive a restart.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_is_invalid_after_a_restart() {
     let mut server = start_one().await;

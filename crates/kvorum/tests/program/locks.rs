@@ -1,4 +1,4 @@
-//! Leases, locks and elections at three servers, with etcd's gRPC services.
+//! Tests leases, locks and elections through etcd's gRPC services.
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ async fn any_member_keeps_a_lease_alive() {
     let lease = grant(&servers[leader], 2).await;
     let put = pb::PutRequest { key: "k".into(), lease, ..Default::default() };
     servers[leader].kv().put(put).await.expect("put");
-    // A stream at a follower renews the lease for three times its TTL.
+    // Keep the lease alive through a follower, for three times as long as its TTL.
     let (sender, receiver) = tokio::sync::mpsc::channel(1);
     let requests = tokio_stream::wrappers::ReceiverStream::new(receiver);
     let mut client = LeaseClient::new(servers[(leader + 1) % 3].channel());
@@ -79,12 +79,12 @@ async fn a_lock_outlives_the_member_that_served_it() {
 
     let mut client = locks(&servers[2]);
     let mut waiting = tokio::spawn(async move { client.lock(lock(second)).await });
-    assert!(timeout(BLOCKED_FOR, &mut waiting).await.is_err(), "the lock is held");
+    assert!(timeout(BLOCKED_FOR, &mut waiting).await.is_err(), "must block while the lock is held");
     servers[2].kill();
     waiting.await.expect("no panic").expect_err("the member was killed");
     let mut client = locks(&servers[1]);
     let mut waiting = tokio::spawn(async move { client.lock(lock(second)).await });
-    assert!(timeout(BLOCKED_FOR, &mut waiting).await.is_err(), "the lock is still held");
+    assert!(timeout(BLOCKED_FOR, &mut waiting).await.is_err(), "must still block");
     locks(&servers[0]).unlock(UnlockRequest { key: held.key }).await.expect("unlock");
     let held = timeout(WAIT, waiting).await.expect("the lock is released").expect("no panic");
     assert_eq!(held.expect("the lock is released").into_inner().key, format!("l/{second:x}"));
@@ -114,7 +114,7 @@ async fn after_a_leader_resigns_the_next_candidate_leads() {
     assert_eq!(next().await, "one");
     let mut client = elections(&server);
     let mut waiting = tokio::spawn(async move { client.campaign(campaign(second, "two")).await });
-    assert!(timeout(BLOCKED_FOR, &mut waiting).await.is_err(), "there is a leader");
+    assert!(timeout(BLOCKED_FOR, &mut waiting).await.is_err(), "must block while another leads");
     let proclaim = election::ProclaimRequest { leader: leader.clone(), value: "uno".into() };
     elections(&server).proclaim(proclaim.clone()).await.expect("proclaim");
     assert_eq!(next().await, "uno");

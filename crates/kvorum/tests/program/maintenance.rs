@@ -41,7 +41,7 @@ async fn members_with_the_same_data_have_the_same_hash() {
     let written = servers[0].kv().put(put("a", "1")).await.expect("put").into_inner();
     let mut hashes = Vec::new();
     for server in &servers {
-        // After a linearizable read, the member has applied the put.
+        // Make a linearizable read first, so that the member has applied the put.
         server.kv().range(get("a")).await.expect("range");
         let hash = maintenance(server).hash(pb::HashRequest {}).await.expect("hash").into_inner();
         assert_eq!(hash.header.revision, written.header.revision);
@@ -121,8 +121,8 @@ async fn check_range_streams(channel: &Channel) {
     for request in requests {
         let expected = kv.range(request.clone()).await.expect("range").into_inner();
         let mut parts = parts(channel, &request).await.expect("read the stream");
-        let large = expected.kvs.iter().map(|kv| kv.value.len()).sum::<usize>() > 2_000_000;
-        assert_eq!(parts.len() > 1, large, "{request:?}");
+        let is_large = expected.kvs.iter().map(|kv| kv.value.len()).sum::<usize>() > 2_000_000;
+        assert_eq!(parts.len() > 1, is_large, "{request:?}");
         let last = parts.pop().expect("there is always a last part");
         let mut kvs = Vec::new();
         for part in parts {
@@ -135,7 +135,7 @@ async fn check_range_streams(channel: &Channel) {
         assert_eq!(pb::RangeResponse { kvs, ..last }, expected, "{request:?}");
     }
 
-    // Writes during the stream are not part of it.
+    // A key that is written while the range is being streamed must not appear in it.
     let mut stream = kv.range_stream(all.clone()).await.expect("open the stream").into_inner();
     let mut count = stream.message().await.expect("a part").map_or(0, |part| kvs_in(&part));
     let last = kv.put(put("k49a", "new")).await.expect("put").into_inner().header.revision;

@@ -31,7 +31,8 @@ async fn add(via: &Server, new: &Server) -> Result<u64, Status> {
     Ok(answer.member.expect("the new member").id)
 }
 
-/// Adds a member, once the leader has been connected to a majority for long enough.
+/// Adds a member. Retries while the cluster counts as unhealthy, which it does until the leader has
+/// been connected to a majority for a while.
 async fn add_when_healthy(via: &Server, new: &Server) -> u64 {
     let started = Instant::now();
     loop {
@@ -112,7 +113,7 @@ async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
     load.wait_for_puts(100).await;
     let keys = load.stop().await;
 
-    // The first member is removed, even if it leads.
+    // Remove the first member. This must work even if it is the leader.
     let servers = [first, third];
     let [first_id, third_id] = ["default", "c"].map(|name| {
         members.iter().find(|member| member.name == name).expect("the member is listed").id
@@ -215,10 +216,10 @@ async fn a_member_restarts_with_another_name_and_address() {
     moved.start_and_wait().await;
     let read = moved.kv().range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, b"1"[..]);
-    // The member counts for the majority.
+    // Stop another member, so that the next put needs the renamed member for its majority.
     assert!(servers[2].terminate().success());
     moved.ready().await;
-    moved.kv().put(put("b", "2")).await.expect("two of three are there");
+    moved.kv().put(put("b", "2")).await.expect("two of three members are a majority");
     for server in [&moved, &servers[0]] {
         let names = list(server).await.into_iter().map(|member| member.name);
         let mut names: Vec<String> = names.collect();

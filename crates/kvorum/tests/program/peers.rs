@@ -1,4 +1,7 @@
-//! How a server treats non-members at its peer port and at its relay, and the web page it serves.
+//! How a server treats non-members at its peer port and at its relay, and which page it serves.
+//!
+//! A link is a WebSocket connection, a boot is one run of a member, and a console is a client such
+//! as the page.
 
 use std::time::Duration;
 
@@ -30,7 +33,7 @@ fn stranger(name: &str, nonce: u64) -> Vec<u8> {
     Frame::Present(identity).encode()
 }
 
-/// The code and reason of a refusal, which the last frame and the close must both contain.
+/// Waits for a `Refused` frame and the matching WebSocket close. Returns the code and the reason.
 async fn refusal(socket: &mut Socket) -> (u16, String) {
     loop {
         let bytes = receive(socket).await;
@@ -72,7 +75,7 @@ async fn a_bad_frame_closes_only_its_link() {
     assert_eq!(refusal(&mut text).await.0, CloseCode::Malformed as u16);
 
     let term = target.status().await.expect("a status").raft_term;
-    assert_eq!(term, 1, "no election took place");
+    assert_eq!(term, 1, "the bad frames must not cause an election");
     target.kv().put(put("a", "1")).await.expect("the cluster still serves");
 }
 
@@ -130,11 +133,11 @@ async fn a_servers_relay_admits_consoles_but_no_uninvited_members() {
     let server = start_one().await;
     let mut console = relay_socket(&server).await;
     send(&mut console, register(ClientKind::Console)).await;
-    let (mut present, mut is_leader) = (false, false);
-    while !(present && is_leader) {
+    let (mut is_present, mut is_leader) = (false, false);
+    while !(is_present && is_leader) {
         let bytes = receive(&mut console).await;
         match Frame::decode(&bytes).expect("a frame") {
-            Frame::Present(identity) => present = identity.name == "default",
+            Frame::Present(identity) => is_present = identity.name == "default",
             Frame::Report(report) => is_leader = report.role == Role::Leader,
             _ => {}
         }

@@ -16,7 +16,7 @@ use crate::common::WAIT;
 use crate::common::etcd::{Etcd, program};
 use crate::common::server::{Server, free_port, get, members, put, start_three};
 
-/// The metrics that etcd's dashboards and alerts use, as far as they apply to a single member.
+/// The metrics that etcd's dashboards and alerts use, except for those about peers.
 const DASHBOARD_METRICS: &[&str] = &[
     "etcd_debugging_lease_granted_total",
     "etcd_debugging_mvcc_keys_total",
@@ -72,7 +72,7 @@ async fn request(address: &str, head: &str, body: &[u8]) -> Vec<u8> {
 }
 
 async fn page(address: &str, path: &str) -> String {
-    // With HTTP/1.0 the response is not divided into chunks.
+    // Use HTTP/1.0, to avoid chunked encoding in the response.
     let answer = request(address, &format!("GET {path} HTTP/1.0"), b"").await;
     String::from_utf8_lossy(&answer).into_owned()
 }
@@ -118,7 +118,7 @@ async fn health_checks_work_by_grpc_and_http() {
     let server = ready(members(&["default"]).remove(0)).await;
     let mut health = HealthClient::new(server.channel());
     let started = Instant::now();
-    // The health service is updated in the background once a put succeeds.
+    // Poll, because a background task sets the status only after its own first read succeeds.
     while health
         .check(HealthCheckRequest::default())
         .await
@@ -171,7 +171,10 @@ async fn metrics_for_alerts_exist_from_the_start() {
         assert_eq!(value(&page, &series), 0.0, "{series}");
     }
     let (size, quota) = ("etcd_mvcc_db_total_size_in_bytes", "etcd_server_quota_backend_bytes");
-    assert!(value(&page, size) / value(&page, quota) < 0.01, "a disabled quota looks huge");
+    assert!(
+        value(&page, size) / value(&page, quota) < 0.01,
+        "a disabled quota must be reported as huge"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,4 +1,4 @@
-//! The hub's relay, tested with raw frames from simulated members and consoles.
+//! Tests the hub's relay with raw frames from fake members and consoles (clients such as the page).
 
 use std::time::{Duration, Instant};
 
@@ -32,11 +32,11 @@ async fn attached(hub: &Hub, kind: ClientKind) -> (Socket, Attached) {
     }
 }
 
-/// The code and reason of a refusal, which the last frame and the close must both contain.
+/// Expects a `Refused` frame and the matching WebSocket close. Returns the code and the reason.
 async fn refusal(socket: &mut Socket) -> (u16, String) {
     let bytes = receive(socket).await;
     let Ok(Frame::Refused { code, reason }) = Frame::decode(&bytes) else {
-        panic!("no refusal");
+        panic!("expected a refusal");
     };
     let (close, message) = closed(socket).await;
     assert_eq!(close, code as u16);
@@ -95,8 +95,8 @@ async fn the_largest_frame_passes() {
     receive(&mut two).await;
     let route = || api::frame::Route::Names { from: "1".into(), to: "2".into() };
     let body = vec![7; FRAME_BYTES];
-    let head = Frame::Peer { route: route(), body: &body }.encode().len() - FRAME_BYTES;
-    let frame = Frame::Peer { route: route(), body: &body[head..] }.encode();
+    let header_len = Frame::Peer { route: route(), body: &body }.encode().len() - FRAME_BYTES;
+    let frame = Frame::Peer { route: route(), body: &body[header_len..] }.encode();
     assert_eq!(frame.len(), FRAME_BYTES);
     send(&mut one, frame.clone()).await;
     assert_eq!(receive(&mut two).await, frame);
@@ -110,7 +110,7 @@ async fn a_names_binding_to_its_cluster_survives_a_killed_hub() {
     let (mut one, received) = attached(&hub, ClientKind::Member(member("1", 1, Some(0xabc)))).await;
     assert_eq!(received.bound, Some(ClusterId(0xabc)));
 
-    // The binding was durable before the relay confirmed it.
+    // The name `default` is now bound to this cluster id. The hub must have synced that to disk.
     hub.kill_and_restart().await;
     if one.send(Message::Ping(Vec::new().into())).await.is_ok() {
         // Wait until the old connection is gone.
@@ -123,7 +123,8 @@ async fn a_names_binding_to_its_cluster_survives_a_killed_hub() {
     assert_eq!(refusal(&mut foreign).await.0, CloseCode::Foreign as u16);
 }
 
-/// Asks the relay to unbind the cluster's name, as a console that connects with this URL query.
+/// Connects as a console, and asks the relay to release the cluster's name. The console claims to
+/// run the member `hosted`, and proves that with the secret `?page=…` in `query`.
 async fn rebind(hub: &Hub, query: &str, hosted: &MemberIdentity) -> Result<(), String> {
     let mut console = hub.socket_at(query).await;
     send(&mut console, register(ClientKind::Console)).await;
@@ -205,7 +206,7 @@ async fn a_socket_that_reads_too_slowly_is_closed() {
 async fn a_message_that_is_too_large_is_refused() {
     let hub = Hub::start().await;
     let (mut sink, mut stream) = hub.socket().await.split();
-    // The hub stops reading, so this task does not end by itself.
+    // Send from another task: the hub stops reading, so the send blocks until the socket is closed.
     let sending = tokio::spawn(async move {
         let _ = sink.send(Message::binary(vec![0; 16 * FRAME_BYTES])).await;
     });

@@ -15,7 +15,7 @@ const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 fn piped(command: &mut Command, input: &str) -> Output {
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("spawn the process");
-    // The write fails if the command has ended without reading; its output says why.
+    // Ignore a failed write: the command may exit without reading its input.
     let _ = child.stdin.take().expect("the stream is piped").write_all(input.as_bytes());
     child.wait_with_output().expect("wait for the process")
 }
@@ -121,11 +121,10 @@ impl Drop for Proxy {
 }
 
 impl Proxy {
-    /// Starts the grpc-proxy of etcd or of `kvorum` in front of a member. Returns it with its
-    /// address.
-    pub(crate) fn start(etcd: &Path, member: &str) -> (Self, String) {
+    /// Starts `binary` (etcd or `kvorum`) as a proxy for `member`. Returns it with its address.
+    pub(crate) fn start(binary: &Path, member: &str) -> (Self, String) {
         let address = format!("127.0.0.1:{}", free_port());
-        let mut command = Command::new(etcd);
+        let mut command = Command::new(binary);
         command.args(["grpc-proxy", "start", "--endpoints", member, "--listen-addr", &address]);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         (Self(command.spawn().expect("spawn the process")), address)

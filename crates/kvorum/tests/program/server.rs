@@ -20,7 +20,7 @@ async fn acknowledged_writes_of_one_member_survive_a_kill() {
     for n in 0..20 {
         kv.put(put(&format!("k{n}"), &n.to_string())).await.expect("put");
     }
-    let id = kv.range(get("k0")).await.expect("range").into_inner().header;
+    let first_header = kv.range(get("k0")).await.expect("range").into_inner().header;
     server.kill();
     server.start_and_wait().await;
     let mut kv = server.kv();
@@ -28,7 +28,10 @@ async fn acknowledged_writes_of_one_member_survive_a_kill() {
         let read = kv.range(get(&format!("k{n}"))).await.expect("range").into_inner();
         assert_eq!(read.kvs[0].value, n.to_string());
         let header = read.header;
-        assert_eq!((header.cluster_id, header.member_id), (id.cluster_id, id.member_id));
+        assert_eq!(
+            (header.cluster_id, header.member_id),
+            (first_header.cluster_id, first_header.member_id)
+        );
         assert_eq!(header.revision, 21);
     }
 }
@@ -62,7 +65,7 @@ async fn a_leader_killed_under_load_is_replaced_and_catches_up() {
     let lost = leader(&servers).await;
     servers[lost].kill();
     let pause = load.wait_for_puts(1).await;
-    // Puts that were in flight may still have been counted. The later ones need the new leader.
+    // The old leader may have acknowledged that put, so wait for more, which need a new leader.
     let after = load.wait_for_puts(200).await;
     eprintln!("the next put after {pause:?}, two hundred more after {after:?}");
     assert!(pause + after < Duration::from_secs(4), "{pause:?} and {after:?}");
@@ -105,9 +108,9 @@ async fn a_stopping_leader_transfers_leadership() {
     load.wait_for_puts(100).await;
     let keys = load.stop().await;
     assert_has_keys(&servers[next], &keys).await;
-    // The new leader was asked to lead, and did not wait for an election timeout.
+    // A transfer makes the successor the leader of the very next term.
     let handed_over = servers.iter().any(|server| server.printed().contains("is Leader term=2"));
-    assert!(handed_over, "a second term right after the first");
+    assert!(handed_over, "no member became the leader of term 2");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -129,8 +132,8 @@ async fn a_copied_directory_is_refused() {
     check_copy_is_refused(0).await;
 }
 
-/// Between two members, the one whose name sorts first dials. So peers dial the original of `c`,
-/// and never its copy.
+/// Of two members, the one whose name sorts first opens the connection. So `a` and `b` dial the
+/// address of the original `c`, and never that of its copy.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copied_directory_is_refused_even_if_nobody_dials_it() {
     check_copy_is_refused(2).await;
@@ -170,7 +173,7 @@ async fn a_rolled_back_directory_is_refused() {
     assert_refused_by_peers(&mut servers[2], STALE_DIRECTORY).await;
     servers[1].kv().put(put("b", "1")).await.expect("the other members still serve");
 
-    // As the message says, the directory with the latest run is the right one.
+    // Follow the error's advice: put the most recently used directory back.
     servers[2].kill();
     fs::remove_dir_all(servers[2].data()).expect("remove the directory");
     fs::rename(&newer, servers[2].data()).expect("rename");
@@ -241,7 +244,7 @@ async fn members_are_listed_with_their_urls() {
 async fn a_member_with_an_unexpected_name_is_reported() {
     let mut known = members(&["a", "b"]);
     let mut other = members(&["a", "x"]);
-    // Member `x` has the address of `b`.
+    // Run `x` at the address where `a` expects `b`.
     other[1].use_peer_port_of(&known[1]);
     known[0].start();
     other[1].start();
@@ -279,12 +282,12 @@ async fn a_directory_of_another_member_is_refused() {
     let path = server.data().join("log-00000001");
     let good = fs::read(&path).expect("read the file");
     let mut damaged = good.clone();
-    // Damage the first batch. Later batches prove that it was synced, so this is not a torn write.
+    // Damage the log's first write. Later writes prove that it was synced, and so not merely torn.
     damaged[40 + 50] ^= 1;
     fs::write(&path, &damaged).expect("write the file");
     let printed = assert_start_fails(&mut server);
     assert!(printed.contains("damaged") && printed.contains("replace this member"), "{printed}");
-    assert_eq!(fs::read(&path).expect("read the file"), damaged, "nothing is overwritten");
+    assert_eq!(fs::read(&path).expect("read the file"), damaged, "the file must not change");
 
     fs::write(&path, b"something else, by somebody else, which is longer").expect("write the file");
     let printed = assert_start_fails(&mut server);

@@ -69,6 +69,6 @@ fn a_unix_socket_uses_tls_if_its_url_says_so() {
     let put = ctl(&url, &path("cert.pem"));
     assert_eq!((put.code, put.out.as_str()), (Some(0), "OK\n"), "{put:?}");
     let plain = ctl(&url.replace("unixs", "unix"), &path("cert.pem"));
-    assert_ne!(plain.code, Some(0), "clear text is not served there: {plain:?}");
+    assert_ne!(plain.code, Some(0), "clear text must be refused: {plain:?}");
     terminate(&mut child);
 }

@@ -68,7 +68,7 @@ impl Authority {
     }
 }
 
-/// A server that accepts TLS and clear text from clients, and only TLS from peers.
+/// Configures a server to accept TLS and clear text from clients, and only TLS from peers.
 fn secured(server: Server, initial_cluster: &str, flags: &[String]) -> Server {
     let (client, peer) = (server.client, server.peer);
     let own = [
@@ -86,8 +86,8 @@ fn cluster(servers: &[Server]) -> String {
     urls.collect::<Vec<_>>().join(",")
 }
 
-/// Runs etcdctl, optionally with the certificate of `name`. `kvorum ctl` must be accepted or
-/// refused in the same way.
+/// Runs the real etcdctl with the client certificate `NAME.pem`, or with none if `name` is empty.
+/// Also runs `kvorum ctl`, which must give the same result.
 fn ctl(server: &Server, dir: &Path, authority: &str, name: &str, args: &[&str]) -> CommandOutput {
     let file = |name: &str| dir.join(name).to_string_lossy().into_owned();
     let (authority, certificate, key) =
@@ -141,7 +141,7 @@ async fn clients_and_peers_need_valid_certificates() {
         assert_eq!(put(name).out, "OK\n", "{name}");
     }
     assert_eq!(put("ca").out, "OK\n", "the trusted certificate itself is accepted");
-    assert_ne!(put("").code, Some(0), "without a certificate");
+    assert_ne!(put("").code, Some(0), "a client without a certificate must be refused");
     assert!(servers[1].printed().contains("rejected connection on client endpoint"));
     authority.revoke(&[3]);
     assert_ne!(put("bob").code, Some(0), "a revoked certificate is refused");
@@ -171,7 +171,7 @@ async fn servers_can_generate_their_certificates() {
     assert_eq!(
         fs::read(generated.join("cert.pem")).expect("read the file"),
         before,
-        "it is reused"
+        "a restart must reuse the certificate"
     );
 }
 
@@ -191,7 +191,7 @@ fn servers_join_by_invitation_through_a_hub_with_tls() {
     Authority::new(dir.path(), "ca").sign("hub", 1);
     let kvorum = |args: &[&str]| {
         let mut kvorum = Command::new(env!("CARGO_BIN_EXE_kvorum"));
-        // Makes the test's CA a system root.
+        // Trust the test's CA as a system root, so that the hub's certificate is accepted.
         kvorum.args(args).env("SSL_CERT_FILE", path("ca.pem")).stdin(Stdio::null());
         kvorum
     };

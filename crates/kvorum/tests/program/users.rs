@@ -1,5 +1,5 @@
-//! Runs the real etcdctl with users, roles and permissions against servers, a hub and the real
-//! etcd.
+//! Tests users, roles and permissions. The real etcdctl must print the same for Kvorum's servers
+//! and for its hub as for the real etcd.
 
 use crate::common::Hub;
 use crate::common::etcd::{CommandOutput, Etcd, program, run};
@@ -128,7 +128,7 @@ fn run_commands(etcdctl: &std::path::Path, address: &str) -> Vec<(String, Comman
         let user = user.iter().flat_map(|user| ["--user", user]);
         let args: Vec<&str> = user.chain(command.split(' ')).collect();
         let mut printed = run(etcdctl, address, &args, b"");
-        // Ids differ between clusters.
+        // Ignore the listing itself, because member ids differ between clusters.
         if command.starts_with("member list") {
             printed.out.clear();
         }

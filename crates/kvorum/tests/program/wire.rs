@@ -1,4 +1,5 @@
-//! HTTP features that etcd's clients and tools use besides the calls.
+//! HTTP details that etcd's clients and tools rely on: host names, compression, empty responses,
+//! and the pages on the peer port.
 
 use api::Bytes;
 use etcdpb::etcdserverpb as pb;
@@ -68,7 +69,7 @@ async fn answers_are_compressed_as_requested() {
     assert!(is_compressed(answer.metadata()));
     let read = kv.range(get("a")).await.expect("range");
     assert!(is_compressed(read.metadata()) && read.get_ref().kvs[0].value == value);
-    // Maintenance calls take another path than KV calls: through the HTTP router.
+    // Also test a maintenance call, because unlike KV calls it goes through the HTTP router.
     let maintenance = MaintenanceClient::new(server.channel());
     let mut maintenance = maintenance.send_compressed(Gzip).accept_compressed(Gzip);
     let status = maintenance.status(pb::StatusRequest {}).await.expect("a status");
@@ -81,7 +82,7 @@ async fn answers_are_compressed_as_requested() {
     let message = "grpc: received message after decompression larger than max 2097152";
     assert_eq!((refused.code(), refused.message()), (Code::ResourceExhausted, message));
 
-    // Many clients accept compression, but do not use it for requests.
+    // An uncompressed request gets an uncompressed answer, even if the client accepts gzip.
     let mut kv = KvClient::new(server.channel()).accept_compressed(Gzip);
     let read = kv.range(get("a")).await.expect("range");
     assert!(!is_compressed(read.metadata()) && read.get_ref().kvs[0].value == value);
