@@ -32,7 +32,7 @@ pub(crate) struct CommandOutput {
 
 /// Finds one of etcd's binaries: at the path in the environment variable `variable` if that is set,
 /// or else where `cargo xtask test` builds it.
-pub(crate) fn program(variable: &str, name: &str) -> PathBuf {
+pub(crate) fn find_binary(variable: &str, name: &str) -> PathBuf {
     let built = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/etcd").join(name);
     let path = std::env::var_os(variable).map_or(built, PathBuf::from);
     assert!(

@@ -15,7 +15,7 @@ mod side;
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use common::etcd::{Etcd, program as find_binary};
+use common::etcd::{Etcd, find_binary};
 use common::server::{Server, members};
 use program::{LEASES, Step};
 use serde_json::{Value, json};

@@ -11,7 +11,7 @@ use etcdpb::etcdserverpb::maintenance_client::MaintenanceClient;
 use serde_json::Value;
 
 use crate::common::WAIT;
-use crate::common::etcd::{Etcd, program, run};
+use crate::common::etcd::{Etcd, find_binary, run};
 use crate::common::server::{self, Server};
 
 /// The state that a backup must preserve: the hash, the compact revision, and the leases.
@@ -46,7 +46,7 @@ fn write(etcdctl: &Path, address: &str, key_prefix: &str, compact_revision: &str
 
 /// The real etcdutl, and `kvorum`, which acts as etcdutl when it is invoked under that name.
 fn utls() -> [PathBuf; 2] {
-    [program("ETCDUTL", "etcdutl"), env!("CARGO_BIN_EXE_kvorum").into()]
+    [find_binary("ETCDUTL", "etcdutl"), env!("CARGO_BIN_EXE_kvorum").into()]
 }
 
 fn utl(program: &Path, args: &[&str]) -> Output {
@@ -86,7 +86,7 @@ fn restore(etcdutl: &Path, etcdctl: &Path, address: &str, name: &str, cluster: &
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn a_backup_moves_from_etcd_to_servers_and_back() {
-    let (etcd, etcdctl) = (program("ETCD", "etcd"), program("ETCDCTL", "etcdctl"));
+    let (etcd, etcdctl) = (find_binary("ETCD", "etcd"), find_binary("ETCDCTL", "etcdctl"));
     let first = Etcd::start(&etcd, &etcdctl);
     write(&etcdctl, &first.address, "a", "4");
 

@@ -10,17 +10,17 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use crate::common::etcd::{CommandOutput, Etcd, lines_of, program};
+use crate::common::etcd::{CommandOutput, Etcd, find_binary, lines_of};
 
 const FORMATS: [&str; 5] = ["simple", "fields", "json", "protobuf", "table"];
 
 /// The real etcdctl, and `kvorum`, which acts as etcdctl when it is invoked under that name.
 fn etcdctls() -> [PathBuf; 2] {
-    [program("ETCDCTL", "etcdctl"), PathBuf::from(env!("CARGO_BIN_EXE_kvorum"))]
+    [find_binary("ETCDCTL", "etcdctl"), PathBuf::from(env!("CARGO_BIN_EXE_kvorum"))]
 }
 
 fn etcd() -> Etcd {
-    Etcd::start(&program("ETCD", "etcd"), &program("ETCDCTL", "etcdctl"))
+    Etcd::start(&find_binary("ETCD", "etcd"), &find_binary("ETCDCTL", "etcdctl"))
 }
 
 fn command(program: &Path, address: &str, args: &[&str]) -> Command {

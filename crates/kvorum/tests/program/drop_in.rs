@@ -10,7 +10,7 @@ use std::time::Instant;
 use etcdpb::etcdserverpb::kv_client::KvClient;
 use tonic::transport::Channel;
 
-use crate::common::etcd::program;
+use crate::common::etcd::find_binary;
 use crate::common::server::{free_port, put, start_one};
 use crate::common::{WAIT, wait_for_exit};
 
@@ -107,7 +107,8 @@ fn members_connect_by_unix_sockets() {
 #[test]
 #[ignore = "needs the real etcd: cargo xtask test"]
 fn exit_codes_match_those_of_etcd() {
-    let (real, dir) = (program("ETCD", "etcd"), tempfile::tempdir().expect("create a temp dir"));
+    let (real, dir) =
+        (find_binary("ETCD", "etcd"), tempfile::tempdir().expect("create a temp dir"));
     let lines: [&[&str]; 9] = [
         &["--version"],
         &["--help"],

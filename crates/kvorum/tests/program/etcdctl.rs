@@ -7,13 +7,13 @@
 use std::path::{Path, PathBuf};
 
 use crate::common::Hub;
-use crate::common::etcd::{CommandOutput, Etcd, lines, program, run};
+use crate::common::etcd::{CommandOutput, Etcd, find_binary, lines, run};
 use crate::common::members::cluster;
 use crate::common::server;
 
 /// The programs etcd and etcdctl.
 fn programs() -> (PathBuf, PathBuf) {
-    (program("ETCD", "etcd"), program("ETCDCTL", "etcdctl"))
+    (find_binary("ETCD", "etcd"), find_binary("ETCDCTL", "etcdctl"))
 }
 
 /// The arguments and the standard input of a command.

@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use crate::backup::state;
 use crate::common::WAIT;
-use crate::common::etcd::{program, run};
+use crate::common::etcd::{find_binary, run};
 use crate::common::server::{self, Load, Server, assert_has_keys, get, put};
 use crate::from_etcd::{run_by_etcd, run_line};
 
@@ -52,7 +52,7 @@ async fn wait_until_loaded(server: &Server) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn a_replica_copies_the_history_of_etcd_and_takes_over() {
-    let etcdctl = program("ETCDCTL", "etcdctl");
+    let etcdctl = find_binary("ETCDCTL", "etcdctl");
     let mut etcd = etcd().await;
     let at_etcd = |line: &str| run_line(&etcdctl, &etcd.address(), line);
     for line in ["put a 1", "put b 1", "put a 2", "del b", "put c 1", "compact 4", "put b 2"] {
@@ -144,7 +144,7 @@ async fn current_revision(server: &Server) -> i64 {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn a_replica_lets_etcd_check_logins() {
-    let (etcdctl, etcd) = (program("ETCDCTL", "etcdctl"), etcd().await);
+    let (etcdctl, etcd) = (find_binary("ETCDCTL", "etcdctl"), etcd().await);
     for line in [
         "put a 1",
         "put b 1",
@@ -218,7 +218,7 @@ async fn a_replica_refuses_another_history() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn a_replica_may_follow_only_some_keys() {
-    let (etcdctl, mut etcd) = (program("ETCDCTL", "etcdctl"), etcd().await);
+    let (etcdctl, mut etcd) = (find_binary("ETCDCTL", "etcdctl"), etcd().await);
     for line in ["put a/1 x", "put b/1 x", "put a/2 x", "put b/2 x"] {
         run_line(&etcdctl, &etcd.address(), line);
     }
@@ -258,7 +258,7 @@ async fn a_replica_may_follow_only_some_keys() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn a_replica_that_cannot_load_its_data_still_forwards_writes_and_shows_its_alarm() {
-    let (etcdctl, etcd) = (program("ETCDCTL", "etcdctl"), etcd().await);
+    let (etcdctl, etcd) = (find_binary("ETCDCTL", "etcdctl"), etcd().await);
     for n in 0..8 {
         etcd.kv().put(put(&format!("k{n}"), &"x".repeat(1 << 20))).await.expect("put");
     }

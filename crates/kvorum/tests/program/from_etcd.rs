@@ -7,7 +7,7 @@ use etcdpb::etcdserverpb::kv_client::KvClient;
 use tonic::transport::Channel;
 
 use crate::backup::state;
-use crate::common::etcd::{Etcd, program, run};
+use crate::common::etcd::{Etcd, find_binary, run};
 use crate::common::server::{self, Load, Server, assert_has_keys, put};
 
 /// The commands that prepare etcd's data.
@@ -67,7 +67,7 @@ async fn a_server_continues_where_etcd_was_stopped() {
 }
 
 async fn continues_after(stop_etcd: fn(Etcd) -> tempfile::TempDir) {
-    let (etcd, etcdctl) = (program("ETCD", "etcd"), program("ETCDCTL", "etcdctl"));
+    let (etcd, etcdctl) = (find_binary("ETCD", "etcd"), find_binary("ETCDCTL", "etcdctl"));
     let first = Etcd::start(&etcd, &etcdctl);
     let server = || server::members(&["default"]).remove(0);
     let mut early = server().at(first.data());
@@ -144,7 +144,7 @@ fn assert_diff_reads(member: &Server) {
 
 /// Runs the real etcd in place of `kvorum`, with the ports and the directory of this server.
 pub(crate) fn run_by_etcd(server: Server) -> Server {
-    let etcd = program("ETCD", "etcd").into_os_string();
+    let etcd = find_binary("ETCD", "etcd").into_os_string();
     // `shift 3` drops the arguments `--log info server`, which etcd does not accept.
     server.with_program("sh", vec!["-c".into(), "shift 3; exec \"$0\" \"$@\"".into(), etcd])
 }

@@ -6,7 +6,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::common::etcd::{Etcd, program};
+use crate::common::etcd::{Etcd, find_binary};
 use crate::common::server;
 use crate::common::{Hub, Socket, WAIT};
 
@@ -447,7 +447,7 @@ async fn an_origin_listed_in_cors_is_allowed() {
 #[tokio::test]
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn calls_are_answered_as_by_etcd() {
-    let etcd = Etcd::start(&program("ETCD", "etcd"), &program("ETCDCTL", "etcdctl"));
+    let etcd = Etcd::start(&find_binary("ETCD", "etcd"), &find_binary("ETCDCTL", "etcdctl"));
     let server = server::start_one().await;
     let mut differences = Vec::new();
     for (path, body) in CALLS {
@@ -465,7 +465,7 @@ async fn calls_are_answered_as_by_etcd() {
 #[tokio::test]
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn streams_are_answered_as_by_etcd() {
-    let etcd = Etcd::start(&program("ETCD", "etcd"), &program("ETCDCTL", "etcdctl"));
+    let etcd = Etcd::start(&find_binary("ETCD", "etcd"), &find_binary("ETCDCTL", "etcdctl"));
     let server = server::start_one().await;
     let (theirs, ours) = (etcd.address.as_str(), server.address());
     for (path, body) in BEFORE_STREAMS {
@@ -496,7 +496,7 @@ async fn streams_are_answered_as_by_etcd() {
 #[tokio::test]
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn browsers_get_the_same_headers_as_from_etcd() {
-    let etcd = Etcd::start(&program("ETCD", "etcd"), &program("ETCDCTL", "etcdctl"));
+    let etcd = Etcd::start(&find_binary("ETCD", "etcd"), &find_binary("ETCDCTL", "etcdctl"));
     let server = server::members(&["default"]).remove(0);
     // Allow all origins, as etcd does by default.
     let mut server = server.with(&["--cors", "*"]);

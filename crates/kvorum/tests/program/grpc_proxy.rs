@@ -11,7 +11,7 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::transport::Channel;
 
 use crate::common::WAIT;
-use crate::common::etcd::{Etcd, program, run};
+use crate::common::etcd::{Etcd, find_binary, run};
 use crate::common::server::{get, put};
 use crate::scripts::Proxy;
 
@@ -35,7 +35,7 @@ async fn next(stream: &mut Stream) -> pb::WatchResponse {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn a_proxy_shares_watches_and_caches_reads() {
-    let (etcd, etcdctl) = (program("ETCD", "etcd"), program("ETCDCTL", "etcdctl"));
+    let (etcd, etcdctl) = (find_binary("ETCD", "etcd"), find_binary("ETCDCTL", "etcdctl"));
     let etcd = Etcd::start(&etcd, &etcdctl);
     let (_proxy, address) = Proxy::start(Path::new(env!("CARGO_BIN_EXE_kvorum")), &etcd.address);
     let ctl = |args: &[&str]| run(&etcdctl, &address, args, b"");

@@ -13,7 +13,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 
 use crate::common::WAIT;
-use crate::common::etcd::{Etcd, program};
+use crate::common::etcd::{Etcd, find_binary};
 use crate::common::server::{Server, free_port, get, members, put, start_three};
 
 /// The metrics that etcd's dashboards and alerts use, except for those about peers.
@@ -247,8 +247,8 @@ async fn traffic_to_peers_is_counted_by_their_ids() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn metrics_have_the_names_that_dashboards_use() {
-    let ctl = program("ETCDCTL", "etcdctl");
-    let real = Etcd::start(&program("ETCD", "etcd"), Path::new(&ctl));
+    let ctl = find_binary("ETCDCTL", "etcdctl");
+    let real = Etcd::start(&find_binary("ETCD", "etcd"), Path::new(&ctl));
     let server = ready(members(&["default"]).remove(0)).await;
     server.kv().put(put("a", "b")).await.expect("put");
     let watch = pb::WatchCreateRequest { key: "a".into(), ..<_>::default() };

@@ -6,7 +6,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 
-use crate::common::etcd::{Etcd, program, run};
+use crate::common::etcd::{Etcd, find_binary, run};
 use crate::common::server::{free_port, start_one};
 
 const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
@@ -134,7 +134,7 @@ impl Proxy {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn a_lease_is_kept_alive_through_a_proxy() {
-    let (etcd, etcdctl) = (program("ETCD", "etcd"), program("ETCDCTL", "etcdctl"));
+    let (etcd, etcdctl) = (find_binary("ETCD", "etcd"), find_binary("ETCDCTL", "etcdctl"));
     let (ours, theirs) = (start_one().await, Etcd::start(&etcd, &etcdctl));
     let programs = [&*etcd, KVORUM.as_ref()];
     let members = [ours.address(), theirs.address.clone()];

@@ -11,7 +11,7 @@ use rcgen::{
 };
 
 use crate::common::WAIT;
-use crate::common::etcd::{CommandOutput, program};
+use crate::common::etcd::{CommandOutput, find_binary};
 use crate::common::server::{Server, free_port, members, start_all};
 
 /// A certificate authority, and the directory for its files.
@@ -99,7 +99,7 @@ fn ctl(server: &Server, dir: &Path, authority: &str, name: &str, args: &[&str]) 
     let address = format!("https://{}", server.address());
     let args = [&all, args].concat();
     let [theirs, ours] = std::thread::scope(|scope| {
-        let programs = [program("ETCDCTL", "etcdctl"), env!("CARGO_BIN_EXE_kvorum").into()];
+        let programs = [find_binary("ETCDCTL", "etcdctl"), env!("CARGO_BIN_EXE_kvorum").into()];
         let run = |program: PathBuf| {
             scope.spawn({
                 let (address, args) = (&address, &args);

@@ -2,7 +2,7 @@
 //! and for its hub as for the real etcd.
 
 use crate::common::Hub;
-use crate::common::etcd::{CommandOutput, Etcd, program, run};
+use crate::common::etcd::{CommandOutput, Etcd, find_binary, run};
 use crate::common::members::cluster;
 use crate::common::server;
 
@@ -140,7 +140,7 @@ fn run_commands(etcdctl: &std::path::Path, address: &str) -> Vec<(String, Comman
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real etcd: cargo xtask test"]
 async fn commands_on_users_print_the_same_as_with_etcd() {
-    let (etcd, etcdctl) = (program("ETCD", "etcd"), program("ETCDCTL", "etcdctl"));
+    let (etcd, etcdctl) = (find_binary("ETCD", "etcd"), find_binary("ETCDCTL", "etcdctl"));
     let hub = Hub::start().await;
     let _members = cluster(&hub).await;
     let servers = server::start_three().await;
