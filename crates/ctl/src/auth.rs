@@ -20,7 +20,7 @@ pub(crate) async fn status<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
     })
 }
 
-/// Enables authentication. Grants the role `root` to the user `root` first, if it is missing.
+/// Enables authentication. If the user `root` lacks the role `root`, creates and grants it first.
 pub(crate) async fn enable<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     expect_no_args(&shell, "auth enable command does not accept any arguments")?;
     let client = shell.connect().await?;

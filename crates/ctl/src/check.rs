@@ -25,6 +25,7 @@ const MAX_STDDEV_SECS: f64 = 0.1;
 /// The results of all clients.
 #[derive(Default)]
 struct Results {
+    /// The sequence number of the next put.
     puts: Cell<u32>,
     /// The latency of each successful put, in seconds.
     latencies: RefCell<Vec<f64>>,
@@ -52,7 +53,7 @@ pub(crate) async fn perf<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     report(&client, &results, elapsed, f64::from(target_rate))
 }
 
-/// The range of `--prefix`. It must not contain keys, because the test deletes the whole range.
+/// Returns the key range of `--prefix`. Fails if it has keys, because the test would delete them.
 pub(crate) async fn unused_prefix<H: Host>(
     client: &Client<'_, H>,
 ) -> Result<(Bytes, Bytes), Failure> {

@@ -21,8 +21,8 @@ pub(crate) async fn list<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let mut rows: Vec<Vec<String>> = answer.members.iter().map(row).collect();
     rows.extend(answer.invitations.iter().map(invitation_row));
     if client.format == Format::Table {
-        let names = ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"];
-        return client.print(Some(table(&names, &rows).into()));
+        let headings = ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"];
+        return client.print(Some(table(&headings, &rows).into()));
     }
     client.show(&answer, || lines(&rows).into())
 }
@@ -43,7 +43,7 @@ fn row(member: &Member) -> Vec<String> {
     ]
 }
 
-/// The row of an open invitation. Its name column shows how many members may still join.
+/// The row for an invitation link that is still valid. Its name column shows the remaining uses.
 fn invitation_row(invitation: &Invitation) -> Vec<String> {
     let name = format!("{} may come", invitation.uses.max(1));
     let empty = String::new;
@@ -120,7 +120,7 @@ pub(crate) async fn invite<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
 }
 
 pub(crate) async fn remove<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
-    let id = member(&shell.input.args)?;
+    let id = parse_member_id(&shell.input.args)?;
     let client = shell.connect().await?;
     let answer = client.call::<methods::MemberRemove>(MemberRemoveRequest { id }).await?;
     let cluster = answer.header.cluster_id;
@@ -128,7 +128,7 @@ pub(crate) async fn remove<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
 }
 
 pub(crate) async fn update<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
-    let id = member(&shell.input.args)?;
+    let id = parse_member_id(&shell.input.args)?;
     let peer_urls = peer_urls(&shell)?;
     let client = shell.connect().await?;
     let answer =
@@ -138,14 +138,14 @@ pub(crate) async fn update<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
 }
 
 pub(crate) async fn promote<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
-    let id = member(&shell.input.args)?;
+    let id = parse_member_id(&shell.input.args)?;
     let client = shell.connect().await?;
     let answer = client.call::<methods::MemberPromote>(MemberPromoteRequest { id }).await?;
     let cluster = answer.header.cluster_id;
     client.show(&answer, || format!("Member {id:16x} promoted in cluster {cluster:16x}\n").into())
 }
 
-fn member(args: &[Bytes]) -> Result<u64, Failure> {
+fn parse_member_id(args: &[Bytes]) -> Result<u64, Failure> {
     let [id] = args else { return Err(Failure::args("member ID is not provided")) };
     member_id(id)
         .map_err(|why| Failure::args(format!("bad member ID arg ({why}), expecting ID in Hex")))
@@ -167,8 +167,8 @@ pub(crate) async fn alarm<H: Host>(shell: Shell<'_, H>, action: Action) -> Resul
     let client = shell.connect().await?;
     let mut answer = client.call::<methods::Alarm>(AlarmRequest::default()).await?;
     if disarm {
-        // No call clears all alarms, so they are cleared one at a time. Therefore the printed
-        // answer has no header.
+        // The API cannot clear all alarms at once, so clear each, and collect the results in an
+        // empty response. That response is printed without a header.
         for AlarmMember { member_id, alarm } in std::mem::take(&mut answer).alarms {
             let action = AlarmAction::Deactivate.into();
             let cleared = client.call::<methods::Alarm>(AlarmRequest { action, member_id, alarm });

@@ -8,13 +8,15 @@ const SHELLS: [&str; 4] = ["bash", "zsh", "fish", "powershell"];
 
 pub(crate) fn print<H: Host>(host: &H, name: &str, input: &Input) -> Result<(), Failure> {
     let args: Vec<String> = input.args.iter().map(text).collect();
-    let lines = lines(input.path[0]);
+    let candidates = candidates(input.path[0]);
     let script = match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        ["bash"] => bash(name, &lines),
-        // zsh can use the script for bash.
-        ["zsh"] => format!("autoload -U +X bashcompinit && bashcompinit\n{}", bash(name, &lines)),
-        ["fish"] => fish(name, &lines),
-        ["powershell"] => powershell(name, &lines),
+        ["bash"] => bash(name, &candidates),
+        // Reuse the bash script, through zsh's emulation of bash completion.
+        ["zsh"] => {
+            format!("autoload -U +X bashcompinit && bashcompinit\n{}", bash(name, &candidates))
+        }
+        ["fish"] => fish(name, &candidates),
+        ["powershell"] => powershell(name, &candidates),
         [other] => {
             return Err(Failure::error(format!(
                 "invalid argument {other:?} for \"{name} completion\""
@@ -34,7 +36,7 @@ pub(crate) fn print<H: Host>(host: &H, name: &str, input: &Input) -> Result<(), 
 /// A command path such as `lease grant`, with the subcommands and flags that may follow it.
 type Candidates = (String, Vec<String>, Vec<String>);
 
-fn lines(root: &Command) -> Vec<Candidates> {
+fn candidates(root: &Command) -> Vec<Candidates> {
     fn add(path: &str, command: &Command, out: &mut Vec<Candidates>) {
         let commands = command.commands();
         let flags = command.flags.iter().map(|flag| format!("--{}", flag.name)).collect();
@@ -49,16 +51,16 @@ fn lines(root: &Command) -> Vec<Candidates> {
     out
 }
 
-/// The first word of the program's name, and the number of its words. For `kvorum ctl`, commands
-/// follow after the second word.
+/// Returns the executable's name, and the number of words that precede a subcommand. For
+/// `kvorum ctl` these are `kvorum` and 2.
 fn program(name: &str) -> (&str, usize) {
     let mut words = name.split(' ');
     (words.next().unwrap_or_default(), 1 + words.count())
 }
 
-fn bash(name: &str, lines: &[Candidates]) -> String {
+fn bash(name: &str, candidates: &[Candidates]) -> String {
     let (program, skip) = program(name);
-    let cases: String = lines
+    let cases: String = candidates
         .iter()
         .map(|(path, commands, flags)| {
             format!(
@@ -68,7 +70,7 @@ fn bash(name: &str, lines: &[Candidates]) -> String {
             )
         })
         .collect();
-    let global = lines[0].2.join(" ");
+    let global = candidates[0].2.join(" ");
     format!(
         r#"_{program}_complete() {{
   local word path="" words="" flags="" current="${{COMP_WORDS[COMP_CWORD]}}"
@@ -85,10 +87,10 @@ complete -o default -F _{program}_complete {program}
     )
 }
 
-fn fish(name: &str, lines: &[Candidates]) -> String {
+fn fish(name: &str, candidates: &[Candidates]) -> String {
     let (program, _) = program(name);
     let mut out = String::new();
-    for (path, commands, flags) in lines {
+    for (path, commands, flags) in candidates {
         let condition = if path.is_empty() {
             "__fish_use_subcommand".to_owned()
         } else {
@@ -106,9 +108,9 @@ fn fish(name: &str, lines: &[Candidates]) -> String {
     out
 }
 
-fn powershell(name: &str, lines: &[Candidates]) -> String {
+fn powershell(name: &str, candidates: &[Candidates]) -> String {
     let (program, skip) = program(name);
-    let cases: String = lines
+    let cases: String = candidates
         .iter()
         .map(|(path, commands, flags)| {
             let words = commands.iter().chain(flags).map(|word| format!("'{word}'"));

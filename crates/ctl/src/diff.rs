@@ -1,6 +1,6 @@
 //! `diff`: the keys that differ between two revisions, clusters or data directories.
 //!
-//! Both sides are read in pages, in the order of their keys, so any number of keys can be compared.
+//! Both sides are read page by page in key order, so memory use does not grow with their size.
 
 use std::cmp::Ordering;
 use std::collections::VecDeque;
@@ -76,7 +76,7 @@ pub(crate) async fn diff<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     };
     let side = |read, revision| Side { read, next: range(revision), pairs: VecDeque::new() };
     let (mut old, mut new) = (side(&first, from), side(second.as_ref().unwrap_or(&first), to));
-    let mut differ = false;
+    let mut has_differences = false;
     loop {
         old.fill().await?;
         new.fill().await?;
@@ -93,14 +93,14 @@ pub(crate) async fn diff<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         {
             continue;
         }
-        differ = true;
+        has_differences = true;
         let line = |sign: char, pair: Option<KeyValue>| {
             pair.map(|pair| format!("{sign} {} {}\n", quoted(&pair.key), quoted(&pair.value)))
         };
         let lines = [line('-', before), line('+', after)].into_iter().flatten();
         client.host.print(lines.collect::<String>().as_bytes());
     }
-    if differ { Err(Failure::silent(1)) } else { Ok(()) }
+    if has_differences { Err(Failure::silent(1)) } else { Ok(()) }
 }
 
 fn reader<'a, H: Host>(client: &'a Client<'_, H>, cluster: &'a H::Cluster) -> ReadRange<'a> {

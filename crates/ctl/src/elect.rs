@@ -20,7 +20,6 @@ use crate::methods;
 use crate::shell::{Client, Failure, Shell, text};
 use crate::watch::Watches;
 
-/// The TTL of a candidate's lease.
 const ELECTION_TTL_SECS: i64 = 60;
 
 /// A key in the wait queue of a lock or an election, attached to a lease.
@@ -38,20 +37,20 @@ pub(crate) async fn lock<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     };
     let client = shell.connect().await?;
     let queued = enqueue(&client, name, Bytes::new(), client.input.number("ttl")).await?;
-    let held = async {
+    let work = async {
         wait(&client, name, &queued).await?;
         if !command.is_empty() {
             return run(&client, &queued, command).await;
         }
-        let held = read(&client, &queued.key).await?;
-        if held.kvs.is_empty() {
+        let response = read(&client, &queued.key).await?;
+        if response.kvs.is_empty() {
             return Err(Failure::error("lock lost on init"));
         }
-        client.show(&held, || client.format.pairs(&held.kvs))?;
+        client.show(&response, || client.format.pairs(&response.kvs))?;
         client.host.interrupted().await;
         Ok(())
     };
-    with_lease(&client, &queued, held, "session expired").await
+    with_lease(&client, &queued, work, "session expired").await
 }
 
 /// Runs a command while the lock is held.
@@ -83,17 +82,17 @@ pub(crate) async fn elect<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     };
     let client = shell.connect().await?;
     let queued = enqueue(&client, &name, proposal, ELECTION_TTL_SECS).await?;
-    let held = async {
+    let work = async {
         wait(&client, &name, &queued).await?;
-        let held = read(&client, &queued.key).await?;
-        client.show(&held, || client.format.pairs(&held.kvs))?;
+        let response = read(&client, &queued.key).await?;
+        client.show(&response, || client.format.pairs(&response.kvs))?;
         client.host.interrupted().await;
         Ok(())
     };
-    with_lease(&client, &queued, held, "elect: session expired").await
+    with_lease(&client, &queued, work, "elect: session expired").await
 }
 
-/// Prints the current leader, and each value that it proclaims.
+/// Prints the leader's key and value whenever the leader changes or proclaims a new value.
 async fn observe<H: Host>(client: &Client<'_, H>, name: &Bytes) -> Result<(), Failure> {
     let observing = async {
         let prefix = prefix(name);
@@ -212,11 +211,11 @@ async fn with_lease<H: Host>(
     client: &Client<'_, H>,
     queued: &QueuedKey,
     work: impl Future<Output = Result<(), Failure>>,
-    expired: &str,
+    expiry_message: &str,
 ) -> Result<(), Failure> {
     let result = match select(pin!(work), pin!(renew_until_expired(client, queued.lease))).await {
         Either::Left((result, _)) => result,
-        Either::Right(_) => return Err(Failure::error(expired)),
+        Either::Right(_) => return Err(Failure::error(expiry_message)),
     };
     // Revoking the lease also deletes the key.
     client.call_untimed::<methods::LeaseRevoke>(LeaseRevokeRequest { id: queued.lease }).await?;

@@ -144,7 +144,7 @@ impl<A: Json> Json for EndpointAnswer<A> {
 }
 
 /// Sends a request to each endpoint, and prints any failures. Returns the answers and the last
-/// error. `name` is the answer's key in JSON, and `description` its name in error messages.
+/// error. `name` is the JSON key for an answer, and `description` is the noun in error messages.
 async fn call_each<H: Host, M: crate::Method>(
     client: &Client<'_, H>,
     request: M::Request,
@@ -153,7 +153,7 @@ async fn call_each<H: Host, M: crate::Method>(
 where
     M::Request: Clone,
 {
-    let (mut results, mut failed) = (Vec::new(), None);
+    let (mut results, mut last_error) = (Vec::new(), None);
     for endpoint in endpoints(client).await? {
         let member = client.connect_to(&endpoint)?;
         match client.call_at::<M>(&member, request.clone()).await {
@@ -163,18 +163,19 @@ where
                 let line =
                     format!("Failed to get the {description} of endpoint {endpoint} ({why})\n");
                 client.host.print_error(line.as_bytes());
-                failed = Some(error);
+                last_error = Some(error);
             }
         }
     }
-    Ok((results, failed))
+    Ok((results, last_error))
 }
 
-/// Prints the answers. `fields` prints an answer as lines, and `row` as the row of a table.
+/// Prints the answers. The closure `fields` formats one for `-w fields`, and `row` for the simple
+/// and table formats.
 fn show<H: Host, A: Json>(
     client: &Client<'_, H>,
     results: &[EndpointAnswer<A>],
-    names: &[&str],
+    headings: &[&str],
     fields: impl Fn(&mut Fields, &EndpointAnswer<A>),
     row: impl Fn(&EndpointAnswer<A>) -> Vec<String>,
 ) -> Result<(), Failure> {
@@ -190,7 +191,7 @@ fn show<H: Host, A: Json>(
             Some(out.end().into())
         }
         Format::Json { .. } => Some(json(results)),
-        Format::Table => Some(table(names, &rows()).into()),
+        Format::Table => Some(table(headings, &rows()).into()),
         Format::Protobuf => None,
     })
 }
@@ -198,9 +199,9 @@ fn show<H: Host, A: Json>(
 pub(crate) async fn status<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let client = shell.connect().await?;
     let labels = ("Status", "status");
-    let (results, failed) =
+    let (results, last_error) =
         call_each::<H, methods::Status>(&client, StatusRequest {}, labels).await?;
-    let names = [
+    let headings = [
         "endpoint",
         "ID",
         "version",
@@ -237,8 +238,8 @@ pub(crate) async fn status<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
             out.quoted("DowngradeTargetVersion", &downgrade.target_version);
             out.put("DowngradeEnabled", downgrade.enabled);
         };
-    show(&client, &results, &names, fields, |item| status_row(&item.endpoint, &item.answer))?;
-    match failed {
+    show(&client, &results, &headings, fields, |item| status_row(&item.endpoint, &item.answer))?;
+    match last_error {
         Some(_) => Err(Failure::silent(1)),
         None => Ok(()),
     }
@@ -271,7 +272,7 @@ fn status_row(endpoint: &str, answer: &StatusResponse) -> Vec<String> {
 pub(crate) async fn hash_kv<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let client = shell.connect().await?;
     let request = HashKvRequest { revision: client.input.number("rev") };
-    let (results, failed) =
+    let (results, last_error) =
         call_each::<H, methods::HashKv>(&client, request, ("HashKV", "hash")).await?;
     let fields =
         |out: &mut Fields,
@@ -286,12 +287,12 @@ pub(crate) async fn hash_kv<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure>
         vec![item.endpoint.clone(), hash.to_string(), revision.to_string()]
     };
     show(&client, &results, &["endpoint", "hash", "hash_revision"], fields, row)?;
-    failed.map_or(Ok(()), |error| Err(error.into()))
+    last_error.map_or(Ok(()), |error| Err(error.into()))
 }
 
 pub(crate) async fn defrag<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let client = shell.connect().await?;
-    let mut failed = false;
+    let mut has_failed = false;
     for endpoint in endpoints(&client).await? {
         let member = client.connect_to(&endpoint)?;
         let started = client.host.now();
@@ -306,9 +307,9 @@ pub(crate) async fn defrag<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
                 let (outcome, why) = ("Failed to defragment etcd member", error_text(&error));
                 let line = format!("{outcome}[{endpoint}]. took {took}. ({why})\n");
                 client.host.print_error(line.as_bytes());
-                failed = true;
+                has_failed = true;
             }
         }
     }
-    if failed { Err(Failure::silent(1)) } else { Ok(()) }
+    if has_failed { Err(Failure::silent(1)) } else { Ok(()) }
 }

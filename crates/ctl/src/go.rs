@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-/// Formats bytes in quotes (`%q`).
+/// Formats bytes as a quoted string, like Go's `%q`.
 pub(crate) fn quoted(bytes: &[u8]) -> String {
     let mut out = String::from('"');
     for chunk in bytes.utf8_chunks() {
@@ -39,8 +39,8 @@ fn push(out: &mut String, piece: std::fmt::Arguments<'_>) {
 }
 
 /// Whether Go prints a character without escaping it: letters, marks, numbers, symbols and the
-/// normal space. Rust has the same rule, but also escapes marks at the beginning of a text, so the
-/// character is tested after a letter.
+/// normal space. Rust's `escape_debug` follows the same rule, except that it escapes a combining
+/// mark at the start of a string. So a letter is put before the character.
 fn is_printable(c: char) -> bool {
     let text: String = ['a', c].iter().collect();
     text.escape_debug().count() == 2

@@ -67,7 +67,7 @@ pub(crate) struct Input {
     /// The commands from the root down to the selected command.
     pub(crate) path: Vec<&'static Command>,
     /// The values of the given flags, by name.
-    pub(crate) set: BTreeMap<&'static str, String>,
+    pub(crate) flag_values: BTreeMap<&'static str, String>,
     pub(crate) args: Vec<Bytes>,
     /// The number of arguments before `--`.
     pub(crate) before_dashes: Option<usize>,
@@ -81,10 +81,11 @@ pub(crate) struct UsageError {
 }
 
 impl Input {
-    /// Parses a command line without the name of the program.
+    /// Parses a command line, whose `words` exclude the program's name.
     pub(crate) fn parse(root: &'static Command, words: &[Bytes]) -> Result<Self, UsageError> {
         let (path, words) = find(root, words)?;
-        let mut input = Self { path, set: BTreeMap::new(), args: Vec::new(), before_dashes: None };
+        let mut input =
+            Self { path, flag_values: BTreeMap::new(), args: Vec::new(), before_dashes: None };
         match input.parse_words(words) {
             Ok(()) => Ok(input),
             Err(message) => Err(UsageError { message, path: input.path }),
@@ -167,9 +168,9 @@ impl Input {
             let name = flag.name;
             return Err(format!("invalid argument {value:?} for \"{short}--{name}\" flag: {why}"));
         }
-        let previous = self.set.get(flag.name).filter(|_| flag.kind == Kind::List);
+        let previous = self.flag_values.get(flag.name).filter(|_| flag.kind == Kind::List);
         let value = previous.map_or(value.clone(), |previous| format!("{previous},{value}"));
-        self.set.insert(flag.name, value);
+        self.flag_values.insert(flag.name, value);
         Ok(())
     }
 
@@ -179,7 +180,7 @@ impl Input {
 
     /// Sets a flag, unless it has a value. As in etcdctl, an invalid value is ignored.
     pub(crate) fn set_if_unset(&mut self, name: &str, value: &str) {
-        let flag = self.flag(name).filter(|flag| !self.set.contains_key(flag.name));
+        let flag = self.flag(name).filter(|flag| !self.flag_values.contains_key(flag.name));
         if let Some(flag) = flag {
             let _ = self.set_flag(flag, value.to_owned());
         }
@@ -187,13 +188,13 @@ impl Input {
 
     /// Whether the command line has this flag.
     pub(crate) fn is_set(&self, name: &str) -> bool {
-        self.set.contains_key(name)
+        self.flag_values.contains_key(name)
     }
 
     /// The value of a flag, or its default.
     pub(crate) fn text(&self, name: &str) -> &str {
         let default = || self.flag(name).map(|flag| flag.default).unwrap_or_default();
-        self.set.get(name).map_or_else(default, String::as_str)
+        self.flag_values.get(name).map_or_else(default, String::as_str)
     }
 
     pub(crate) fn is_on(&self, name: &str) -> bool {
@@ -208,7 +209,7 @@ impl Input {
         go::duration(self.text(name)).unwrap_or_default()
     }
 
-    /// The items in the value of a flag. There may be spaces between them, and a trailing comma.
+    /// Splits a flag's value at commas, ignoring surrounding spaces and empty items.
     pub(crate) fn list(&self, name: &str) -> Vec<String> {
         let items = self.text(name).split(',').map(str::trim);
         items.filter(|item| !item.is_empty()).map(str::to_owned).collect()
@@ -226,7 +227,7 @@ impl Kind {
     }
 }
 
-/// All flags that the last command of a path accepts, its own first.
+/// All flags that the last command in `path` accepts: first its own, then the inherited ones.
 pub(crate) fn flags(path: &[&'static Command]) -> impl Iterator<Item = &'static Flag> {
     path.iter().rev().flat_map(|command| command.flags)
 }
@@ -235,7 +236,8 @@ fn text(word: Option<Bytes>) -> Option<String> {
     word.map(|word| String::from_utf8_lossy(&word).into_owned())
 }
 
-/// Finds the command. Returns its path, and the remaining words.
+/// Finds the command that `words` select. Returns the commands from the root down to it, and the
+/// remaining words (flags and arguments).
 pub(crate) fn find(
     root: &'static Command,
     words: &[Bytes],
@@ -329,7 +331,7 @@ mod tests {
 
     fn parse(line: &str) -> Result<Input, String> {
         let words: Vec<Bytes> = line.split(' ').map(|word| word.to_owned().into()).collect();
-        Input::parse(&ROOT, &words).map_err(|misused| misused.message)
+        Input::parse(&ROOT, &words).map_err(|error| error.message)
     }
 
     #[test]

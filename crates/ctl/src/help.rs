@@ -40,7 +40,7 @@ pub(crate) fn usage(name: &str, path: &[&'static Command]) -> String {
             commands.iter().map(|command| (command.name.to_owned(), command.about.to_owned())),
         );
     }
-    // Global flags are omitted, because there are many. `options` shows them.
+    // Skip the many global flags, which belong to the root. The command `options` lists them.
     let own = path.iter().skip(1).flat_map(|command| command.flags);
     let own: Vec<_> = own.map(flag_row).collect();
     if !own.is_empty() {

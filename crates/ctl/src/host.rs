@@ -22,13 +22,12 @@ pub trait Host {
     /// appear with the first call.
     fn connect(&self, target: Target) -> Result<Self::Cluster, String>;
 
-    /// Returns the `/metrics` of the member at this endpoint. Pages do not support this.
+    /// Returns the `/metrics` of the member at this endpoint. Not supported in a browser.
     fn metrics(&self, _: Target) -> impl Future<Output = Result<String, String>> {
         std::future::ready(Err("reading metrics requires the kvorum binary".into()))
     }
 
-    /// Opens the data directory of a stopped member, and does not change it. Pages do not support
-    /// this.
+    /// Opens the data directory of a stopped member, read-only. Not supported in a browser.
     fn open_data(&self, _path: &str) -> impl Future<Output = Result<ReadRange<'_>, String>> {
         std::future::ready(Err("reading a data directory requires the kvorum binary".into()))
     }
@@ -42,8 +41,7 @@ pub trait Host {
     /// The environment variables.
     fn variables(&self) -> Vec<(String, String)>;
 
-    /// The next line of standard input with its newline, which the last line may lack. Empty at the
-    /// end of the input.
+    /// Reads a line from standard input, including its newline, if any. Empty at the end of input.
     fn line(&self) -> impl Future<Output = Vec<u8>>;
 
     /// The rest of standard input.

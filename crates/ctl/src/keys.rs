@@ -39,7 +39,8 @@ pub(crate) async fn get<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         let answer = streamed(&client, request).await?;
         return client.show(&answer, || simple(&answer));
     }
-    // Only the simple format can be printed in pages.
+    // Read a large range page by page, but only for the simple format: the others must print a
+    // single response.
     let paginate = client.format.is_simple()
         && !request.range_end.is_empty()
         && request.limit == 0
@@ -156,7 +157,7 @@ pub(crate) fn range_request(input: &Input) -> Result<RangeRequest, Failure> {
         "VERSION" => SortTarget::Version,
         _ => return Err(Failure::feature(format!("bad sort target {}", input.text("sort-by")))),
     };
-    // Keys are in ascending order by default, and a request without an order is faster.
+    // Omit an ascending order by key: it is the default, and a request without an order is faster.
     let is_default = sort_target == SortTarget::Key && sort_order == SortOrder::Ascend;
     let bound = |name: &str| input.number(name).max(0);
     for (min, max, field) in [
@@ -186,8 +187,8 @@ pub(crate) fn range_request(input: &Input) -> Result<RangeRequest, Failure> {
     })
 }
 
-/// Builds the request for `put`. `read` is the value that was read from standard input.
-pub(crate) fn put_request(input: &Input, read: Bytes) -> Result<PutRequest, Failure> {
+/// Builds the request for `put`. `stdin_value` is the value that was read from standard input.
+pub(crate) fn put_request(input: &Input, stdin_value: Bytes) -> Result<PutRequest, Failure> {
     let usage = "put command needs 1 argument and input from stdin or 2 arguments";
     let [ignore_value, ignore_lease, prev_kv] =
         ["ignore-value", "ignore-lease", "prev-kv"].map(|name| input.is_on(name));
@@ -197,8 +198,8 @@ pub(crate) fn put_request(input: &Input, read: Bytes) -> Result<PutRequest, Fail
             let message = "put command needs only 1 argument when 'ignore-value' is set";
             return Err(Failure::args(message));
         }
-        [_] if !ignore_value && read.is_empty() => return Err(Failure::args(usage)),
-        [key] => (key.clone(), read),
+        [_] if !ignore_value && stdin_value.is_empty() => return Err(Failure::args(usage)),
+        [key] => (key.clone(), stdin_value),
         [key, value, ..] => (key.clone(), value.clone()),
     };
     let lease = go::integer(input.text("lease"), 16)

@@ -27,7 +27,7 @@ pub(crate) async fn grant<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
 }
 
 pub(crate) async fn revoke<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
-    let id = lease(&shell.input.args, "lease revoke command needs 1 argument")?;
+    let id = parse_lease_id(&shell.input.args, "lease revoke command needs 1 argument")?;
     let client = shell.connect().await?;
     let answer = client.call::<methods::LeaseRevoke>(LeaseRevokeRequest { id }).await;
     let answer = answer.map_err(|error| {
@@ -38,7 +38,7 @@ pub(crate) async fn revoke<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
 
 pub(crate) async fn time_to_live<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let usage = "lease timetolive command needs lease ID as argument";
-    let id = lease(&shell.input.args, usage)?;
+    let id = parse_lease_id(&shell.input.args, usage)?;
     let client = shell.connect().await?;
     let keys = client.input.is_on("keys");
     let answer =
@@ -73,7 +73,8 @@ pub(crate) async fn list<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
 }
 
 pub(crate) async fn keep_alive<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
-    let id = lease(&shell.input.args, "lease keep-alive command needs lease ID as argument")?;
+    let id =
+        parse_lease_id(&shell.input.args, "lease keep-alive command needs lease ID as argument")?;
     let client = shell.connect().await?;
     let once = client.input.is_on("once");
     loop {
@@ -116,7 +117,7 @@ pub(crate) async fn renew_until_expired<H: Host>(client: &Client<'_, H>, id: i64
     }
 }
 
-fn lease(args: &[Bytes], usage: &str) -> Result<i64, Failure> {
+fn parse_lease_id(args: &[Bytes], usage: &str) -> Result<i64, Failure> {
     let [id] = args else { return Err(Failure::args(usage)) };
     go::integer(&text(id), 16)
         .map_err(|why| Failure::args(format!("bad lease ID arg ({why}), expecting ID in Hex")))

@@ -107,7 +107,7 @@ pub(crate) enum Action {
     Help,
 }
 
-/// Runs a command line without the name of the program. Returns the exit code.
+/// Runs a command line, whose `words` exclude the program's name. Returns the exit code.
 ///
 /// `name` is the command that users type: `etcdctl`, `etcdutl`, or `kvorum ctl`.
 pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
@@ -127,7 +127,8 @@ pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
     let action = match input.command().kind {
         CommandKind::Leaf(action) if !input.is_on("help") => action,
         _ => {
-            // etcdctl prints the help and exits with 0 here. The extra message points out a typo.
+            // For `--help`, or a group without a valid subcommand, print the help and exit with 0,
+            // as etcdctl does. Unlike etcdctl, also point out a mistyped subcommand.
             if let (CommandKind::Group(_), Some(word)) = (&input.command().kind, input.args.first())
             {
                 let (word, group) = (go::quoted(word), command_name(root.name, &input.path));

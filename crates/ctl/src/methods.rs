@@ -20,13 +20,13 @@ pub trait Method: 'static {
     /// The path of the method in gRPC.
     const PATH: &'static str;
 
-    /// The request as a session message; `None` if sessions do not support the method.
+    /// Converts the request to Kvorum's own protocol; `None` if that protocol lacks the method.
     #[must_use]
     fn to_session(_: Self::Request) -> Option<Request> {
         None
     }
 
-    /// The answer from a session message; `None` if the message answers another method.
+    /// Converts a response from Kvorum's own protocol; `None` if it belongs to another method.
     #[must_use]
     fn from_session(_: Response) -> Option<Self::Response> {
         None

@@ -20,7 +20,7 @@ const PAGE_SIZE: i64 = 1000;
 const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 
 pub(crate) async fn make_mirror<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
-    let [to] = &*shell.input.args.clone() else {
+    let [destination] = &*shell.input.args.clone() else {
         return Err(Failure::args("make-mirror takes one destination argument"));
     };
     if shell.input.is_on("no-dest-prefix") && !shell.input.text("dest-prefix").is_empty() {
@@ -29,7 +29,7 @@ pub(crate) async fn make_mirror<H: Host>(shell: Shell<'_, H>) -> Result<(), Fail
         return Err(Failure::args(message));
     }
     let client = shell.connect().await?;
-    let to = client.connect_to(&text(to))?;
+    let destination = client.connect_to(&text(destination))?;
     let copied = Cell::new(0u64);
     let reports = async {
         loop {
@@ -37,7 +37,7 @@ pub(crate) async fn make_mirror<H: Host>(shell: Shell<'_, H>) -> Result<(), Fail
             client.host.print(format!("{}\n", copied.get()).as_bytes());
         }
     };
-    match select(pin!(copy(&client, &to, &copied)), pin!(reports)).await {
+    match select(pin!(copy(&client, &destination, &copied)), pin!(reports)).await {
         Either::Left((result, _)) => result,
         Either::Right((never, _)) => never,
     }
@@ -45,7 +45,7 @@ pub(crate) async fn make_mirror<H: Host>(shell: Shell<'_, H>) -> Result<(), Fail
 
 async fn copy<H: Host>(
     client: &Client<'_, H>,
-    to: &H::Cluster,
+    destination: &H::Cluster,
     copied: &Cell<u64>,
 ) -> Result<(), Failure> {
     let prefix: Bytes = client.input.text("prefix").to_owned().into();
@@ -58,7 +58,7 @@ async fn copy<H: Host>(
         };
         [new, &key[prefix.len()..]].concat().into()
     };
-    // Copy all keys at one revision, unless `--rev` requests only the changes from a revision on.
+    // First copy all keys as of one revision. Skip this if `--rev` asks only for later changes.
     let mut start_revision = client.input.number("rev");
     let mut next = (start_revision <= 1).then(|| key.clone());
     let mut revision = 0;
@@ -75,7 +75,7 @@ async fn copy<H: Host>(
         for pair in page.kvs {
             let put =
                 PutRequest { key: renamed(&pair.key), value: pair.value, ..PutRequest::default() };
-            to.call::<methods::Put>(put).await?;
+            destination.call::<methods::Put>(put).await?;
             copied.set(copied.get() + 1);
         }
     }
@@ -113,7 +113,7 @@ async fn copy<H: Host>(
                 };
                 let success = changes.iter().map(change).collect();
                 let txn = TxnRequest { success, ..TxnRequest::default() };
-                to.call::<methods::Txn>(txn).await?;
+                destination.call::<methods::Txn>(txn).await?;
                 copied.set(copied.get() + changes.len() as u64);
             }
         }

@@ -18,7 +18,7 @@ const MAX_REQUEST_BYTES: i64 = 2 * 1024 * 1024;
 /// The default of `--max-recv-bytes`.
 const MAX_RESPONSE_BYTES: i64 = i32::MAX as i64;
 
-/// The exit code and the message of a failed command. Each constructor is an exit code of etcdctl.
+/// The exit code and the message of a failed command. The constructors use etcdctl's exit codes.
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) code: u8,
@@ -73,7 +73,7 @@ impl From<Error> for Failure {
     }
 }
 
-/// Formats an error as etcdctl does: etcd's own errors bare, all others as a gRPC status.
+/// Formats an error as etcdctl does: only the text for etcd's own errors, else as a gRPC status.
 pub(crate) fn error_text(error: &Error) -> String {
     let text = error.text();
     match text.starts_with("etcdserver: ") || *error == timed_out() {
@@ -288,7 +288,8 @@ impl<H: Host> Client<'_, H> {
         &self.target.endpoints
     }
 
-    /// Prints an answer in the format of `--write-out`. `simple` returns it in the simple format.
+    /// Prints an answer in the format that `--write-out` selects. The closure `simple` produces
+    /// the output for the default format, which has that name.
     pub(crate) fn show<A: Answer>(
         &self,
         answer: &A,
@@ -326,7 +327,8 @@ fn apply_env<H: Host>(host: &H, input: &mut Input) -> Result<(), Failure> {
                 )));
             }
             Some(flag) => input.set_if_unset(flag, &value),
-            // Only old versions of etcdctl need `ETCDCTL_API`; `watch` reads its own variables.
+            // Do not warn about these: scripts for old etcdctl versions set `ETCDCTL_API`, and the
+            // `watch` command reads `ETCDCTL_WATCH_…`.
             None if name == "ETCDCTL_API" || name.starts_with("ETCDCTL_WATCH_") => {}
             None => {
                 let line = format!("Warning: {name} does not match any global flag\n");

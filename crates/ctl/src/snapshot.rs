@@ -13,7 +13,7 @@ pub(crate) async fn save<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let path = text(path);
     let client = shell.connect().await?;
     let work = receive(&client, &path);
-    // There is no time limit by default.
+    // A backup can take long, so apply `--command-timeout` only if the user has set it.
     let version = match client.input.is_set("command-timeout") {
         false => work.await?,
         true => match client.with_timeout(client.input.duration("command-timeout"), work).await {
@@ -34,7 +34,7 @@ async fn receive<H: Host>(client: &Client<'_, H>, path: &str) -> Result<String, 
     let (mut file, mut version, mut remaining) = (None, String::new(), u64::MAX);
     while let Some(part) = stream.next().await {
         let part = part.map_err(|error| Failure::interrupted(error_text(&error)))?;
-        // Create the file only once the first chunk has arrived.
+        // Create the file only when the first chunk arrives, so that a refused call creates none.
         let file = match &mut file {
             Some(file) => file,
             none => none.insert(client.host.create(path).map_err(Failure::interrupted)?),

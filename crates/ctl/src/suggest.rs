@@ -59,16 +59,16 @@ pub fn suggest(words: &[Bytes], prefix: &str) -> Suggestion {
 
 /// Whether the next argument is a key.
 fn takes_key(action: Action, words: &[Bytes]) -> bool {
-    let keys = match action {
+    let max_keys = match action {
         Action::Get | Action::Del | Action::Watch => 2,
         Action::Put => 1,
         _ => 0,
     };
-    Input::parse(&ROOT, words).is_ok_and(|input| input.args.len() < keys)
+    Input::parse(&ROOT, words).is_ok_and(|input| input.args.len() < max_keys)
 }
 
-/// Whether a command runs until it is interrupted, and reads no input. A shell can then run the
-/// next command at the same time.
+/// Whether a command runs until it is interrupted, and reads no input. A terminal can keep such a
+/// command in the background, and accept the next one.
 pub fn runs_until_interrupted(words: &[Bytes]) -> bool {
     let Ok(input) = Input::parse(&ROOT, words) else { return false };
     let CommandKind::Leaf(action) = input.command().kind else { return false };

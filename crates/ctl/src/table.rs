@@ -1,4 +1,4 @@
-//! All commands and flags, with the names, defaults and positions of etcdctl.
+//! All commands and flags. Their names, defaults and positional arguments match etcdctl's.
 
 use crate::Action::*;
 use crate::grammar::Kind::{Bool, Duration, Int, List, Text};
@@ -53,7 +53,7 @@ const KEYS: &[Flag] = &[
     switch("from-key", "all keys greater than or equal to KEY"),
 ];
 
-/// The commands for backups, which need no cluster.
+// etcdctl and etcdutl share the following commands and flags.
 const SNAPSHOT_STATUS: Command = command(
     "status",
     "FILE",

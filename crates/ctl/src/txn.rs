@@ -1,4 +1,5 @@
-//! `txn`: reads conditions, and the operations for both outcomes, line by line.
+//! `txn`: reads three blocks of lines from standard input: the conditions, the operations on
+//! success, and the operations on failure.
 
 use api::Bytes;
 use api::kv::*;
@@ -59,7 +60,7 @@ async fn line<H: Host>(host: &H) -> Result<Option<String>, Failure> {
     if line.last() != Some(&b'\n') {
         return Err(Failure::input("EOF"));
     }
-    // A script that was written on Windows may begin with a byte order mark.
+    // Strip the byte order mark with which a script from Windows may begin.
     let line = String::from_utf8_lossy(&line).trim_start_matches('\u{feff}').trim().to_owned();
     Ok(Some(line).filter(|line| !line.is_empty()))
 }

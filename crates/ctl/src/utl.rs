@@ -8,10 +8,10 @@ use crate::host::{File, Host};
 use crate::print::{Format, table};
 use crate::shell::{Failure, Shell, text};
 
-/// The path of a member's database in its data directory.
+/// The subdirectory of a data directory in which etcd keeps its database file.
 const DATABASE_DIR: &str = "member/snap";
 
-/// The highest revision that `--bump-revision` may produce. It leaves half of the range for writes.
+/// The highest revision that `--bump-revision` may produce. Half of `i64` remains for later writes.
 const BUMPED_REVISION_MAX: i64 = 1 << 62;
 
 /// Adds the value of `--bump-revision` to a revision.
@@ -149,8 +149,8 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     };
     let backup = Import::open(bytes)?;
     let status = backup.status()?;
-    let compacted = (bump > 0).then(|| bump_revision(status.revision, bump));
-    let compacted = compacted.transpose().map_err(Failure::args)?;
+    let bumped_revision = (bump > 0).then(|| bump_revision(status.revision, bump));
+    let bumped_revision = bumped_revision.transpose().map_err(Failure::args)?;
 
     host.create_dir(&dir).map_err(Failure::error)?;
     let database_dir = format!("{dir}/{DATABASE_DIR}");
@@ -159,9 +159,10 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     let mut database = host.create(&file).map_err(Failure::error)?;
     let write =
         |bytes: &[u8]| database.append(bytes).map_err(|why| Error::Other(api::Code::Internal, why));
-    backup::restore(&backup, compacted, write).map_err(|error| Failure::error(error.text()))?;
+    backup::restore(&backup, bumped_revision, write)
+        .map_err(|error| Failure::error(error.text()))?;
     database.finish().map_err(Failure::error)?;
-    let (keys, revision) = (status.keys, compacted.unwrap_or(status.revision));
+    let (keys, revision) = (status.keys, bumped_revision.unwrap_or(status.revision));
     let summary = format!("restored {keys} keys of {path} at revision {revision}");
     host.print_error(
         format!("{summary}: `kvorum server --data-dir {dir}` serves them\n").as_bytes(),

@@ -185,7 +185,7 @@ async fn show<H: Host>(
 pub(crate) struct Watches<'c, H: Host> {
     client: &'c Client<'c, H>,
     stream: Option<<H::Cluster as Cluster>::Stream<methods::Watch>>,
-    /// The requests of open watches. Each has the revision at which to resume.
+    /// The requests of open watches, by id. `start_revision` is advanced to where each must resume.
     open: BTreeMap<i64, WatchCreateRequest>,
     last_id: i64,
 }
@@ -248,7 +248,7 @@ impl<'c, H: Host> Watches<'c, H> {
     fn handle_response(&mut self, response: WatchResponse) -> Option<WatchResponse> {
         let id = response.watch_id;
         if response.canceled {
-            // A watch that could not be created has id -1. It is the most recently requested watch.
+            // Forget the watch. Id -1 means that a creation failed, so take the newest watch.
             self.open.remove(&if id == -1 { self.last_id } else { id });
             return Some(match response.created {
                 true => canceled(response.cancel_reason),
@@ -266,7 +266,7 @@ impl<'c, H: Host> Watches<'c, H> {
 fn resume_at(start: i64, response: &WatchResponse) -> i64 {
     match response.events.last() {
         Some(event) => start.max(event.kv.mod_revision + 1),
-        // Historical events follow this response, so its revision is not reached yet.
+        // The watch starts in the past, and its old events are still to come. Do not skip them.
         None if response.created && start > 0 => start,
         None => start.max(response.header.revision + 1),
     }

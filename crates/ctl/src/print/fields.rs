@@ -115,14 +115,14 @@ macro_rules! answers {
 
             fn json(&self, hex: bool) -> String {
                 let mut out = String::new();
-                // Only answers about members can have hexadecimal ids in JSON.
+                // As in etcdctl, `--hex` affects JSON only for the `member` commands.
                 Json::write(self, hex && stringify!($answer).starts_with("Member"), &mut out);
                 out
             }
 
             fn protobuf(&self) -> Option<Vec<u8>> {
                 let all = self.encode_to_vec();
-                // An empty header is omitted.
+                // Strip an empty header (protobuf tag 1, length 0), which etcdctl omits.
                 Some(all.strip_prefix(&[0x0a, 0]).unwrap_or(&all).to_vec())
             }
         }
@@ -141,7 +141,7 @@ answers! {
                 ResponseOp::Range(answer) => fields.range_response(answer),
                 ResponseOp::Put(answer) => fields.put_response(answer),
                 ResponseOp::DeleteRange(answer) => fields.delete_response(answer),
-                // etcdctl cannot create nested transactions.
+                // These do not occur, because the `txn` command cannot send nested transactions.
                 ResponseOp::Txn(_) | ResponseOp::Nothing => {}
             }
         }

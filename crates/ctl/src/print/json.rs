@@ -23,7 +23,7 @@ pub(crate) trait Json {
         false
     }
 
-    /// The JSON of an empty list of such values, if it is not omitted.
+    /// How an empty list of this type is written, in fields that are never omitted.
     const EMPTY_LIST: &'static str = "null";
 }
 
@@ -288,7 +288,7 @@ impl Json for LeaseStatus {
     const EMPTY_LIST: &'static str = "[]";
 }
 
-/// Each answer is in an object such as `{"Response":{"response_put":{…}}}`.
+/// Wraps the response to one operation of a transaction, as in `{"Response":{"response_put":…}}`.
 impl Json for ResponseOp {
     fn write(&self, hex: bool, out: &mut String) {
         out.push_str("{\"Response\":");
