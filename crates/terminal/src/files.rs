@@ -1,12 +1,12 @@
-//! The files that commands of this terminal have written. They exist until the page is closed, so
-//! that `snapshot status` and `snapshot restore` can read the result of `snapshot save`.
+//! An in-memory file system for the browser's etcdctl terminal. Files last until the page is
+//! closed, so that `snapshot status` and `snapshot restore` can read the result of `snapshot save`.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::Bytes;
 
-/// The limit on the total size of stored files. A file that does not fit is only downloaded.
+/// The limit on the total size of stored files. A file beyond it is downloaded but not stored.
 const BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// Files and directories, by their paths.
@@ -47,7 +47,7 @@ impl Files {
         Ok(())
     }
 
-    /// Whether the path of a file is in a directory that a command has created here.
+    /// Whether `path` is inside a directory made by [`create_dir`](Self::create_dir).
     pub(crate) fn is_in_created_dir(&self, path: &str) -> bool {
         self.dirs.iter().any(|dir| path.starts_with(&format!("{dir}/")))
     }
@@ -62,7 +62,7 @@ impl Files {
     }
 
     /// Whether a file of this size would fit if no other were stored.
-    pub(crate) fn has_space(bytes: usize) -> bool {
+    pub(crate) fn is_within_limit(bytes: usize) -> bool {
         bytes <= BYTES_MAX
     }
 }

@@ -19,7 +19,7 @@ extern "C" {
     #[derive(Clone)]
     pub type Io;
 
-    /// Opens a session with a member.
+    /// Opens a port through which the page forwards requests to a member.
     #[wasm_bindgen(method)]
     pub(crate) fn connect(this: &Io) -> MessagePort;
 
@@ -30,7 +30,7 @@ extern "C" {
     #[wasm_bindgen(method)]
     pub(crate) fn complain(this: &Io, text: &str);
 
-    /// Resolves to the next line of input, or to undefined at its end.
+    /// Resolves to the next line of input, or to `undefined` when the input has ended.
     #[wasm_bindgen(method)]
     fn line(this: &Io) -> Promise;
 
@@ -76,7 +76,7 @@ impl Terminal {
     }
 
     async fn interruption(&self) {
-        // The promise is never rejected.
+        // Ignore the result: the promise is never rejected.
         let _ = JsFuture::from(self.io.interrupted()).await;
     }
 }
@@ -127,7 +127,7 @@ impl Host for Terminal {
     async fn sleep(&self, time: Duration) {
         let milliseconds = i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
         let timer = Promise::new(&mut |resolve, _| set_timeout(&resolve, milliseconds));
-        // The promise is never rejected.
+        // Ignore the result: the promise is never rejected.
         let _ = JsFuture::from(timer).await;
     }
 
@@ -155,8 +155,8 @@ impl Host for Terminal {
     }
 }
 
-/// A file that is stored for other commands once it is complete. It is also downloaded, unless it
-/// is in a directory that a command has created.
+/// A file that is being written. When finished, it is kept in memory for later commands. It is also
+/// downloaded, unless it is part of a data directory from `snapshot restore`.
 struct OutputFile<'t> {
     io: &'t Io,
     name: String,
@@ -168,10 +168,10 @@ struct OutputFile<'t> {
 
 impl File for OutputFile<'_> {
     fn append(&mut self, bytes: &[u8]) -> Result<(), String> {
-        // With a blob, the browser can move the data from memory to disk.
+        // Wrap each chunk in a blob, which the browser can move from memory to disk.
         let part = Blob::new_with_u8_slice_sequence(&Array::of1(&js_sys::Uint8Array::from(bytes)));
         self.parts.push(part.map_err(|_| "the browser has no space for the file")?.as_ref());
-        let fits = |contents: &Vec<u8>| Files::has_space(contents.len() + bytes.len());
+        let fits = |contents: &Vec<u8>| Files::is_within_limit(contents.len() + bytes.len());
         self.contents = self.contents.take().filter(fits);
         if let Some(contents) = &mut self.contents {
             contents.extend_from_slice(bytes);

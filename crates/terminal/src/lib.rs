@@ -5,7 +5,7 @@
 //!  terminal.js ─► run ─► ctl::run ─► Session ══ MessagePort ══► the page's client ─► a member
 //! ```
 //!
-//! The port carries the same session messages as any other connection of a client to a member.
+//! The port carries `api::session`, Kvorum's own protocol between a client and a member.
 //! The module also parses backups and formats YAML for the page.
 
 mod files;
@@ -93,8 +93,7 @@ pub fn format_yaml(text: &str) -> Result<String, JsError> {
     Ok(yaml::formatted(text)?)
 }
 
-/// The keys that begin with `partial`. If there are many, each is cut after its next `/`, and
-/// duplicates are removed.
+/// Completes `partial` to keys in the cluster. Many keys are grouped by their next path segment.
 async fn keys(session: &Session, partial: String) -> Vec<String> {
     let prefix = Bytes::from(partial.clone());
     let range = RangeRequest {

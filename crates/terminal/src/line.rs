@@ -51,15 +51,16 @@ fn variable(word: &str) -> Option<(&str, &str)> {
     word.split_once('=').filter(|(name, _)| name.starts_with("ETCDCTL_"))
 }
 
-/// Splits a line into its last word, which may be incomplete, and the text before it.
+/// Splits off the last word of a line, which may be incomplete. Returns the rest, and that word.
 pub(crate) fn split_last(line: &str) -> Option<(Line, String)> {
     let start = line.rfind(|c: char| c.is_ascii_whitespace()).map_or(0, |index| index + 1);
     let (before, last) = line.split_at(start);
-    // Words in quotes are not completed.
+    // Return `None` inside an open quote, where nothing is completed.
     Some((Line::parse(before).ok()?, shlex::split(last)?.pop().unwrap_or_default()))
 }
 
-/// Quotes keys for completion. Many keys are cut after the first `/` past the typed prefix.
+/// Shell-quotes keys for completion. If there are more than [`GROUP_THRESHOLD`], first cuts each
+/// after the next `/` that follows the typed prefix, and removes duplicates.
 pub(crate) fn completions(mut names: Vec<String>, prefix_len: usize) -> Vec<String> {
     if names.len() > GROUP_THRESHOLD {
         for name in &mut names {

@@ -1,5 +1,5 @@
-//! The connection to the cluster: a session over a `MessagePort`. The page forwards its requests to
-//! a member.
+//! The terminal's connection to the cluster: a session (one client's requests and answers) over a
+//! `MessagePort`. The page forwards the requests to a member.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -56,7 +56,7 @@ impl Connection {
         let on_message = Closure::new(move |event: MessageEvent| {
             let body = Uint8Array::new(&event.data()).to_vec();
             let pending = &mut *shared.borrow_mut();
-            // The caller may have stopped waiting.
+            // Ignore errors when delivering a result: the caller may have stopped waiting.
             match ServerMessage::decode(&*body) {
                 Ok(ServerMessage::Response(answer)) => {
                     if let Some(reply) = pending.calls.remove(&answer.id) {
@@ -65,7 +65,7 @@ impl Connection {
                 }
                 Ok(ServerMessage::Watch(response)) => pending.notify(Ok(response)),
                 Ok(ServerMessage::Lost(error)) => pending.notify(Err(error)),
-                // An unknown message: the page runs a different build.
+                // Ignore unknown messages, which a page of a different build may send.
                 Ok(ServerMessage::Nothing) | Err(_) => {}
             }
         });
@@ -127,7 +127,7 @@ impl Cluster for Session {
         let session = self.clone();
         let kind = match M::PATH {
             methods::Watch::PATH => {
-                // Each watch stream opens its own session.
+                // Open a separate connection, because each one carries only one watch stream.
                 let connection = Connection::open(&self.io);
                 let (watcher, responses) = mpsc::unbounded();
                 connection.pending.borrow_mut().watcher = Some(watcher);
@@ -168,7 +168,7 @@ enum StreamKind {
     Watch(Connection, mpsc::UnboundedReceiver<WatchResult>),
     /// The range request; `None` once it has been sent.
     Range(Option<RangeRequest>),
-    /// The export, and the number of bytes that were returned so far.
+    /// The encoder of the backup file, and the number of bytes that it has produced so far.
     Backup(Box<Export>, u64),
     Unsupported,
 }
@@ -205,7 +205,7 @@ impl<M: Method> Stream<M> for CallStream<M> {
     }
 }
 
-/// Reads the history until it yields the next chunk of the backup file; `None` at the end.
+/// Feeds the member's history to `export` until it yields a chunk of the file; `None` at the end.
 async fn next_backup_chunk(
     session: &Session,
     export: &mut Export,

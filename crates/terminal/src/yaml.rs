@@ -73,12 +73,13 @@ fn indented(text: &str) -> String {
     out
 }
 
+/// A block scalar.
 struct Block {
-    /// The indentation of the line that opens the block scalar.
+    /// The original indentation of the line with the `|` or `>`.
     parent_indent: usize,
-    /// The new indentation of its first line.
+    /// The new indentation of the scalar's first line.
     new_indent: usize,
-    /// The old indentation of its first line.
+    /// The original indentation of the scalar's first line.
     old_indent: Option<usize>,
 }
 
