@@ -31,7 +31,7 @@ pub(crate) struct Start {
     /// The backup to restore if the data directory is empty.
     pub(crate) backup: Option<Backup>,
     /// Whether the user has chosen a folder for the archive.
-    pub(crate) archives: bool,
+    pub(crate) is_archiving: bool,
     /// Whether the member holds a branch (a local copy of another cluster's keys).
     pub(crate) is_branch: bool,
     /// Whether the data stays in memory, even if the browser has files.
@@ -181,7 +181,7 @@ fn encode(message: &ToWorker) -> JsValue {
                 ("build", (&start.build).into()),
                 ("backup", start.backup.clone().map(|backup| backup.bytes).into()),
                 ("token", start.backup.clone().and_then(|backup| backup.token).into()),
-                ("archives", start.archives.into()),
+                ("archives", start.is_archiving.into()),
                 ("isBranch", start.is_branch.into()),
                 ("inMemory", start.in_memory.into()),
             ])

@@ -27,7 +27,7 @@ impl Page {
         Ok(())
     }
 
-    pub(super) fn archives(self) -> bool {
+    pub(super) fn is_archiving(self) -> bool {
         !self.folder.with_untracked(String::is_empty)
     }
 
@@ -36,7 +36,7 @@ impl Page {
         self.folder.set(storage::get_local(&self.folder_storage_key()).unwrap_or_default());
         self.status_lines.set(Vec::new());
         for name in self.lifecycles.get_untracked().keys() {
-            self.send_to_worker(name, &ToWorker::Archive(self.archives()));
+            self.send_to_worker(name, &ToWorker::Archive(self.is_archiving()));
         }
     }
 

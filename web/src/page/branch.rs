@@ -43,7 +43,7 @@ pub(crate) struct Branch {
     pub(crate) record: RwSignal<Record>,
     pub(crate) is_open: RwSignal<bool>,
     /// Whether the branch is in files of this browser, and not only in memory.
-    pub(crate) is_kept: RwSignal<bool>,
+    pub(crate) is_saved: RwSignal<bool>,
     pub(crate) changes: RwSignal<Changes>,
     /// The keys whose conflicts made the cluster reject the changes.
     pub(crate) conflicts: RwSignal<Vec<Bytes>>,
@@ -62,7 +62,7 @@ impl Branch {
     pub(crate) fn open(address: Address) -> Self {
         let name = parameter("branch");
         let kept = Self::kept().into_iter().find(|record| record.name == name);
-        let is_kept = kept.is_some();
+        let is_saved = kept.is_some();
         let record = kept.unwrap_or_else(|| Record {
             name: format!("branch-{:.8}", time::secret()),
             folder: parameter("folder"),
@@ -74,13 +74,13 @@ impl Branch {
             origin: Page::open(address, Source::Server),
             record: RwSignal::new(record),
             is_open: RwSignal::default(),
-            is_kept: RwSignal::new(is_kept),
+            is_saved: RwSignal::new(is_saved),
             changes: RwSignal::default(),
             conflicts: RwSignal::default(),
             progress: RwSignal::default(),
             watch: StoredValue::default(),
         };
-        if is_kept {
+        if is_saved {
             branch.run("Opening…", async move {
                 branch.start(None, true).await.map(|()| String::new())
             });
@@ -215,7 +215,7 @@ impl Branch {
             if untrack(|| self.page.in_memory()).is_some() {
                 return Err("This browser cannot store the branch. It stays in memory.".into());
             }
-            self.is_kept.set(true);
+            self.is_saved.set(true);
             self.save_record();
             visit::replace(&format!("?branch={}", self.record.get_untracked().name));
             Ok("The page of the cluster lists this branch from now on, under Data.".into())
@@ -243,9 +243,9 @@ impl Branch {
         self.run("Removing…", async move {
             self.page.release_member(MEMBER);
             self.changes.set(Changes::default());
-            if self.is_kept.get_untracked() {
+            if self.is_saved.get_untracked() {
                 self.page.remove_directories().await?;
-                self.is_kept.set(false);
+                self.is_saved.set(false);
                 self.save_record();
             }
             self.origin.navigate("?");
@@ -257,7 +257,7 @@ impl Branch {
     fn save_record(self) {
         let (mut records, own) = (Self::kept(), self.record.get_untracked());
         records.retain(|record| record.name != own.name);
-        records.extend(self.is_kept.get_untracked().then_some(own));
+        records.extend(self.is_saved.get_untracked().then_some(own));
         storage::set_local(STORAGE_KEY, &records.iter().map(Record::line).collect::<String>());
     }
 }

@@ -75,7 +75,7 @@ impl Page {
             self.freeze(&name, false);
         }
         for name in self.hosted() {
-            if self.card(&name).restart {
+            if self.card(&name).can_restart {
                 self.restart(&name);
             }
         }

@@ -154,7 +154,7 @@ impl Page {
         self.binding.set(attached.bound.map_or(Binding::Free, Binding::Bound));
         self.link.set(Link::Up);
         self.reroute();
-        if self.source.hosts() {
+        if self.source.runs_members() {
             self.reconcile_after_attach();
         }
     }
@@ -188,7 +188,7 @@ impl Page {
     fn handle_remote_report(self, report: MemberReport) {
         self.bind_if_free(report.cluster);
         self.remote.update(|reports| drop(reports.insert(report.name.clone(), report)));
-        if self.source.hosts() {
+        if self.source.runs_members() {
             self.start_absent_member();
         }
     }

@@ -181,7 +181,7 @@ impl Page {
     /// Lists the directories of the cluster in this browser.
     pub(super) async fn list_directories(self) {
         let listed = storage::list(&self.address().cluster).await;
-        self.no_files.set(listed.is_err());
+        self.is_storage_denied.set(listed.is_err());
         let listed = listed.unwrap_or_default();
         if self.directories.get_untracked() != listed {
             self.directories.set(listed);
@@ -246,7 +246,7 @@ impl Page {
             relay: if is_browser_only { String::new() } else { self.relay_url() },
             build: self.build(),
             backup: self.backup.get_value().filter(|_| !joins),
-            archives: self.archives(),
+            is_archiving: self.is_archiving(),
             is_branch: self.source == Source::Branch,
             in_memory: self.force_memory.get_value(),
         });
@@ -300,7 +300,7 @@ impl Page {
                 self.backup.set_value(None);
                 self.bind_if_free(Some(cluster));
                 spawn_local(self.list_directories());
-                if self.archives() {
+                if self.is_archiving() {
                     self.send_to_worker(name, &ToWorker::Archive(true));
                 }
             }

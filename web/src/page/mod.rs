@@ -125,7 +125,7 @@ pub(crate) struct Page {
     /// The directories in this browser under the cluster's name.
     directories: RwSignal<Directories>,
     /// Whether the browser denies the page access to files.
-    no_files: RwSignal<bool>,
+    is_storage_denied: RwSignal<bool>,
     /// The browser's storage estimate, once a member of this page has files.
     quota: RwSignal<Option<StorageEstimate>>,
     /// Why this page may not run members.
@@ -202,7 +202,7 @@ impl Page {
             lifecycles,
             locked: RwSignal::default(),
             directories: RwSignal::default(),
-            no_files: RwSignal::default(),
+            is_storage_denied: RwSignal::default(),
             quota: RwSignal::default(),
             cannot_host: RwSignal::default(),
             alarms: RwSignal::default(),
@@ -232,13 +232,13 @@ impl Page {
             return page;
         }
         page.handle_page_transitions();
-        if source.hosts() {
+        if source.runs_members() {
             page.track_in_memory_cluster();
         }
         page.load_login();
         page.connect();
         page.watch_alarms();
-        if source.hosts() {
+        if source.runs_members() {
             page.folder_changed();
             page.join_tabs();
             page.watch_locks();
@@ -280,13 +280,13 @@ impl Page {
         }
         card::card(&Facts {
             lifecycle: self.lifecycle(name),
-            lock_elsewhere: self.locked.with(|locked| locked.contains(name)),
-            present: self.present.with(|present| present.contains_key(name)),
-            follows: self.is_linked_to_leader(name),
+            is_locked_elsewhere: self.locked.with(|locked| locked.contains(name)),
+            is_connected: self.present.with(|present| present.contains_key(name)),
+            is_linked_to_leader: self.is_linked_to_leader(name),
             report: self.report(name),
             binding: self.binding.get(),
             is_home: self.is_home(name),
-            no_files: self.no_files.get(),
+            is_storage_denied: self.is_storage_denied.get(),
             may_host: self.cannot_host.with(Option::is_none),
         })
     }
@@ -334,7 +334,7 @@ impl Page {
     }
 
     /// Whether a member has no vote.
-    pub(crate) fn observes(self, name: &str) -> bool {
+    pub(crate) fn is_observer(self, name: &str) -> bool {
         self.observers().iter().any(|observer| observer == name)
     }
 
@@ -342,18 +342,20 @@ impl Page {
     pub(crate) fn notices(self) -> Vec<Notice> {
         let link = self.link.get();
         notice::notices(&Situation {
-            old_build: link == Link::OldBuild,
+            is_old_build: link == Link::OldBuild,
             cannot_host: self.cannot_host.get(),
             // The browser asks for permission only if a remote page connects to a hub on this
             // machine.
             asks_for_hub: matches!(link, Link::Opening | Link::Down)
                 && self.address().has_own_hub()
                 && !visit::is_local(),
-            hub_down: link == Link::Down,
-            alone: link == Link::Alone,
+            is_hub_down: link == Link::Down,
+            is_isolated: link == Link::Alone,
             in_memory: self.in_memory(),
-            formed: self.cluster_id().is_some(),
-            older: self.directories.with(|all| plan::has_older_cluster(all, self.binding.get())),
+            has_formed: self.cluster_id().is_some(),
+            has_older_cluster: self
+                .directories
+                .with(|all| plan::has_older_cluster(all, self.binding.get())),
             observers: self.observers(),
             cards: self.cards(),
             alarms: self.alarms(),

@@ -91,7 +91,7 @@ impl Page {
     }
 
     pub(super) async fn remove_directories(self) -> Result<(), String> {
-        if self.no_files.get_untracked() {
+        if self.is_storage_denied.get_untracked() {
             return Ok(());
         }
         let cluster = self.address().cluster;

@@ -199,7 +199,7 @@ impl Page {
         let chosen = self.local.with_untracked(|reports| {
             self.lifecycles.with_untracked(|lifecycles| {
                 let running = reports.values().filter(|report| {
-                    let serves = lifecycles.get(&report.name).is_some_and(Lifecycle::serving);
+                    let serves = lifecycles.get(&report.name).is_some_and(Lifecycle::is_serving);
                     serves && !self.is_frozen(&report.name)
                 });
                 self.requests.with_value(|r| {

@@ -58,7 +58,7 @@ impl Page {
                 // Ask the hub again which cluster owns the name: that may have changed meanwhile.
                 self.binding.set(Binding::Unknown);
                 self.connect();
-                if self.source.hosts() {
+                if self.source.runs_members() {
                     self.join_tabs();
                 }
                 self.reacquire_members(before.get_value());

@@ -13,11 +13,11 @@ pub struct Facts {
     /// The member's state in this page, if this page holds its lock.
     pub lifecycle: Option<Lifecycle>,
     /// Whether another page of this browser holds its lock.
-    pub lock_elsewhere: bool,
+    pub is_locked_elsewhere: bool,
     /// Whether the member is connected to the hub.
-    pub present: bool,
+    pub is_connected: bool,
     /// Whether the leader is connected to the member, possibly through another relay.
-    pub follows: bool,
+    pub is_linked_to_leader: bool,
     /// The newest status report since the member last started.
     pub report: Option<MemberReport>,
     /// The cluster that owns the cluster name, according to the hub.
@@ -25,7 +25,7 @@ pub struct Facts {
     /// Whether the member's data is or was in this browser.
     pub is_home: bool,
     /// Whether this browser denies the page access to files.
-    pub no_files: bool,
+    pub is_storage_denied: bool,
     /// Whether this page may run members at all.
     pub may_host: bool,
 }
@@ -82,19 +82,19 @@ pub struct Card {
     /// Where the member runs.
     pub location: Location,
     /// Whether the button `Stop` is shown.
-    pub stop: bool,
+    pub can_stop: bool,
     /// Whether the button `Restart` is shown.
-    pub restart: bool,
+    pub can_restart: bool,
     /// Whether the button `Run here` is shown.
-    pub run_here: bool,
+    pub can_run_here: bool,
     /// Whether the member can move to a tab of its own.
-    pub own_tab: bool,
+    pub can_move_to_own_tab: bool,
     /// Whether to offer starting a new cluster, because this member cannot recover.
-    pub new_cluster: bool,
+    pub offers_new_cluster: bool,
     /// Whether an empty member can replace this one, because its data is lost.
-    pub replace: bool,
+    pub can_replace: bool,
     /// Whether the member can be removed from the cluster, because it does not run.
-    pub remove: bool,
+    pub can_remove: bool,
 }
 
 impl Card {
@@ -105,13 +105,13 @@ impl Card {
             text,
             note,
             location,
-            stop: false,
-            restart: false,
-            run_here: false,
-            own_tab: false,
-            new_cluster: false,
-            replace: false,
-            remove: false,
+            can_stop: false,
+            can_restart: false,
+            can_run_here: false,
+            can_move_to_own_tab: false,
+            offers_new_cluster: false,
+            can_replace: false,
+            can_remove: false,
         }
     }
 }
@@ -161,17 +161,17 @@ pub fn card(facts: &Facts) -> Card {
     let nowhere = location == Location::Nowhere;
     let startable = facts.may_host && !matches!(state, State::Away | State::Lost);
     Card {
-        stop: facts.lifecycle.as_ref().is_some_and(Lifecycle::can_stop),
-        restart: facts.lifecycle.as_ref().is_some_and(Lifecycle::can_restart),
-        run_here: nowhere && startable,
+        can_stop: facts.lifecycle.as_ref().is_some_and(Lifecycle::can_stop),
+        can_restart: facts.lifecycle.as_ref().is_some_and(Lifecycle::can_restart),
+        can_run_here: nowhere && startable,
         // A member in memory cannot move, because the other tab would start an empty one.
-        own_tab: startable
+        can_move_to_own_tab: startable
             && location != Location::OtherBrowser
             && !facts.lifecycle.as_ref().is_some_and(Lifecycle::in_memory),
-        new_cluster: matches!(state, State::Refused | State::Lost)
-            || facts.lifecycle.as_ref().is_some_and(Lifecycle::broken),
-        replace: facts.lifecycle.is_some() && matches!(state, State::Refused | State::Lost),
-        remove: nowhere && matches!(facts.binding, Binding::Bound(_)),
+        offers_new_cluster: matches!(state, State::Refused | State::Lost)
+            || facts.lifecycle.as_ref().is_some_and(Lifecycle::is_broken),
+        can_replace: facts.lifecycle.is_some() && matches!(state, State::Refused | State::Lost),
+        can_remove: nowhere && matches!(facts.binding, Binding::Bound(_)),
         state,
         text,
         note,
@@ -232,16 +232,16 @@ pub(super) fn reported(report: &MemberReport) -> StateText {
 
 /// The state of a member that does not run in this page.
 fn unhosted_state(facts: &Facts) -> StateText {
-    if facts.present {
+    if facts.is_connected {
         return match &facts.report {
             Some(report) => reported(report),
             None => state_text(State::Waiting, "connected", None),
         };
     }
-    if facts.follows {
+    if facts.is_linked_to_leader {
         return state_text(State::Follower, "follower", None);
     }
-    if facts.lock_elsewhere {
+    if facts.is_locked_elsewhere {
         return if facts.binding == Binding::Unknown {
             state_text(State::Stopped, "unknown", Some("Unknown without the hub.".into()))
         } else {
@@ -249,13 +249,13 @@ fn unhosted_state(facts: &Facts) -> StateText {
         };
     }
     match facts.binding {
-        Binding::Bound(_) if !facts.is_home => without_local_data(facts.no_files),
+        Binding::Bound(_) if !facts.is_home => without_local_data(facts.is_storage_denied),
         _ => state_text(State::Stopped, "not running", None),
     }
 }
 
-fn without_local_data(no_files: bool) -> StateText {
-    if no_files {
+fn without_local_data(is_storage_denied: bool) -> StateText {
+    if is_storage_denied {
         return state_text(State::Lost, "lost", Some(LOST.into()));
     }
     state_text(State::Away, "not here", Some("Its data is not in this browser.".into()))
@@ -264,9 +264,9 @@ fn without_local_data(no_files: bool) -> StateText {
 fn location(facts: &Facts) -> Location {
     if facts.lifecycle.is_some() {
         Location::Here
-    } else if facts.lock_elsewhere {
+    } else if facts.is_locked_elsewhere {
         Location::OtherTab
-    } else if facts.present || facts.follows {
+    } else if facts.is_connected || facts.is_linked_to_leader {
         Location::OtherBrowser
     } else {
         Location::Nowhere
@@ -328,7 +328,7 @@ mod tests {
         {
             let card = card(&Facts { report: report(role), ..hosting(Phase::Running) });
             assert_eq!(attributes(&card), (name, None));
-            assert!(card.stop && !card.restart && !card.run_here);
+            assert!(card.can_stop && !card.can_restart && !card.can_run_here);
             assert_eq!(card.location, Location::Here);
         }
     }
@@ -338,7 +338,7 @@ mod tests {
         // The last report of a stopped member must not be shown as current.
         let card = card(&Facts { report: report(Role::Leader), ..hosting(Phase::Stopped) });
         assert_eq!(attributes(&card), ("stopped", None));
-        assert!(card.restart && !card.stop && !card.run_here);
+        assert!(card.can_restart && !card.can_stop && !card.can_run_here);
     }
 
     #[test]
@@ -355,17 +355,17 @@ mod tests {
         let card = card(&Facts { report: report(role), ..hosting(Phase::Running) });
         assert_eq!(attributes(&card), ("stopped", Some("refused")));
         assert_eq!(card.note.as_deref(), Some("The data of this member is gone."));
-        assert!(card.new_cluster);
+        assert!(card.offers_new_cluster);
     }
 
     #[test]
     fn a_halted_member_offers_a_new_cluster_and_a_restart() {
         for phase in [Phase::Failed("log is damaged".into()), Phase::Halted("disk full".into())] {
             let card = card(&hosting(phase));
-            assert!(card.new_cluster && card.restart);
+            assert!(card.offers_new_cluster && card.can_restart);
         }
         for phase in [Phase::Stopped, Phase::Crashed { reason: "trap".into() }, Phase::Starting] {
-            assert!(!card(&hosting(phase)).new_cluster);
+            assert!(!card(&hosting(phase)).offers_new_cluster);
         }
     }
 
@@ -373,7 +373,7 @@ mod tests {
     fn a_member_that_runs_nowhere_can_run_here() {
         let card = card(&facts());
         assert_eq!(attributes(&card), ("stopped", None));
-        assert!(card.run_here && card.own_tab);
+        assert!(card.can_run_here && card.can_move_to_own_tab);
         assert_eq!(card.location, Location::Nowhere);
     }
 
@@ -381,42 +381,42 @@ mod tests {
     fn data_in_another_browser_cannot_run_here() {
         let card = card(&Facts { is_home: false, ..facts() });
         assert_eq!(attributes(&card), ("stopped", Some("away")));
-        assert!(!card.run_here && !card.own_tab);
+        assert!(!card.can_run_here && !card.can_move_to_own_tab);
     }
 
     #[test]
     fn data_that_was_in_memory_is_lost() {
-        let gone = Facts { is_home: false, no_files: true, ..facts() };
+        let gone = Facts { is_home: false, is_storage_denied: true, ..facts() };
         assert_eq!(attributes(&card(&gone)), ("stopped", Some("lost")));
         let crashed = card(&hosting(Phase::Lost));
         assert_eq!(attributes(&crashed), ("stopped", Some("lost")));
-        assert!(crashed.new_cluster);
+        assert!(crashed.offers_new_cluster);
     }
 
     #[test]
     fn remote_members_show_the_reports_from_the_hub() {
-        let remote = card(&Facts { follows: true, ..facts() });
+        let remote = card(&Facts { is_linked_to_leader: true, ..facts() });
         assert_eq!((remote.state, remote.location), (State::Follower, Location::OtherBrowser));
-        assert!(!remote.remove, "a running member must not be removable");
-        let elsewhere = Facts { present: true, report: report(Role::Follower), ..facts() };
+        assert!(!remote.can_remove, "a running member must not be removable");
+        let elsewhere = Facts { is_connected: true, report: report(Role::Follower), ..facts() };
         assert_eq!(card(&elsewhere).location, Location::OtherBrowser);
-        let tab = Facts { lock_elsewhere: true, ..elsewhere };
+        let tab = Facts { is_locked_elsewhere: true, ..elsewhere };
         let shown = card(&tab);
         assert_eq!(shown.location, Location::OtherTab);
         assert_eq!(attributes(&shown), ("follower", None));
-        assert!(shown.own_tab && !shown.stop && !shown.run_here);
+        assert!(shown.can_move_to_own_tab && !shown.can_stop && !shown.can_run_here);
     }
 
     #[test]
     fn a_locked_member_without_a_connection_is_stopped() {
-        let card = card(&Facts { lock_elsewhere: true, ..facts() });
+        let card = card(&Facts { is_locked_elsewhere: true, ..facts() });
         assert_eq!(attributes(&card), ("stopped", None));
-        assert!(!card.run_here);
+        assert!(!card.can_run_here);
     }
 
     #[test]
     fn a_page_that_may_not_run_members_offers_no_start() {
         let card = card(&Facts { may_host: false, ..facts() });
-        assert!(!card.run_here && !card.own_tab);
+        assert!(!card.can_run_here && !card.can_move_to_own_tab);
     }
 }

@@ -135,7 +135,7 @@ impl Lifecycle {
     }
 
     /// Whether the member accepts requests.
-    pub fn serving(&self) -> bool {
+    pub fn is_serving(&self) -> bool {
         self.phase == Phase::Running
     }
 
@@ -159,7 +159,7 @@ impl Lifecycle {
     }
 
     /// Whether the member has failed and will not restart automatically. Its log may be damaged.
-    pub fn broken(&self) -> bool {
+    pub fn is_broken(&self) -> bool {
         matches!(self.phase, Phase::Halted(_) | Phase::Failed(_))
     }
 

@@ -110,8 +110,8 @@ mod tests {
         let refused = report(Role::Refused("wiped".into()), None, [LinkState::Down; 2]);
         for name in ["a", "b"] {
             let card = card(name, Some(&refused));
-            assert!(!(card.stop || card.restart || card.run_here));
-            assert!(!(card.own_tab || card.new_cluster));
+            assert!(!(card.can_stop || card.can_restart || card.can_run_here));
+            assert!(!(card.can_move_to_own_tab || card.offers_new_cluster));
         }
     }
 }

@@ -18,7 +18,7 @@ pub enum Notice {
     /// The hub or the server is not reachable.
     HubDown {
         /// Whether the members of this page are a majority, and therefore continue.
-        serves: bool,
+        has_local_majority: bool,
     },
     /// The members run in another tab, which this tab cannot reach.
     OtherTab,
@@ -35,7 +35,7 @@ pub enum Notice {
     /// The cluster's data is not in this browser, and the cluster does not run elsewhere.
     Away {
         /// Whether this browser has the data of an earlier cluster with the same name.
-        older: bool,
+        has_older_cluster: bool,
     },
     /// Too few members run.
     NoMajority {
@@ -54,21 +54,21 @@ pub enum Notice {
 #[derive(Clone, Debug, Default)]
 pub struct Situation {
     /// Whether the hub needs a newer build of this page.
-    pub old_build: bool,
+    pub is_old_build: bool,
     /// The reason why this page may not run members.
     pub cannot_host: Option<String>,
     /// Whether the hub or the server was unreachable for a while.
-    pub hub_down: bool,
+    pub is_hub_down: bool,
     /// Whether the tabs of this browser cannot reach each other.
-    pub alone: bool,
+    pub is_isolated: bool,
     /// Whether the browser may be asking the user for permission to connect to the hub.
     pub asks_for_hub: bool,
     /// The reason why a member of this page has its data in memory.
     pub in_memory: Option<String>,
     /// Whether the cluster has formed.
-    pub formed: bool,
+    pub has_formed: bool,
     /// Whether this browser has the data of an earlier cluster with the same name.
-    pub older: bool,
+    pub has_older_cluster: bool,
     /// The names of members without a vote.
     pub observers: Vec<String>,
     /// The cards, by name.
@@ -80,7 +80,7 @@ pub struct Situation {
 /// The notices to show, in the order of importance.
 pub fn notices(situation: &Situation) -> Vec<Notice> {
     let mut notices = Vec::new();
-    if situation.old_build {
+    if situation.is_old_build {
         notices.push(Notice::OldBuild);
     }
     notices.extend(situation.cannot_host.clone().map(Notice::CannotHost));
@@ -88,15 +88,15 @@ pub fn notices(situation: &Situation) -> Vec<Notice> {
         notices.push(Notice::AsksForHub);
     }
     let here = |card: &Card| card.state.runs() && card.location == Location::Here;
-    let serves =
+    let has_local_majority =
         situation.cards.iter().filter(|(_, card)| here(card)).count() > situation.cards.len() / 2;
-    if situation.hub_down && !situation.old_build {
-        notices.push(Notice::HubDown { serves });
+    if situation.is_hub_down && !situation.is_old_build {
+        notices.push(Notice::HubDown { has_local_majority });
     }
     match members_notice(situation) {
         Some(notice) => notices.push(notice),
         // Hide alarms while writes are impossible, because the user could not clear them.
-        None if situation.hub_down && !serves => {}
+        None if situation.is_hub_down && !has_local_majority => {}
         None => notices.extend(alarm_notices(&situation.alarms)),
     }
     notices.extend(situation.in_memory.clone().map(Notice::InMemory));
@@ -109,22 +109,22 @@ fn members_notice(situation: &Situation) -> Option<Notice> {
     let running = all.iter().filter(|(_, card)| card.state.runs()).count();
     let has_no_data = |card: &Card| matches!(card.state, State::Away | State::Lost);
     if running == 0 && all.iter().any(|(_, card)| card.state == State::Away) {
-        return Some(Notice::Away { older: situation.older });
+        return Some(Notice::Away { has_older_cluster: situation.has_older_cluster });
     }
     let in_other_tab = all.iter().any(|(_, card)| card.location == Location::OtherTab);
-    if situation.alone && running == 0 && in_other_tab {
+    if situation.is_isolated && running == 0 && in_other_tab {
         return Some(Notice::OtherTab);
     }
     let missing = |predicate: &dyn Fn(&Card) -> bool| -> Vec<String> {
         all.iter().filter(|(_, card)| predicate(card)).map(|(name, _)| name.clone()).collect()
     };
-    if !situation.formed {
+    if !situation.has_formed {
         // Members that are starting do not count as missing, because they will report soon.
         let awaited = missing(&|card| card.state == State::Stopped || has_no_data(card));
         let is_waiting = all.iter().any(|(_, card)| card.state == State::Waiting);
         return (is_waiting && !awaited.is_empty()).then_some(Notice::Forming { awaited });
     }
-    if situation.hub_down || Quorum::of(all, &situation.observers).holds() {
+    if situation.is_hub_down || Quorum::of(all, &situation.observers).holds() {
         return None;
     }
     Some(Notice::NoMajority { missing: missing(&|card| !card.state.runs()), readable: running > 0 })
@@ -150,10 +150,10 @@ impl Notice {
             Self::InMemory(_) => "This browser cannot store files.".into(),
             Self::AsksForHub => "The hub of this cluster is on this device.".into(),
             Self::Forming { awaited } => format!("Waiting for {}.", text::members(awaited)),
-            Self::Away { older: false } => {
+            Self::Away { has_older_cluster: false } => {
                 "The data of this cluster is not in this browser.".into()
             }
-            Self::Away { older: true } => "Another cluster now has this name.".into(),
+            Self::Away { has_older_cluster: true } => "Another cluster now has this name.".into(),
             Self::NoMajority { missing, .. } => {
                 let verb = if missing.len() == 1 { "is" } else { "are" };
                 let subject = text::sentence(&text::members(missing));
@@ -180,13 +180,17 @@ impl Notice {
                  own pages."
                     .into()
             }
-            Self::HubDown { serves: true } => "The members in this page keep running. Other \
+            Self::HubDown { has_local_majority: true } => {
+                "The members in this page keep running. Other \
                  tabs, other machines and etcdctl cannot reach them until it is back. This page \
                  reconnects automatically."
-                .into(),
-            Self::HubDown { serves: false } => "Remote members are unreachable without it. \
+                    .into()
+            }
+            Self::HubDown { has_local_majority: false } => {
+                "Remote members are unreachable without it. \
                  Restart it with kvorum; this page reconnects automatically."
-                .into(),
+                    .into()
+            }
             Self::OtherTab => "Tabs cannot communicate in this browser. Use that tab, or close \
                  it and reload this page."
                 .into(),
@@ -202,12 +206,16 @@ impl Notice {
             Self::Forming { .. } => {
                 "A new cluster serves once a majority of its initial members runs.".into()
             }
-            Self::Away { older: false } => "It may be in another browser, or it was lost with a \
+            Self::Away { has_older_cluster: false } => {
+                "It may be in another browser, or it was lost with a \
                  private window or cleared site data."
-                .into(),
-            Self::Away { older: true } => "It was started in another browser, or in a private \
+                    .into()
+            }
+            Self::Away { has_older_cluster: true } => {
+                "It was started in another browser, or in a private \
                 window. This browser still holds the cluster that had the name before."
-                .into(),
+                    .into()
+            }
             Self::NoMajority { readable: true, .. } => "Writes and ordinary reads fail until more \
                 members run. Reads marked serializable still work: they show one member's own copy."
                 .into(),
@@ -238,7 +246,7 @@ mod tests {
 
     fn with(states: [State; 3]) -> Situation {
         let cards = ["1", "2", "3"].iter().zip(states).map(|(n, s)| ((*n).into(), card(s)));
-        Situation { formed: true, cards: cards.collect(), ..Situation::default() }
+        Situation { has_formed: true, cards: cards.collect(), ..Situation::default() }
     }
 
     #[test]
@@ -267,7 +275,7 @@ mod tests {
         let shown = notices(&with([State::Candidate, State::Stopped, State::Stopped]));
         let text = "Members 2 and 3 are unreachable: no majority.";
         assert_eq!(shown[0].title(Source::Server), text);
-        let hub_down = Notice::HubDown { serves: false };
+        let hub_down = Notice::HubDown { has_local_majority: false };
         assert_eq!(hub_down.title(Source::Server), "The server is not reachable.");
         assert!(!hub_down.body(Source::Server).contains("xtask"));
     }
@@ -280,16 +288,16 @@ mod tests {
     #[test]
     fn a_forming_cluster_names_the_awaited_members() {
         let mut situation = with([State::Waiting, State::Waiting, State::Stopped]);
-        situation.formed = false;
+        situation.has_formed = false;
         assert_eq!(notices(&situation), [Notice::Forming { awaited: vec!["3".into()] }]);
     }
 
     #[test]
     fn data_in_other_browsers_matters_only_without_a_majority() {
         let mut away = with([State::Away; 3]);
-        assert_eq!(notices(&away), [Notice::Away { older: false }]);
-        away.older = true;
-        assert_eq!(notices(&away), [Notice::Away { older: true }]);
+        assert_eq!(notices(&away), [Notice::Away { has_older_cluster: false }]);
+        away.has_older_cluster = true;
+        assert_eq!(notices(&away), [Notice::Away { has_older_cluster: true }]);
         let running = with([State::Leader, State::Follower, State::Away]);
         assert_eq!(notices(&running), []);
     }
@@ -297,23 +305,26 @@ mod tests {
     #[test]
     fn a_lost_hub_is_shown_instead_of_a_lost_majority() {
         let mut situation = with([State::Stopped; 3]);
-        situation.hub_down = true;
-        assert_eq!(notices(&situation), [Notice::HubDown { serves: false }]);
+        situation.is_hub_down = true;
+        assert_eq!(notices(&situation), [Notice::HubDown { has_local_majority: false }]);
     }
 
     #[test]
     fn a_page_with_a_majority_works_without_a_hub() {
         let mut situation = with([State::Leader, State::Follower, State::Stopped]);
-        situation.hub_down = true;
+        situation.is_hub_down = true;
         situation.alarms = vec![("1".into(), AlarmType::NoSpace)];
         let shown = notices(&situation);
-        assert!(matches!(shown[..], [Notice::HubDown { serves: true }, Notice::NoSpace(_)]));
+        assert!(matches!(
+            shown[..],
+            [Notice::HubDown { has_local_majority: true }, Notice::NoSpace(_)]
+        ));
     }
 
     #[test]
     fn a_tab_without_connections_shows_where_the_members_are() {
         let mut situation = with([State::Stopped; 3]);
-        situation.alone = true;
+        situation.is_isolated = true;
         situation.cards[0].1.location = Location::OtherTab;
         assert_eq!(notices(&situation), [Notice::OtherTab]);
     }
@@ -336,7 +347,7 @@ mod tests {
         let mut situation = with([State::Leader, State::Stopped, State::Stopped]);
         situation.alarms = vec![("1".into(), AlarmType::NoSpace)];
         assert!(matches!(notices(&situation)[..], [Notice::NoMajority { .. }]));
-        situation.hub_down = true;
-        assert_eq!(notices(&situation), [Notice::HubDown { serves: false }]);
+        situation.is_hub_down = true;
+        assert_eq!(notices(&situation), [Notice::HubDown { has_local_majority: false }]);
     }
 }

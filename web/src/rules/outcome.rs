@@ -184,8 +184,10 @@ mod tests {
         let missing = vec!["1".to_owned(), "3".to_owned()];
         let notices = [Notice::NoMajority { missing, readable: true }];
         assert_eq!(awaited(&notices, true, false), "a majority (members 1 and 3 do not run)");
-        let forming =
-            [Notice::HubDown { serves: false }, Notice::Forming { awaited: vec!["2".into()] }];
+        let forming = [
+            Notice::HubDown { has_local_majority: false },
+            Notice::Forming { awaited: vec!["2".into()] },
+        ];
         assert_eq!(awaited(&forming, true, false), "the cluster to form (member 2 awaited)");
         assert_eq!(awaited(&[], false, true), "a member that can be reached");
         assert_eq!(awaited(&[], true, false), "a leader");

@@ -34,11 +34,11 @@ impl Quorum {
     }
 
     /// The note on the card of a member that does not run: how many more may fail, and what to do.
-    pub fn absence_note(self, card: &Card, observes: bool) -> Option<String> {
-        let is_away = card.location == Location::Nowhere && !card.state.runs() && card.remove;
+    pub fn absence_note(self, card: &Card, is_observer: bool) -> Option<String> {
+        let is_away = card.location == Location::Nowhere && !card.state.runs() && card.can_remove;
         let spare = self.running.checked_sub(self.voters / 2 + 1).filter(|_| is_away)?;
         let others = match spare {
-            _ if observes => "It has no vote, so writes do not wait for it.".into(),
+            _ if is_observer => "It has no vote, so writes do not wait for it.".into(),
             0 => "The others continue. If one more fails, nothing can be written.".into(),
             1 => "The others continue, and one more may fail.".into(),
             spare => format!("The others continue, and {spare} more may fail."),
@@ -59,7 +59,7 @@ mod tests {
         let binding = Binding::Bound(ClusterId(7));
         let gone = Facts { binding, is_home: true, ..Facts::default() };
         let report = Some(MemberReport::default());
-        let runs = Facts { present: true, report, ..gone.clone() };
+        let runs = Facts { is_connected: true, report, ..gone.clone() };
         let all = std::iter::repeat_n(runs, running).chain(std::iter::repeat_n(gone, away));
         all.enumerate().map(|(at, facts)| (at.to_string(), card(&facts))).collect()
     }

@@ -34,7 +34,7 @@ fn rank(report: &MemberReport) -> Option<u8> {
 /// after a change.
 pub fn choose<'a>(
     current: Option<&Route>,
-    busy: bool,
+    is_busy: bool,
     local: impl Iterator<Item = &'a MemberReport>,
     hub_up: bool,
 ) -> Option<Route> {
@@ -42,7 +42,7 @@ pub fn choose<'a>(
     for report in local {
         let Some(rank) = rank(report) else { continue };
         let is_current = matches!(current, Some(Route::Local(name)) if *name == report.name);
-        if is_current && (rank < 2 || busy) {
+        if is_current && (rank < 2 || is_busy) {
             return current.cloned();
         }
         // Among equal members, the current one is kept.
@@ -50,7 +50,7 @@ pub fn choose<'a>(
             best = Some((rank, is_current, &report.name));
         }
     }
-    if busy && hub_up && current == Some(&Route::Hub) {
+    if is_busy && hub_up && current == Some(&Route::Hub) {
         return current.cloned();
     }
     match best {

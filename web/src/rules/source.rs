@@ -20,7 +20,7 @@ pub enum Source {
 
 impl Source {
     /// Whether pages of this source run members together with other tabs.
-    pub fn hosts(self) -> bool {
+    pub fn runs_members(self) -> bool {
         !matches!(self, Self::Server | Self::Branch)
     }
 

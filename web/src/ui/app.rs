@@ -68,7 +68,7 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
             <KeysPanel/>
             <Data/>
         </main>
-        <Show when=move || source.hosts()>
+        <Show when=move || source.runs_members()>
             <RebindDialog/>
         </Show>
         <Terminal alone=false/>

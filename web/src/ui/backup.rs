@@ -68,7 +68,7 @@ pub(super) fn BackupRow() -> impl IntoView {
                 <strong>"Back up"</strong>
                 " everything, history, leases and users included, as a file that etcd reads."
             </p>
-            <Show when=move || backups.page.source.hosts()>
+            <Show when=move || backups.page.source.runs_members()>
                 <label class="check">
                     <input type="checkbox" prop:checked=is_enabled on:change=toggle/>
                     <span>"Offer a new one every hour"</span>

@@ -33,7 +33,7 @@ pub(super) fn BranchPage(address: Address) -> impl IntoView {
     // Makes the browser ask for confirmation before unsaved changes are lost.
     let unload = window_event_listener_untyped("beforeunload", move |event| {
         let has_changes = branch.changes.with_untracked(|changes| changes.iter().next().is_some());
-        if has_changes && !branch.is_kept.get_untracked() {
+        if has_changes && !branch.is_saved.get_untracked() {
             event.prevent_default();
         }
     });
@@ -54,11 +54,11 @@ pub(super) fn BranchPage(address: Address) -> impl IntoView {
 
 #[component]
 fn ChangesPanel(branch: Branch) -> impl IntoView {
-    let Branch { progress, changes, is_kept, is_open, .. } = branch;
+    let Branch { progress, changes, is_saved, is_open, .. } = branch;
     let description = move || {
         let copied = branch.record.with(Record::describe);
         let location =
-            if is_kept.get() { "kept in this browser" } else { "in the memory of this tab" };
+            if is_saved.get() { "kept in this browser" } else { "in the memory of this tab" };
         format!("A copy of {copied}, {location}. The cluster changes only when you send back.")
     };
     let count = move || match changes.with(|changes| changes.iter().count()) {
@@ -94,7 +94,7 @@ fn ChangesPanel(branch: Branch) -> impl IntoView {
                             "Send back"
                         </button>
                     </Show>
-                    <Show when=move || is_open.get() && !is_kept.get()>
+                    <Show when=move || is_open.get() && !is_saved.get()>
                         <ProgressButton progress name="Keep" start=move || {
                             focus::move_to("#branch");
                             branch.keep();

@@ -24,7 +24,7 @@ use crate::rules::text;
 
 #[component]
 pub(super) fn Data() -> impl IntoView {
-    let hosts_members = page().source.hosts();
+    let hosts_members = page().source.runs_members();
     view! {
         <section class="panel data">
             <h2>"Data"</h2>

@@ -19,7 +19,7 @@ pub(super) fn Header() -> impl IntoView {
                 <Logo/>
                 "Kvorum"
             </h1>
-            <Show when=move || page.source.hosts()>
+            <Show when=move || page.source.runs_members()>
                 <NavLinks lab=false/>
             </Show>
             <dl class="facts">

@@ -146,7 +146,7 @@ pub(super) fn LiveDiagram(live: Live) -> impl IntoView {
     let is_replaying = Memo::new(move |_| live.replay.read().is_some());
     let page = page();
     // The first steps are not shown in a tab for a single member.
-    let is_first = move || page.source.hosts() && page.address().member.is_none();
+    let is_first = move || page.source.runs_members() && page.address().member.is_none();
     let controls = move || match picked.get() {
         None => view! {
             <p class="hint-line">"Pick a member to crash or freeze it, or a link to cut it."</p>
@@ -195,7 +195,7 @@ fn MemberControls(name: String) -> impl IntoView {
     let frozen =
         move || page.experiments.frozen.with(|all| all.contains(&*stored_name.read_value()));
     let is_here = move || lifecycle().is_some();
-    let can_restart = move || card.with(|card| card.restart);
+    let can_restart = move || card.with(|card| card.can_restart);
     // Keep the previous label while the member is starting or stopping.
     let action_label = Memo::new(move |before: Option<&Option<&'static str>>| {
         match (can_crash(), can_restart()) {

@@ -94,7 +94,9 @@ fn MemberCard(name: String, quorum: Memo<Quorum>) -> impl IntoView {
     let heading = format!("member-{}", text::token(&name));
     let storage = move || storage_text(page.lifecycle(&stored_name.read_value()).as_ref());
     let absence_note = move || {
-        card.with(|card| quorum.get().absence_note(card, page.observes(&stored_name.read_value())))
+        card.with(|card| {
+            quorum.get().absence_note(card, page.is_observer(&stored_name.read_value()))
+        })
     };
     // Hide a stopped member's last report, because its figures would look current.
     let shown = move || report.get().filter(|_| card.with(|c| c.state.runs()));
@@ -200,12 +202,12 @@ fn Actions(name: String, heading: String, card: Memo<Card>) -> impl IntoView {
     let own_tab = address.member_url(&name);
     let (name, heading) = (StoredValue::new(name), StoredValue::new(heading));
     let error = RwSignal::new(None::<String>);
-    let may_vote = move || card.with(|c| c.state.runs()) && page.observes(&name.read_value());
+    let may_vote = move || card.with(|c| c.state.runs()) && page.is_observer(&name.read_value());
     view! {
         <footer>
             <div class="actions">
                 <StartStop name heading card/>
-                <Show when=move || card.with(|c| c.new_cluster)>
+                <Show when=move || card.with(|c| c.offers_new_cluster)>
                     <button
                         type="button"
                         aria-describedby=heading.get_value()
@@ -214,16 +216,16 @@ fn Actions(name: String, heading: String, card: Memo<Card>) -> impl IntoView {
                         "Start a new cluster here"
                     </button>
                 </Show>
-                <Show when=move || card.with(|c| c.replace)>
+                <Show when=move || card.with(|c| c.can_replace)>
                     <ConfirmButton name heading action=ConfirmedAction::Replace error/>
                 </Show>
-                <Show when=move || card.with(|c| c.remove)>
+                <Show when=move || card.with(|c| c.can_remove)>
                     <ConfirmButton name heading action=ConfirmedAction::Remove error/>
                 </Show>
                 <Show when=may_vote>
                     <ConfirmButton name heading action=ConfirmedAction::Vote error/>
                 </Show>
-                <Show when=move || can_move && card.with(|c| c.own_tab)>
+                <Show when=move || can_move && card.with(|c| c.can_move_to_own_tab)>
                     <a href=own_tab.clone() target="_blank" aria-describedby=heading.get_value()>
                         "open in its own tab"
                     </a>
@@ -303,7 +305,7 @@ fn StartStop(
 ) -> impl IntoView {
     let page = page();
     let button_action = move || {
-        card.with(|c| match (c.stop, c.restart, c.run_here) {
+        card.with(|c| match (c.can_stop, c.can_restart, c.can_run_here) {
             (true, ..) => Some(("Stop", Page::stop as fn(Page, &str))),
             (_, true, _) => Some(("Restart", Page::restart as fn(Page, &str))),
             (.., true) => Some(("Run here", Page::run_here as fn(Page, &str))),

@@ -43,10 +43,10 @@ fn NoticeBox(notice: Notice) -> impl IntoView {
             }
             .into_any(),
         ),
-        Notice::Away { older } => Some(
+        Notice::Away { has_older_cluster } => Some(
             view! {
                 <div class="actions">
-                    {older
+                    {has_older_cluster
                         .then(|| view! {
                             <button type="button" on:click=move |_| prompt.ask(Rebind::Back)>
                                 "Reclaim the name"
