@@ -121,8 +121,8 @@ impl File {
         Self { pages, keys: Tree::default() }
     }
 
-    /// Writes the remaining buckets, then the root page, at id `root_page` if that is known. Returns the
-    /// root's id and the bytes that were not output yet.
+    /// Writes the remaining buckets, then the root page, at id `root_page` if that is known.
+    /// Returns the root's id and the bytes that were not output yet.
     fn finish(
         mut self,
         root_page: Option<u64>,

@@ -84,7 +84,7 @@ fn actions() -> impl Strategy<Value = Vec<Action>> {
         2 => (0..1_500_000_u64).prop_map(Action::Full),
         1 => Just(Action::Unlimited),
         1 => any::<bool>().prop_map(Action::Close),
-        1 => (crash, any::<bool>()).prop_map(|(crash, opens_copy)| Action::Crash(crash, opens_copy)),
+        1 => (crash, any::<bool>()).prop_map(|(crash, copy)| Action::Crash(crash, copy)),
     ];
     prop::collection::vec(action, 1..60)
 }
