@@ -1,4 +1,5 @@
-//! The Lab: a simulated cluster that the page controls.
+//! The Lab: a simulated cluster that the page controls. A *moment* is a point in virtual time, in
+//! milliseconds, and the *inputs* of a script are the user's actions with their times.
 
 use crate::recording::{Event, View};
 use crate::script::{Input, Script};
@@ -25,7 +26,7 @@ impl Lab {
         Self { world: World::new(&script), script, applied_inputs: 0 }
     }
 
-    /// The moment that the script shows.
+    /// The moment that the page shows when it opens the script.
     #[must_use]
     pub fn at(&self) -> u64 {
         self.script.at
@@ -94,7 +95,7 @@ impl Lab {
         self.script.title = title.trim().to_owned();
     }
 
-    /// The script, with this moment as the one to show.
+    /// A copy of the script that opens at the moment `at`.
     #[must_use]
     pub fn script(&self, at: u64) -> Script {
         Script { at, ..self.script.clone() }
@@ -112,7 +113,8 @@ impl Lab {
         &self.world.story.recording.events
     }
 
-    /// The first moment after `at` with an event. The cluster is simulated up to that moment.
+    /// Simulates until there is an event after `at`, and returns its moment. If there is none
+    /// within [`LOOKAHEAD_MS`], returns the moment that was reached.
     pub fn next(&mut self, at: f64) -> u64 {
         let until = at as u64 + LOOKAHEAD_MS;
         loop {

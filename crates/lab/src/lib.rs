@@ -7,10 +7,10 @@
 //! ```
 //!
 //! The [`Script`] determines the whole simulation: it has a seed, and the actions of the user with
-//! their times. So a link with a script shows the same simulation to everybody. A *moment* is a
-//! point in virtual time. If the user acts at an earlier moment, the Lab replays the script up to
-//! that moment, and discards the later actions. Showing an earlier moment needs no replay, because
-//! all states are recorded.
+//! their times. So a URL that contains a script shows the same simulation to everybody. A *moment*
+//! is a point in virtual time. If the user acts at an earlier moment, the Lab replays the script up
+//! to that moment, and discards the later actions. Showing an earlier moment needs no replay,
+//! because all states are recorded.
 
 mod lab;
 mod page;

@@ -1,4 +1,5 @@
-//! The recording of a simulation, from which the page can show any moment.
+//! The recording of a simulation, from which the page can show any moment. Parameters and fields
+//! named `at` are virtual times in milliseconds.
 
 use std::collections::BTreeMap;
 
@@ -8,9 +9,9 @@ use kvorum_web::rules::scene::{Fault, Member, Message, Scene};
 /// The state to draw at a moment.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct View {
-    /// The diagram, which is the same as for a real cluster.
+    /// The contents of the diagram, in the type that the page also uses for a real cluster.
     pub scene: Scene,
-    /// More details of each member, in the same order.
+    /// The details of each member, in the order of `scene.members`.
     pub details: Vec<Detail>,
 }
 
@@ -84,7 +85,7 @@ pub struct Event {
     pub text: String,
     /// The index of the event that caused this event.
     pub cause: Option<usize>,
-    /// The name of the lessons' counter that this event increments.
+    /// The counter that this event increments, such as `puts`. Lessons wait for such counters.
     pub counter: Option<&'static str>,
 }
 
@@ -127,12 +128,12 @@ pub(crate) struct Recording {
     /// The longest time that a message was in flight, in ms.
     max_flight_ms: u64,
     pub(crate) events: Vec<Event>,
-    /// The moments with an event, without duplicates.
+    /// The moments at which stepping stops: those with an event, or with a message other than a
+    /// heartbeat.
     moments: Vec<u64>,
 }
 
 impl Recording {
-    /// Records the new state of a member.
     pub(crate) fn member(&mut self, at: u64, member: MemberSample) {
         let changes = self.members.entry(member.member.name.clone()).or_default();
         match changes.last_mut() {
@@ -142,17 +143,14 @@ impl Recording {
         }
     }
 
-    /// The newest state of a member.
     pub(crate) fn latest(&self, name: &str) -> Option<&MemberSample> {
         self.members.get(name)?.last().map(|(_, member)| member)
     }
 
-    /// Records the current faults of links.
     pub(crate) fn faults(&mut self, at: u64, faults: Vec<Fault>) {
         self.faults.push((at, faults));
     }
 
-    /// Records a message.
     pub(crate) fn message(&mut self, mut flight: Flight) {
         self.max_flight_ms = self.max_flight_ms.max(flight.arrives - flight.sent);
         let kind = flight.message.kind;
@@ -188,7 +186,6 @@ impl Recording {
         self.moments.get(before.checked_sub(1)?).copied()
     }
 
-    /// The state to draw at a time.
     pub(crate) fn view(&self, at: f64) -> View {
         let samples = self.members.values().filter_map(|changes| newest(changes, at));
         let sent = self.messages.partition_point(|flight| flight.sent as f64 <= at);

@@ -1,4 +1,5 @@
-//! Scripts, which contain all actions on a simulated cluster as text. Links and lessons use them.
+//! Scripts, which contain all actions on a simulated cluster as text. Shared URLs and lessons use
+//! them.
 //!
 //! ```text
 //!  seed 7; members 5; 1200 crash 1; 2500 put 2 a=1; at 4000
@@ -16,15 +17,15 @@
 //!  break RULE        break nothing               see [`Rule`]
 //! ```
 //!
-//! In a link, `+` stands for a space, and other characters are percent-encoded.
+//! In a URL, `+` stands for a space, and other characters are percent-encoded.
 
 use std::fmt;
 use std::fmt::Write as _;
 
-/// The most inputs of a script.
+/// The maximum number of inputs (timed actions) in a script.
 const INPUTS_MAX: usize = 1000;
 
-/// The longest key or value, in bytes. It has to fit in a link, and below a member in the diagram.
+/// The longest key or value, in bytes. It has to fit in a URL, and below a member in the diagram.
 const WORD_MAX: usize = 64;
 
 /// The longest title, in characters.
@@ -44,7 +45,7 @@ pub struct Script {
     pub inputs: Vec<Input>,
     /// The moment to show.
     pub at: u64,
-    /// The title of that moment, chosen by the person who shares the link.
+    /// The title of that moment, chosen by the person who shares the URL.
     pub title: String,
 }
 
@@ -80,7 +81,7 @@ pub enum Action {
     Disk(MemberId, u64),
     /// A client sends a request to a member.
     Request(MemberId, Operation),
-    /// From now on hosts break this rule; `None` restores all rules.
+    /// From now on all members break this rule; `None` restores all rules.
     Break(Option<Rule>),
 }
 
@@ -98,17 +99,17 @@ pub enum Operation {
 /// The state of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkCondition {
-    /// Every frame arrives in time.
+    /// Every message arrives in time.
     Good,
-    /// Every frame is late.
+    /// Every message is late.
     Slow,
-    /// A third of all frames are lost.
+    /// A third of all messages are lost.
     Lossy,
-    /// No frame arrives.
+    /// No message arrives.
     Cut,
 }
 
-/// A rule that hosts can break.
+/// A durability rule that raft relies on, and that members can be made to break.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
     /// `sync`: data counts as durable before the disk has synced it.
@@ -186,7 +187,6 @@ impl Script {
     /// Adds an input, and removes all later ones.
     ///
     /// # Errors
-    /// # Errors
     /// Fails if the script has too many inputs.
     pub fn add(&mut self, input: Input) -> Result<()> {
         self.inputs.retain(|known| known.at <= input.at);
@@ -216,7 +216,7 @@ impl Script {
 }
 
 impl fmt::Display for Script {
-    /// Writes the script in the form for links.
+    /// Writes the script in the form for URLs.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let defaults = Self::default();
         if self.seed != defaults.seed {

@@ -63,7 +63,6 @@ fn request(member: MemberId, operation: &Operation) -> String {
     }
 }
 
-/// Describes the answer to a client.
 pub(crate) fn answer(member: &str, result: &Result<Response, Error>) -> String {
     let answer = match result {
         Ok(Response::Put(put)) => format!("done, in [revision] {}", put.header.revision),
@@ -129,7 +128,6 @@ pub(crate) fn committed(index: u64, holders: &[MemberId], count: usize) -> Strin
     format!("Entry {index} counts as [committed], but {location}.")
 }
 
-/// Describes a violated invariant.
 pub(crate) fn broken(property: &str, details: &str) -> String {
     let promise = match property {
         "election_safety" => "A term has at most one leader",
@@ -155,7 +153,8 @@ pub(crate) fn members(numbers: &[MemberId]) -> String {
     }
 }
 
-/// A key or a value as text, without the NUL byte and the request id that make each write unique.
+/// A key or a value as text, without the suffix that the Lab appends to make each write unique: a
+/// NUL byte and the request id.
 pub(crate) fn without_suffix(bytes: &[u8]) -> String {
     let visible = bytes.split(|byte| *byte == 0).next().unwrap_or_default();
     String::from_utf8_lossy(visible).into_owned()

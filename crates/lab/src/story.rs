@@ -1,8 +1,8 @@
 //! Turns changes of the cluster into events for the user, and links each event to its cause.
 //!
-//! A cause is the latest event with a certain [`Subject`]: a member stands for election because it
-//! lost its leader, an entry is committed because it was written, and a client gets its answer
-//! because the entry is committed.
+//! To find the cause of a new event, the latest earlier event is looked up by its [`Subject`]. For
+//! example, a member stands for election because it lost its leader, an entry is committed because
+//! it was written, and a client gets its answer because the entry is committed.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ enum Subject {
     Leads(u64),
     /// An entry, by index and term, is in the log of its leader.
     Written(u64, u64),
-    /// A write, by its text, is committed.
+    /// The write with this text, such as `a=1`, is committed.
     Committed(String),
 }
 
@@ -49,7 +49,7 @@ impl Story {
         self.recording.event(Event { at, kind, text, cause, counter: None })
     }
 
-    /// Sets the lessons' counter that an event increments.
+    /// Makes an event increment a counter, such as `puts`. Lessons wait for such counters.
     fn count(&mut self, counter: &'static str, event: usize) {
         self.recording.events[event].counter = Some(counter);
     }
@@ -58,7 +58,6 @@ impl Story {
         self.last.get(subject).copied()
     }
 
-    /// Records an action of the user.
     pub(crate) fn act(&mut self, at: u64, action: &Action) {
         let affected: &[MemberId] = match action {
             Action::Crash(all) | Action::Start(all) => all,
@@ -91,7 +90,6 @@ impl Story {
         self.push(at, Kind::Client, request, format!("Nobody answers: member {member} is down."));
     }
 
-    /// Records the answer to a client.
     pub(crate) fn answered(
         &mut self,
         at: u64,
@@ -137,37 +135,37 @@ impl Story {
 
     /// Records the current state of a member, and an event for each change. `durable` has the last
     /// durable index of each member.
-    pub(crate) fn record_member(&mut self, at: u64, now: MemberSample, durable: &[u64]) {
-        let before = self.recording.latest(&now.member.name).cloned();
+    pub(crate) fn record_member(&mut self, at: u64, current: MemberSample, durable: &[u64]) {
+        let before = self.recording.latest(&current.member.name).cloned();
         let runs = |sample: &MemberSample| sample.member.lifecycle != ProcessState::Down;
-        if let Some(before) = before.as_ref().filter(|before| runs(before) && runs(&now)) {
-            self.role(at, before, &now, durable.len());
-            self.dropped(at, before, &now);
+        if let Some(before) = before.as_ref().filter(|before| runs(before) && runs(&current)) {
+            self.role(at, before, &current, durable.len());
+            self.dropped(at, before, &current);
         }
         let before = before.unwrap_or_default();
-        if let (Some(reason), None) = (&now.detail.reason, &before.detail.reason) {
+        if let (Some(reason), None) = (&current.detail.reason, &before.detail.reason) {
             let cause = self.last(&Subject::Action);
-            let text = format!("Member {} stops serving: {reason}.", now.member.name);
+            let text = format!("Member {} stops serving: {reason}.", current.member.name);
             self.push(at, Kind::Broken, cause, text);
         }
-        if now.member.role == Role::Leader {
-            self.written(at, before.member.log.last, &now);
-            self.committed(at, &now, durable);
+        if current.member.role == Role::Leader {
+            self.written(at, before.member.log.last, &current);
+            self.committed(at, &current, durable);
         }
-        self.recording.member(at, now);
+        self.recording.member(at, current);
     }
 
     /// Records a change of a member's role or leader. `count` is the size of the cluster.
-    fn role(&mut self, at: u64, before: &MemberSample, now: &MemberSample, count: usize) {
+    fn role(&mut self, at: u64, before: &MemberSample, current: &MemberSample, count: usize) {
         let (
             MemberSample { member: before, detail: old_detail },
-            MemberSample { member: now, detail: new_detail },
-        ) = (before, now);
-        let (name, term) = (now.name.as_str(), now.term);
+            MemberSample { member: current, detail: new_detail },
+        ) = (before, current);
+        let (name, term) = (current.name.as_str(), current.term);
         let (campaigns, lost_leader) =
             (Subject::Campaigns(name.into()), Subject::LostLeader(name.into()));
         let leader_loss = self.last(&lost_leader).or(self.last(&Subject::Action));
-        let (cause, text, subject) = match (before.role, now.role) {
+        let (cause, text, subject) = match (before.role, current.role) {
             (Role::Leader, Role::Leader) => return,
             (_, Role::Leader) => {
                 let quorum = count / 2 + 1;
@@ -221,8 +219,8 @@ impl Story {
     }
 
     /// Records that uncommitted entries were replaced by those of the leader.
-    fn dropped(&mut self, at: u64, before: &MemberSample, now: &MemberSample) {
-        let kept = &now.detail.entries;
+    fn dropped(&mut self, at: u64, before: &MemberSample, current: &MemberSample) {
+        let kept = &current.detail.entries;
         let first = kept.first().map_or(u64::MAX, |entry| entry.index);
         let dropped = before.detail.entries.iter().filter(|entry| {
             entry.index >= first && !kept.contains(entry) && !entry.text.is_empty()
@@ -232,18 +230,19 @@ impl Story {
             let text = format!(
                 "Member {} drops {}, which was never [committed]: the log of the [leader] has \
                  other entries.",
-                now.member.name,
+                current.member.name,
                 dropped.join(", ")
             );
-            let event = self.push(at, Kind::Log, self.last(&Subject::Leads(now.member.term)), text);
+            let event =
+                self.push(at, Kind::Log, self.last(&Subject::Leads(current.member.term)), text);
             self.count("dropped", event);
         }
     }
 
     /// Records that a leader has written new entries.
-    fn written(&mut self, at: u64, previous_index: u64, now: &MemberSample) {
-        for entry in now.detail.entries.iter().filter(|entry| entry.index > previous_index) {
-            if entry.text.is_empty() || entry.term != now.member.term {
+    fn written(&mut self, at: u64, previous_index: u64, current: &MemberSample) {
+        for entry in current.detail.entries.iter().filter(|entry| entry.index > previous_index) {
+            if entry.text.is_empty() || entry.term != current.member.term {
                 continue;
             }
             let requests =
@@ -252,7 +251,7 @@ impl Story {
             let text = format!(
                 "Member {}, the [leader], writes {} into its [log] as entry {}, and sends it to \
                 the others.",
-                now.member.name, entry.text, entry.index
+                current.member.name, entry.text, entry.index
             );
             let event = self.push(at, Kind::Log, cause, text);
             self.last.insert(Subject::Written(entry.index, entry.term), event);
@@ -260,11 +259,11 @@ impl Story {
     }
 
     /// Records that the leader has committed new entries.
-    fn committed(&mut self, at: u64, now: &MemberSample, durable: &[u64]) {
+    fn committed(&mut self, at: u64, current: &MemberSample, durable: &[u64]) {
         let previous_index = self.committed;
-        self.committed = previous_index.max(now.member.log.committed);
+        self.committed = previous_index.max(current.member.log.committed);
         let new = previous_index + 1..=self.committed;
-        for entry in now.detail.entries.iter().filter(|entry| new.contains(&entry.index)) {
+        for entry in current.detail.entries.iter().filter(|entry| new.contains(&entry.index)) {
             if entry.text.is_empty() {
                 continue;
             }
@@ -277,7 +276,6 @@ impl Story {
         }
     }
 
-    /// Records that an invariant was violated.
     pub(crate) fn broken(&mut self, at: u64, property: &str, details: &str) {
         let cause = self.last.values().copied().max();
         let event = self.push(at, Kind::Broken, cause, sentences::broken(property, details));

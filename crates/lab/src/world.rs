@@ -1,4 +1,5 @@
-//! The simulated cluster, its invariants, and its clients.
+//! The simulated cluster, its invariants, and its clients. A *link* is the connection between two
+//! members, and a *frame* is a network message on it.
 
 use std::collections::BTreeMap;
 
@@ -81,7 +82,7 @@ impl World {
             is_over: false,
         };
         for name in &names {
-            // The directory is empty, so the member always starts.
+            // Ignore the result: a start on an empty directory cannot fail.
             let _ = world.cluster.start(name);
         }
         world.check_step();
@@ -107,7 +108,6 @@ impl World {
         happened
     }
 
-    /// Applies an action to the cluster.
     pub(crate) fn act(&mut self, action: &Action) {
         if self.is_over {
             return;
@@ -242,6 +242,7 @@ impl World {
             let member = self.member(&name);
             let durable = self.names.iter().map(|name| self.cluster.durable_index(name));
             self.story.record_member(now, member, &durable.collect::<Vec<_>>());
+            // If the member has stopped or restarted, its clients' requests get no answer.
             match self.cluster.process_id(&name) {
                 Some(process_id)
                     if self.process_ids.insert(name.clone(), process_id) != Some(process_id) =>
@@ -278,7 +279,6 @@ impl World {
         self.story.recording.message(Flight { message, sent, arrives, lost });
     }
 
-    /// The current state of a member.
     fn member(&self, name: &str) -> MemberSample {
         let clock = self.clocks.get(name).copied().unwrap_or(100);
         let Some(node) = self.cluster.node(name) else {
@@ -346,7 +346,7 @@ fn terms(entries: &[Entry]) -> Vec<u64> {
     entries.iter().map(|entry| entry.term).collect()
 }
 
-/// The kind of a frame for drawing. If it has several messages, the most important one counts.
+/// The kind as which a frame is drawn: that of its most important raft message.
 fn kind(body: &PeerBody<'_>) -> MessageKind {
     let PeerBody::Raft(messages) = body else { return MessageKind::Other };
     let kinds = messages.iter().filter_map(|message| testing::read_message(message));

@@ -1,5 +1,5 @@
-//! Tests of whole simulations: a link replays the same run, and a broken rule violates an
-//! invariant.
+//! Tests of whole simulations: a shared URL replays the same run, and disks that lose synced data
+//! violate an invariant.
 
 use kvorum_lab::{Lab, Script};
 use kvorum_web::rules::scene::Role;

@@ -1,5 +1,5 @@
-//! Virtual time, the clocks of hosts, and the queue of scheduled events. Time advances only from
-//! one event to the next.
+//! Virtual time, the clock of each machine, and the queue of scheduled events. Time advances only
+//! from one event to the next. A *host* is the process that runs a member on a machine.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ pub(crate) struct HostClock {
     real: u64,
     /// The time that the clock showed at that moment.
     local: u64,
-    /// The speed of the clock, in thousandths of virtual time.
+    /// The speed of the clock: the milliseconds that it advances per 1000 ms of virtual time.
     pub(crate) rate: u64,
 }
 
@@ -64,17 +64,17 @@ pub(crate) enum Event {
     WireDown { machine: String, wire: u64 },
     /// A frame reaches a member over a direct link.
     WireFrame { machine: String, wire: u64, bytes: Vec<u8> },
-    /// A frame reaches a console.
+    /// A frame reaches a console (a client of the hub, such as the page).
     ToConsole { console: String, bytes: Vec<u8> },
     /// The disk has synced all earlier writes.
     Synced { machine: String, process_id: u64 },
     /// A host whose log has too little free space checks again.
     CheckFreeSpace { machine: String, process_id: u64 },
-    /// A step of the job on a machine is due.
+    /// The next step of a machine's store job, such as a flush, is due.
     Job { machine: String, process_id: u64 },
     /// The process on a machine has ended.
     Ended { machine: String, process_id: u64 },
-    /// The hub has saved the binding of this name to a cluster id.
+    /// The hub has saved to its disk which cluster owns this name.
     Saved { name: String },
 }
 
@@ -91,7 +91,7 @@ impl Event {
             | Self::Synced { machine, .. }
             | Self::CheckFreeSpace { machine, .. }
             | Self::Job { machine, .. } => Some(machine),
-            // `Dial` itself checks whether both machines can have a link.
+            // `Dial` involves two machines, and its handler checks the state of both.
             Self::Dial { .. }
             | Self::ToHub { .. }
             | Self::Closed { .. }

@@ -1,4 +1,5 @@
-//! A simulated cluster: its machines, its hub, and the loop that processes events.
+//! A simulated cluster: its machines, its hub, and the loop that processes events. A *node* is a
+//! running member, and its *host* is the code that does its I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,11 +44,11 @@ pub struct Settings {
     pub election_ms: u64,
     /// The names of members without a vote.
     pub learners: Vec<String>,
-    /// The names of members that have their own client URLs.
+    /// The names of the members that advertise a client URL, as servers do.
     pub servers: Vec<String>,
     /// How members reach each other.
     pub links: Links,
-    /// The key of the cluster, if it is private.
+    /// The key of a private cluster, which encrypts the frames between members.
     pub cluster_key: Option<u128>,
     /// The fault that all hosts have, if any.
     pub host_fault: Option<HostFault>,
@@ -79,7 +80,7 @@ impl Settings {
     }
 }
 
-/// The most steps at one moment in virtual time. More steps indicate an endless loop.
+/// The maximum number of steps while virtual time stands still. More indicate an endless loop.
 const MAX_STEPS_PER_MS: u64 = 100_000;
 
 /// The session id of the client that runs on each machine.
@@ -99,7 +100,7 @@ pub struct Cluster {
     /// The trace of the nodes' outputs.
     pub trace: Trace,
     /// The messages that clients have received, oldest first, each with the name of its machine or
-    /// console. The caller drains this.
+    /// console (a client of the hub). The caller drains this.
     pub replies: Vec<(String, ServerMessage)>,
     /// The frames sent over direct links; `None` disables recording. The caller drains this.
     pub flights: Option<Vec<Flight>>,
@@ -175,7 +176,7 @@ impl Cluster {
         Some(&self.machines.get(machine)?.running.as_ref()?.node)
     }
 
-    /// The last report of a node on a machine.
+    /// The last status report (role, term, leader and so on) of the node on a machine.
     #[must_use]
     pub fn report(&self, machine: &str) -> Option<&MemberReport> {
         self.machines.get(machine)?.report.as_ref()
@@ -223,7 +224,8 @@ impl Cluster {
         true
     }
 
-    /// Whether all running members, except for frozen and refused ones, follow the same leader.
+    /// Whether all running members follow the same leader. Members that are frozen, or that their
+    /// peers have refused, do not count.
     #[must_use]
     pub fn has_leader(&self) -> bool {
         let reports = || self.active_machines().filter_map(|machine| machine.report.as_ref());
@@ -277,7 +279,7 @@ impl Cluster {
             }
             let Some(running) = &machine.running else { continue };
             let at = machine.clock.real(running.node.wake_at()).max(self.agenda.now);
-            let at = at.max(machine.woken_at + machine.turn_ms);
+            let at = at.max(machine.last_tick_at + machine.tick_interval_ms);
             if at < wake {
                 (wake, next_to_tick) = (at, Some(name.clone()));
             }
@@ -294,7 +296,7 @@ impl Cluster {
         } else if let Some(name) = next_to_tick {
             self.agenda.now = wake;
             if let Some(machine) = self.machines.get_mut(&name) {
-                machine.woken_at = wake;
+                machine.last_tick_at = wake;
             }
             self.input(&name, Input::Tick);
         }

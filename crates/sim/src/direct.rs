@@ -17,7 +17,7 @@ use crate::cluster::Cluster;
 use crate::hub::RECONNECT_MS;
 use crate::net::Flight;
 
-/// The milliseconds before a refused member dials again.
+/// The delay before the next dial, after a node has refused a wire.
 const REFUSED_REDIAL_MS: u64 = 1000;
 
 /// Ids of wires are above this value, and ids of connections to the hub are below it.
@@ -48,7 +48,6 @@ impl Wires {
         self.ends.iter().filter(|(_, ends)| involves(ends)).map(|(wire, _)| *wire).collect()
     }
 
-    /// The machine at the other end.
     fn other_end(&self, wire: u64, machine: &str) -> Option<String> {
         let [one, other] = self.ends.get(&wire)?;
         match (one.machine == machine, other.machine == machine) {
@@ -80,9 +79,9 @@ impl Cluster {
 
     /// The process on a machine, if it runs and may connect.
     fn reachable(&self, machine: &str) -> Option<End> {
-        let at =
+        let host =
             self.machines.get(machine).filter(|machine| machine.may_connect && !machine.ending)?;
-        let process_id = at.running.as_ref()?.process_id;
+        let process_id = host.running.as_ref()?.process_id;
         Some(End { machine: machine.to_owned(), process_id })
     }
 
@@ -90,7 +89,7 @@ impl Cluster {
         if self.wires.are_linked(machine, to) {
             return;
         }
-        // If a machine is down, it dials when it starts.
+        // Do not retry if a machine is unreachable: it dials when it starts or is linked again.
         let (Some(from), Some(to)) = (self.reachable(machine), self.reachable(to)) else { return };
         self.wires.created += 1;
         let wire = WIRE_ID_OFFSET + self.wires.created;
@@ -130,7 +129,8 @@ impl Cluster {
             flights.push(Flight { sent: now, arrives, from, to, bytes });
         }
         for arrival in arrivals {
-            // A closed link delivers nothing, and its frames do not arrive on another one.
+            // Ignore `arrival.across`: a delayed frame is lost when its wire closes, and never
+            // arrives on a later wire.
             let event = Event::WireFrame { machine: machine.clone(), wire, bytes: bytes.clone() };
             self.agenda.after(latency + arrival.delay, event);
         }
@@ -152,7 +152,6 @@ impl Cluster {
         self.cut_wire(machine, wire, Some(redial_ms));
     }
 
-    /// Closes all direct links of a machine.
     pub(crate) fn cut_wires(&mut self, machine: &str) {
         for wire in self.wires.ids_of(machine) {
             self.cut_wire(machine, wire, None);

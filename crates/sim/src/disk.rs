@@ -11,7 +11,7 @@ use storage::{
 const LOG: LogOptions =
     LogOptions { log_id: 0, preallocate: 4096, reserve: 2048, segment_bytes: 16 * 1024 };
 
-/// Small sizes, so that every job takes several steps.
+/// Small sizes, so that every store job, such as a flush, takes several steps.
 const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
     cache_bytes: 256 * 1024,
     step_rows: 16,
@@ -19,7 +19,6 @@ const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
     reserve_bytes: 64 * 1024,
 };
 
-/// The type of a member's directory.
 pub(crate) type DiskDirectory = FaultyDirectory<MemDirectory>;
 
 /// The contents of a directory, by file name.
@@ -44,7 +43,7 @@ impl Disk {
         Self { directory, permanent_faults }
     }
 
-    /// The files of the directory, as a program would copy them.
+    /// A copy of the directory's files, including unsynced data.
     #[must_use]
     pub fn image(&self) -> Image {
         self.directory.inner().image()
@@ -62,7 +61,7 @@ impl Disk {
         self.directory.inner().crash(crash);
     }
 
-    /// Makes one of the next calls fail, after `after` successful ones.
+    /// Lets `after` more file operations succeed, and fails the next one.
     pub fn fail(&self, after: u64, fault: Fault) {
         let mut faults = self.permanent_faults.clone();
         faults.calls.insert(self.directory.calls() + after, fault);
@@ -87,9 +86,9 @@ impl Disk {
     }
 
     /// Flips one bit of a file.
-    pub fn flip_bit(&self, file: &str, at: u64, bit: u8) {
+    pub fn flip_bit(&self, file: &str, offset: u64, bit: u8) {
         if let Some(file) = self.directory.inner().file(file) {
-            file.flip(at, bit);
+            file.flip(offset, bit);
         }
     }
 

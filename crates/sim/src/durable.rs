@@ -1,5 +1,5 @@
-//! Tracks which log entries are really durable, even if a faulty host reports otherwise to its
-//! node.
+//! Tracks which log entries are really durable, even if an injected bug reports a sync to the
+//! member too early.
 
 use wal::{Batch, Record};
 
@@ -14,6 +14,7 @@ pub(crate) struct Durable {
 impl Durable {
     /// The index of the last entry that would survive a crash.
     pub(crate) fn last(&self) -> u64 {
+        // An unsynced batch may overwrite synced entries, which then no longer count.
         let replaced = self.written.iter().map(|(_, first, _)| first - 1).min();
         replaced.map_or(self.last, |before| before.min(self.last))
     }

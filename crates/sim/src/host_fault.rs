@@ -1,5 +1,5 @@
-//! Deliberate bugs of hosts, which break their contract with the node. The simulator must detect
-//! each of them.
+//! Deliberate bugs of hosts, the code that does the I/O for a node (a running member). The
+//! simulator must detect each of them.
 
 use api::session::{ClientMessage, WatchCall};
 use api::watch::WatchRequest;
@@ -12,11 +12,12 @@ use wal::{Batch, Record, Recovered};
 pub enum HostFault {
     /// Disks report a sync that they have not done.
     NoSync,
-    /// `Persisted` is reported before the sync, for a batch with a vote and no entry.
+    /// `Persisted` is reported before the sync, for a log batch with a vote and no entry.
     VotePersistedEarly,
     /// `Persisted` is reported before the sync, for a batch with entries.
     EntriesPersistedEarly,
-    /// `Persisted` is reported before the sync, for a batch that records a generation of the store.
+    /// `Persisted` is reported before the sync, for a batch that records which generation (store
+    /// file) is current.
     GenerationPersistedEarly,
     /// The vote is dropped from the recovered log at each start.
     VoteForgotten,

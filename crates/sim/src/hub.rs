@@ -1,5 +1,5 @@
 //! The simulated hub: the relay, its connections, and its saved *bindings*, which map the name of a
-//! cluster to its id.
+//! cluster to its id. A *console* is a client of the hub that is not a member, such as the page.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -36,12 +36,12 @@ pub(crate) struct Hub {
     pub(crate) bindings: BTreeMap<String, ClusterId>,
     /// The clients by connection id.
     pub(crate) ends: BTreeMap<u64, End>,
-    /// The pieces of large answers that consoles have received, by console and session.
+    /// The incomplete answers that arrive in several frames, by console and session.
     pieces: BTreeMap<(String, u64), Vec<u8>>,
     last_conn: u64,
-    /// The number of forbidden frames so far. The ids of their connections count down from
-    /// the maximum, so that they do not change the ids of other connections.
-    strangers: u64,
+    /// The number of calls of `send_forbidden_frame`. Each opens a connection, whose id counts down
+    /// from the maximum, so that the ids of other connections are unaffected.
+    forbidden_frames: u64,
 }
 
 impl Hub {
@@ -66,7 +66,7 @@ impl Hub {
 }
 
 impl Cluster {
-    /// Closes the machine's connections, which are not restored automatically.
+    /// Closes the machine's connections, and keeps them closed until [`Self::link`].
     pub fn unlink(&mut self, name: &str) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         machine.may_connect = false;
@@ -116,10 +116,10 @@ impl Cluster {
         self.agenda.after(self.settings.latency_ms, Event::ToHub { conn, bytes });
     }
 
-    /// Connects an unknown console that sends one frame that only members may send, and
-    /// disconnects. This must not affect members.
+    /// Connects a new console, sends a frame that consoles may not send, and disconnects. This must
+    /// not affect members.
     pub fn send_forbidden_frame(&mut self, cluster: &str) {
-        let nth = self.hub.strangers;
+        let nth = self.hub.forbidden_frames;
         let reports = self.machines.values().filter_map(|machine| machine.report.as_ref());
         let reports: Vec<_> = reports.cloned().collect();
         let Some(report) = reports.get(nth as usize % reports.len().max(1)).cloned() else {
@@ -141,7 +141,7 @@ impl Cluster {
             4 => Frame::Server { session: 1, body: b"done" },
             _ => Frame::Gone(identity),
         };
-        self.hub.strangers += 1;
+        self.hub.forbidden_frames += 1;
         let conn = u64::MAX - nth;
         self.hub.ends.insert(conn, End::Console("stranger".into()));
         self.hub_input(relay::Input::Opened { conn, policy: AccessPolicy::All });
@@ -269,7 +269,8 @@ impl Cluster {
     pub(crate) fn receive_at_console(&mut self, console: &str, bytes: &[u8]) {
         let body = match Frame::decode(bytes) {
             Ok(Frame::Server { session, body }) => {
-                // If the session was lost, the rest of its answer will not come.
+                // Drop any incomplete answer: an unsplit message in the middle of one means that
+                // the session was lost.
                 self.hub.pieces.remove(&(console.to_owned(), session));
                 Some(Cow::Borrowed(body))
             }

@@ -1,5 +1,5 @@
-//! A deterministic simulation of clusters. Real nodes, a real relay and real logs run in one
-//! thread, with disks in memory and virtual time. Everything random comes from one seed.
+//! A deterministic simulation of clusters. Real nodes (running members), a real relay and real logs
+//! run in one thread, with disks in memory and virtual time. Everything random comes from one seed.
 //!
 //! ```text
 //!   script.rs / a test ──► Cluster ─┬─ Machine "1": Node + Log + Disk ──┐
@@ -9,7 +9,8 @@
 //! ```
 //!
 //! A *machine* is a directory and the process that runs on it. It usually has the name of its
-//! member. A copied directory is another machine with the same member. A *run* is one simulation.
+//! member. Copying a directory creates a second machine that claims to be the same member. A *run*
+//! is one simulation.
 
 pub mod clock;
 pub mod cluster;

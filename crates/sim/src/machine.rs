@@ -1,4 +1,5 @@
-//! A machine: a directory and the process that runs on it.
+//! A machine: a directory and the process that runs on it. The process consists of a *node* (a
+//! running member) and its *host*, which does the node's I/O.
 
 use api::identity::Incarnation;
 use api::report::MemberReport;
@@ -24,7 +25,8 @@ pub(crate) struct Machine {
     pub(crate) initial: Vec<String>,
     /// The member's options for membership changes.
     pub(crate) changes: Changes,
-    /// The feature level of the installed build.
+    /// The feature level of the installed build: the version of the replicated commands that it
+    /// supports.
     pub(crate) level: u32,
     pub(crate) disk: Disk,
     pub(crate) durable: Durable,
@@ -34,22 +36,22 @@ pub(crate) struct Machine {
     /// Whether the machine is frozen: time passes, but its events are deferred.
     pub(crate) frozen: bool,
     pub(crate) deferred: Vec<Event>,
-    /// Whether the disk is stuck, and completes no syncs.
+    /// Whether the disk is stuck, and completes no syncs or job steps.
     pub(crate) sync_held: bool,
     /// Whether the process is about to exit. The node gets no more input, but the invariants can
     /// still be checked on it.
     pub(crate) ending: bool,
     /// Whether a sync is waiting for the stuck disk.
-    pub(crate) sync_due: bool,
+    pub(crate) has_waiting_sync: bool,
     pub(crate) report: Option<MemberReport>,
     /// The time of the node's last tick.
-    pub(crate) woken_at: u64,
+    pub(crate) last_tick_at: u64,
     /// The minimum interval between two ticks, in milliseconds.
-    pub(crate) turn_ms: u64,
+    pub(crate) tick_interval_ms: u64,
     pub(crate) clock: HostClock,
-    /// The milliseconds that the disk takes to sync, if they differ from those of other disks.
+    /// Overrides the cluster's `sync_ms` for this disk.
     pub(crate) sync_ms: Option<u64>,
-    /// The milliseconds that a step of a job takes.
+    /// The milliseconds that each step of a store job, such as a flush, takes.
     pub(crate) step_ms: u64,
 }
 
@@ -61,7 +63,7 @@ pub(crate) struct Running {
     pub(crate) journal: Journal<DiskDirectory>,
     pub(crate) store_worker: StoreWorker<DiskDirectory>,
     /// Whether an [`Event::CheckFreeSpace`] is scheduled.
-    pub(crate) rechecks_space: bool,
+    pub(crate) is_space_check_scheduled: bool,
     /// The id of the connection to the hub, which is also the node's link id.
     pub(crate) conn: Option<u64>,
 }
@@ -89,11 +91,11 @@ impl Machine {
             frozen: false,
             deferred: Vec::new(),
             sync_held: false,
-            sync_due: false,
+            has_waiting_sync: false,
             ending: false,
             report: None,
-            woken_at: 0,
-            turn_ms: 0,
+            last_tick_at: 0,
+            tick_interval_ms: 0,
             clock: HostClock::default(),
             sync_ms: None,
             step_ms: 1,
@@ -154,13 +156,13 @@ impl Cluster {
         let node = Node::new(config, now, &recovered, base).map_err(|e| e.to_string())?;
         self.last_process_id += 1;
         let process_id = self.last_process_id;
-        (machine.sync_due, machine.report) = (false, None);
+        (machine.has_waiting_sync, machine.report) = (false, None);
         machine.running = Some(Running {
             process_id,
             node,
             journal,
             store_worker,
-            rechecks_space: false,
+            is_space_check_scheduled: false,
             conn: None,
         });
         self.agenda.after(0, Event::Connect { machine: name.into(), process_id });
@@ -210,7 +212,7 @@ impl Cluster {
     /// Replaces the directory of a machine that does not run.
     pub fn set_disk(&mut self, name: &str, image: Image) {
         if let Some(machine) = self.machines.get_mut(name) {
-            assert!(machine.running.is_none(), "{name} runs: its directory cannot be changed");
+            assert!(machine.running.is_none(), "cannot replace the directory while {name} runs");
             machine.disk = Disk::new(image, self.settings.has_lying_disks());
         }
     }
@@ -225,7 +227,7 @@ impl Cluster {
     pub fn hold_syncs(&mut self, name: &str, hold: bool) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         machine.sync_held = hold;
-        if !hold && std::mem::take(&mut machine.sync_due) {
+        if !hold && std::mem::take(&mut machine.has_waiting_sync) {
             let process_id = machine.running.as_ref().map_or(0, |running| running.process_id);
             self.agenda.after(0, Event::Synced { machine: name.into(), process_id });
         }
@@ -236,7 +238,7 @@ impl Cluster {
         self.with_machine(name, |machine| machine.sync_ms = sync_ms);
     }
 
-    /// Makes one of the next calls to the disk of a machine fail.
+    /// Lets `after` more operations on a machine's disk succeed, and fails the next one.
     pub fn fail_disk(&mut self, name: &str, after: u64, fault: Fault) {
         self.with_machine(name, |machine| machine.disk.fail(after, fault));
     }
@@ -253,7 +255,7 @@ impl Cluster {
 
     /// Sets the minimum interval between two ticks of a machine's node.
     pub fn slow_turns(&mut self, name: &str, turn_ms: u64) {
-        self.with_machine(name, |machine| machine.turn_ms = turn_ms);
+        self.with_machine(name, |machine| machine.tick_interval_ms = turn_ms);
     }
 
     /// Removes the faults of a machine's disk.
@@ -262,8 +264,8 @@ impl Cluster {
     }
 
     /// Flips one bit of a file in the directory of a machine.
-    pub fn flip_bit(&mut self, name: &str, file: &str, at: u64, bit: u8) {
-        self.with_machine(name, |machine| machine.disk.flip_bit(file, at, bit));
+    pub fn flip_bit(&mut self, name: &str, file: &str, offset: u64, bit: u8) {
+        self.with_machine(name, |machine| machine.disk.flip_bit(file, offset, bit));
     }
 
     /// The oldest file of the log on a machine, and the number of its bytes that are in use.
@@ -272,7 +274,7 @@ impl Cluster {
         self.machines.get(name)?.disk.oldest_log()
     }
 
-    /// Sets the speed of a machine's clock, in thousandths of virtual time.
+    /// Sets the speed of a machine's clock. A `rate` of 1000 is the correct speed.
     pub fn set_clock_rate(&mut self, name: &str, rate: u64) {
         let now = self.agenda.now;
         self.with_machine(name, |machine| machine.clock.set(now, 0, rate));
@@ -284,7 +286,8 @@ impl Cluster {
         self.with_machine(name, |machine| machine.clock.set(now, by_ms, machine.clock.rate));
     }
 
-    /// Moves the clock of a machine back. The host's timer still fires, so the node gets a tick.
+    /// Moves the clock of a machine back, and ticks its node, because a real host's pending timer
+    /// would still fire.
     pub fn rewind_clock(&mut self, name: &str, by_ms: u64) {
         let now = self.agenda.now;
         self.with_machine(name, |machine| machine.clock.rewind(now, by_ms));
@@ -323,12 +326,14 @@ impl Cluster {
     pub(crate) fn synced(&mut self, name: &str, process_id: u64) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         if machine.sync_held {
-            machine.sync_due = true;
+            machine.has_waiting_sync = true;
             return;
         }
         let Some(running) = machine.process(process_id) else { return };
         let Ok(number) = running.journal.sync() else { return self.disk_failed(name) };
-        if running.journal.needs_retry() && !std::mem::replace(&mut running.rechecks_space, true) {
+        if running.journal.needs_retry()
+            && !std::mem::replace(&mut running.is_space_check_scheduled, true)
+        {
             self.agenda.after(
                 FULL_DISK_RETRY_MS,
                 Event::CheckFreeSpace { machine: name.into(), process_id },
@@ -344,7 +349,7 @@ impl Cluster {
     pub(crate) fn check_free_space(&mut self, name: &str, process_id: u64) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         if let Some(running) = machine.process(process_id) {
-            running.rechecks_space = false;
+            running.is_space_check_scheduled = false;
             self.synced(name, process_id);
         }
     }
@@ -358,7 +363,6 @@ impl Cluster {
         }
     }
 
-    /// Runs one step of the job on a machine.
     pub(crate) fn step_job(&mut self, name: &str, process_id: u64) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         let retry = Event::Job { machine: name.into(), process_id };
@@ -380,7 +384,7 @@ impl Cluster {
         self.end(name);
     }
 
-    /// Ends the process on a machine after all other work of this step.
+    /// Schedules the exit of a machine's process, so that the invariants can first check its state.
     fn end(&mut self, name: &str) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         machine.ending = true;
@@ -408,7 +412,6 @@ impl Cluster {
         true
     }
 
-    /// Handles the outputs of the node on a machine.
     pub(crate) fn drain(&mut self, name: &str) {
         loop {
             let machine = self.machines.get_mut(name).filter(|machine| !machine.ending);

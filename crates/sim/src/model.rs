@@ -1,5 +1,5 @@
-//! A model of etcd's state machine: the model of the store, and alarms. Answers of members are
-//! compared with it.
+//! A reference model of etcd's state machine, with which the answers of members are compared. It
+//! adds alarms to the store model of `mvcc`.
 
 use std::collections::BTreeSet;
 
@@ -125,8 +125,8 @@ fn needs_space(request: &Request) -> bool {
     }
 }
 
-/// Removes all fields but the revision from the header of an answer, and the headers inside the
-/// answer, because the model does not know the member and the term.
+/// Keeps only the revision in a response's header, and clears the headers nested in a transaction.
+/// The model cannot predict the member id and the term.
 #[must_use]
 pub fn strip_headers(mut response: Response) -> Response {
     if let Some(outer) = response.header_mut() {

@@ -1,4 +1,5 @@
-//! The network between members. It drops, duplicates and delays frames, by rules or at random.
+//! The network between members. It drops, duplicates and delays frames (network messages), by rules
+//! or at random.
 
 use std::collections::BTreeMap;
 
@@ -77,7 +78,8 @@ pub struct Faults {
     pub late: u64,
     /// The longest delay, in milliseconds.
     pub late_ms: u64,
-    /// A delayed frame survives reconnects and restarts: it arrives on the receiver's current link.
+    /// A delayed frame survives reconnects and restarts: it arrives on the connection that the
+    /// receiver has by then.
     pub across: u64,
 }
 
@@ -109,7 +111,7 @@ pub struct Net {
 pub(crate) struct Arrival {
     /// The delay beyond the usual latency.
     pub(crate) delay: u64,
-    /// Whether the frame arrives on the receiver's current link, even after a reconnect.
+    /// Whether the frame is still delivered if the receiver has reconnected in the meantime.
     pub(crate) across: bool,
 }
 
@@ -205,7 +207,6 @@ impl Net {
         Arrival { delay, across: across > 0 && self.random.in_1000(across) }
     }
 
-    /// Takes the held frames that match.
     pub(crate) fn release(&mut self, filter: &Filter) -> Vec<Held> {
         let (released, remaining) =
             std::mem::take(&mut self.held).into_iter().partition(|h| filter.matches(&h.label));
@@ -215,7 +216,7 @@ impl Net {
 }
 
 impl Cluster {
-    /// Delivers a frame to a machine now, over its current link.
+    /// Delivers a frame to a machine now, over its current connection to the hub.
     pub fn deliver(&mut self, machine: &str, bytes: Vec<u8>) {
         self.agenda.after(0, Event::ToMember { machine: machine.into(), conn: None, bytes });
     }
@@ -239,8 +240,8 @@ impl Cluster {
         }
     }
 
-    /// Runs the cluster until a member sends raft messages or writes to a machine, and takes that
-    /// frame off the network.
+    /// Runs the cluster until member `from` sends a raft message or a forwarded write to machine
+    /// `to`, and takes that frame off the network.
     pub fn intercept(&mut self, from: &str, to: &str, until: u64) -> Option<Vec<u8>> {
         let kinds = node::testing::kinds().chain(["forward"]).map(str::to_string).collect();
         let filter = Filter { from: Some(from.into()), to: Some(to.into()), kinds };
@@ -249,8 +250,8 @@ impl Cluster {
         self.run_to(until, |cluster| !cluster.net.held.is_empty());
         self.net.remove_newest_rule();
         let mut new = std::mem::replace(&mut self.net.held, held_before);
-        let at = new.iter().position(|held| caught.matches(&held.label))?;
-        let caught = new.remove(at);
+        let index = new.iter().position(|held| caught.matches(&held.label))?;
+        let caught = new.remove(index);
         self.net.held.extend(new);
         Some(caught.bytes)
     }

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!  cluster N [seed=S] [learners=A,B] [latency=MS] [sync=MS]   machines 1 to N, not started
-//!            [links=direct|both] [election=MS]                 direct links: without or with a hub
+//!            [links=direct|both] [election=MS]                 direct links only, or also a hub
 //!            [servers=A,B]                                      members with addresses for clients
 //!            [key=N]                                            a private cluster
 //!            [run=ENTRIES] [keep=ENTRIES] [quota=BYTES] [slice=KEYS]
@@ -16,20 +16,21 @@
 //!                           sets options for membership changes from the next start on: `alone`
 //!                           forms a new cluster from the data, `hasty` disables etcd's strict
 //!                           reconfiguration check
-//!  install P LEVEL                       the build to use from its next start
+//!  install P LEVEL                       the feature level of its build, from its next start
 //!  trace KIND…              the lines to print: see `trace::Kind`; without a kind, none
 //!  start [P…]               starts these machines, or all that are stopped
 //!  run MS                   advances the time
 //!  until led|formed|answered [ms=MS]     waits for a leader, a formed cluster, or all answers
-//!  put|get|del|txn|watch|… CLIENT …      see `request`; a client is a machine or a console
+//!  put|get|del|txn|watch|… CLIENT …      see `request`; a client is a machine, or a console
+//!                                        (a client of the hub)
 //!  puts CLIENT COUNT [size=BYTES]        puts the keys k0, k1 and so on
 //!  crash P… [keep]          unsynced bytes are lost; with `keep` they are kept
 //!  leave P   freeze P…   thaw P…   wipe P   copy P Q   save P NAME   roll-back P NAME
 //!  hold-sync P   let-sync P   blocks and unblocks the syncs of the disk
 //!  fill P BYTES   mend P    limits the free space; clears the faults of the disk
 //!  step-back P MS           sets its clock back
-//!  slow P MS                the minimum time between two inputs of its node
-//!  slow-jobs P MS           the duration of each step of a job
+//!  slow P MS                the minimum time between two ticks of its node
+//!  slow-jobs P MS           the duration of each step of a store job, such as a flush
 //!  full P   room P          marks the send queues of its links as full; as writable
 //!  cut P                    breaks its links to other members, but not to the hub, until `link`
 //!  unlink P   link P   kill-hub   start-hub   console NAME [cluster=C]
@@ -38,7 +39,7 @@
 //!  part P Q   clear         drops all frames between two members; removes all rules
 //!  release [from=M] [to=P] [kind=K,K]                                   delivers held frames
 //!  forge from=M to=P kind=K [FIELD=N…]   replaces the next frame by this raft message, with the
-//!                           counter of that frame
+//!                           sequence number of that frame
 //!  garble from=M to=P       replaces the next frame by invalid bytes
 //!  alter from=M to=P        changes the last byte of the next frame
 //!  stray from=M to=P at=Q   delivers the next frame to another machine
@@ -172,7 +173,6 @@ const TOKEN: &str = "token";
 struct Runner {
     cluster: Cluster,
     saved: BTreeMap<String, Image>,
-    /// The id of the last request.
     last_request_id: u64,
     /// The number of requests without an answer.
     pending: i64,
@@ -270,7 +270,7 @@ impl Runner {
         Ok(String::new())
     }
 
-    /// Takes the next frame between two members off the network.
+    /// Takes the next frame (network message) between two members off the network.
     fn next_frame(&mut self, from: &str, to: &str) -> Result<Vec<u8>> {
         let until = self.cluster.now() + TIMEOUT_MS;
         Ok(self.cluster.intercept(from, to, until).ok_or("no frame was sent")?)

@@ -1,4 +1,5 @@
-//! A readable trace of a simulation, with one line for each output of a node.
+//! A readable trace of a simulation, with one line for each output of a node (a running member). A
+//! *frame* is a network message.
 //!
 //! ```text
 //!  TIME MACHINE OUTPUT                TIME in ms since the beginning
@@ -42,7 +43,7 @@ pub enum Kind {
     Forward,
     /// Batches for the log.
     Persist,
-    /// Jobs for the store.
+    /// Background jobs of the store, such as flushes.
     Job,
     /// Frames from the hub, and registrations at it.
     Hub,
@@ -88,9 +89,11 @@ pub struct Trace {
     pub frames: u64,
     /// The number of jobs of each kind.
     pub jobs: BTreeMap<&'static str, u64>,
-    /// The last machine that began to finish a generation. A crash trigger takes this value.
+    /// The last machine that began the final job on a new generation (store file). `vopr` takes
+    /// this value to crash the machine at that point.
     pub finishing_generation: Option<String>,
-    /// The last machine that began to write a snapshot piece. A crash trigger takes this value.
+    /// The last machine that began to write a part of a received snapshot. `vopr` takes this value
+    /// in the same way.
     pub filling_snapshot: Option<String>,
     /// A hash of all outputs of the nodes and their times.
     digest: Digest,
@@ -135,13 +138,12 @@ impl Trace {
         }
     }
 
-    /// Counts a step. Panics if there are more than `max` at one time.
+    /// Counts a step. Panics after `max` steps during which virtual time has not advanced.
     pub(crate) fn step(&mut self, now: u64, max: u64) {
         self.steps = if self.steps.0 == now { (now, self.steps.1 + 1) } else { (now, 1) };
         assert!(self.steps.1 < max, "time is stuck at {now}: a node ticks in an endless loop");
     }
 
-    /// Records an output of a node.
     pub(crate) fn output(&mut self, now: u64, machine: &str, output: &Output) {
         self.digest.number(now);
         self.digest.bytes(machine.as_bytes());
@@ -194,7 +196,6 @@ impl Trace {
         self.digest.value()
     }
 
-    /// Records a message to a client.
     pub(crate) fn reply(&mut self, now: u64, machine: &str, message: &ServerMessage) {
         self.line(now, machine, Kind::Reply, |_| show_reply(message));
     }
@@ -322,7 +323,8 @@ impl Trace {
         }
     }
 
-    /// Records a frame that reaches a machine or a console. Only the hub's own frames are shown.
+    /// Records a frame that reaches a machine or a console (a client of the hub). Only the hub's
+    /// own frames are shown.
     pub(crate) fn arrival(&mut self, now: u64, machine: &str, bytes: &[u8]) {
         let text = match Frame::decode(bytes) {
             Ok(Frame::Attached(_)) => "<- attached".into(),
@@ -418,7 +420,6 @@ fn job_stat_name(job: &Job) -> Option<&'static str> {
     }
 }
 
-/// A short description of a job.
 fn show_job(job: &Job) -> String {
     match job {
         Job::Flush { generation, layer } => format!("move {} rows to {generation}", layer.len()),

@@ -15,7 +15,7 @@ use crate::model::Model;
 pub struct Committed {
     /// A hash of the log up to this entry.
     pub chain: u64,
-    /// The term of the member that first committed the entry.
+    /// The term in which the entry was first seen committed, which may be later than its own term.
     pub term: u64,
     /// The revision before and after the entry.
     pub revisions: (i64, i64),

@@ -63,7 +63,8 @@ fn a_follower_far_behind_catches_up() {
     assert!(cluster.run_to(10_000, Cluster::has_leader));
     cluster.crash("3", Crash::Keep);
     let mut puts = 0;
-    // Four of these keys fill a snapshot piece.
+    // Fill the store. Each key takes about 480 bytes, so four keys make one snapshot piece (the
+    // part of a snapshot that is sent in one message).
     while puts < (STORE_BYTES / 480) as u64 {
         puts += 1;
         put(&mut cluster, puts, 450);

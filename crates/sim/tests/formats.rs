@@ -163,8 +163,8 @@ fn messages_of_clients_keep_their_encoding() {
     let create = WatchCreateRequest { key: "k".into(), watch_id: 2, ..<_>::default() };
     let response = WatchResponse { watch_id: 2, events: vec![Event::default()], ..<_>::default() };
     let answer = |result| ServerMessage::Response(Answer { id: 1, result }).encode_to_vec();
-    // Finds every kind of request by decoding an empty message for each field number. Responses use
-    // the same numbers.
+    // Find every kind of request by decoding an empty message under each field number. Responses
+    // need no samples of their own, because they use the same numbers.
     let calls = (1..=u8::MAX).filter_map(|number| {
         let field = [0x82 | (number & 15) << 3, number >> 4, 0];
         let request = Request::decode(&field[..]).expect("decode the request");
@@ -232,7 +232,8 @@ fn records_of_the_log_keep_their_encoding() {
 
 #[test]
 fn rows_of_the_store_keep_their_encoding() {
-    // Lease 1 with a TTL of 60 seconds. Only a store can create such a list.
+    // Lease 1 with a TTL of 60 seconds. It is decoded from bytes, because otherwise only a store
+    // can create a `LeaseList`.
     let leases = LeaseList::decode(&b"\x0a\x08\x01\0\0\0\0\0\0\0\x12\x01\x3c"[..]).expect("decode");
     let summary = Summary {
         revision: 1,
@@ -249,7 +250,7 @@ fn rows_of_the_store_keep_their_encoding() {
     check("store", samples, 0);
 }
 
-/// A piece of a snapshot, with a key that was put and deleted.
+/// A snapshot piece (the rows sent in one message), with a key that was put and deleted.
 fn piece() -> Vec<u8> {
     let mut store = Store::new();
     let put = PutRequest { key: "k".into(), value: "v".into(), ..<_>::default() };

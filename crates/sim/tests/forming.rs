@@ -9,7 +9,7 @@ use sim::random::Random;
 use sim::{Cluster, Settings};
 use storage::Crash;
 
-/// The duration of the faults. Two majorities may begin to form a cluster in this time.
+/// The duration of the faults: long enough for two different majorities to begin forming a cluster.
 const FAULT_PHASE_MS: u64 = 8000;
 
 #[test]
@@ -55,5 +55,8 @@ fn two_majorities_never_form_two_clusters() {
         let clusters: BTreeSet<_> = members.iter().map(|name| cluster_id(&cluster, name)).collect();
         assert_eq!(clusters.len(), 1, "seed {seed}: {clusters:?}");
     }
-    assert!(formed_without_all > seeds / 20, "only {formed_without_all} clusters formed partly");
+    assert!(
+        formed_without_all > seeds / 20,
+        "too few runs left a member out: {formed_without_all}"
+    );
 }

@@ -15,8 +15,8 @@ use storage::Crash;
 const GUESTS: u64 = 5;
 const INVITATION_KEY: u128 = 7;
 
-/// The time in which a majority must elect a leader and serve. A member may wait for two election
-/// timeouts.
+/// The time limit for a majority to elect a leader and serve. It allows for a member that waits two
+/// election timeouts before it campaigns.
 const REQUEST_TIMEOUT_MS: u64 = 7000;
 
 /// The longest pause between two rounds of crashes and restarts.
@@ -41,9 +41,13 @@ impl Fixture {
         }
         for name in &guests {
             cluster.add(name, name, "default", "token", std::slice::from_ref(name));
-            let (joins, is_permanent, invitation) = (true, false, Some(INVITATION_KEY));
-            let changes = Changes { joins, is_permanent, invitation, ..Changes::default() };
-            cluster.set_changes(name, changes);
+            let guest_options = Changes {
+                joins: true,
+                is_permanent: false,
+                invitation: Some(INVITATION_KEY),
+                ..Changes::default()
+            };
+            cluster.set_changes(name, guest_options);
         }
         Self { cluster, servers, guests, last_id: 0 }
     }
@@ -94,7 +98,7 @@ fn guests_that_leave_do_not_cost_the_majority() {
             ..Invitation::default()
         };
         let add = MemberAddRequest { invitation: Some(invitation), ..<_>::default() }.into();
-        assert!(fixture.succeeds("1", &add), "seed {seed}: the invitation fails");
+        assert!(fixture.succeeds("1", &add), "seed {seed}: cannot create the invitation");
         let mut most_voters = 0;
         while fixture.cluster.now() < minutes * 60_000 {
             let pause = random.between(1, PAUSE_MS);
@@ -107,10 +111,10 @@ fn guests_that_leave_do_not_cost_the_majority() {
                 }
             }
             let up = fixture.running(&fixture.servers.clone());
-            let spare = up.len() - (fixture.servers.len() / 2 + 1);
+            let spare_servers = up.len() - (fixture.servers.len() / 2 + 1);
             let server = &fixture.servers[random.between(0, fixture.servers.len() as u64) as usize];
             match fixture.cluster.is_running(server) {
-                true if spare > 0 => fixture.cluster.crash(&server.clone(), Crash::Lose),
+                true if spare_servers > 0 => fixture.cluster.crash(&server.clone(), Crash::Lose),
                 true => {}
                 false => fixture.cluster.start(&server.clone()).expect("start the node"),
             }
@@ -119,14 +123,16 @@ fn guests_that_leave_do_not_cost_the_majority() {
             let (now, guests) = (fixture.cluster.now(), fixture.running(&fixture.guests.clone()));
             assert!(
                 fixture.succeeds(&up[0], &put),
-                "seed {seed}, {now} ms: {} of {} servers and the guests {guests:?} do not serve",
+                "seed {seed}, {now} ms: a put failed with {} of {} servers up, guests {guests:?}",
                 up.len(),
                 fixture.servers.len(),
             );
             let report = fixture.cluster.report(&up[0]).expect("the node runs");
             most_voters = most_voters.max(report.peers.len() + 1 - report.observers.len());
         }
+        // One guest gets a vote if the number of servers is even, and none otherwise: only then
+        // does the extra voter leave the quorum size unchanged.
         let expected = fixture.servers.len() + usize::from(fixture.servers.len().is_multiple_of(2));
-        assert_eq!(most_voters, expected, "seed {seed}: the highest number of voters");
+        assert_eq!(most_voters, expected, "seed {seed}: wrong peak number of voters");
     }
 }

@@ -1,5 +1,5 @@
-//! The simulator must detect hosts that are broken on purpose. `cargo xtask test --long mutants`
-//! does the same with changes of the node's code.
+//! The simulator must detect deliberate bugs in hosts, the code that does a member's I/O. `cargo
+//! xtask test --long mutants` does the same for bugs in the member's own code.
 
 use std::num::NonZero;
 use std::sync::atomic::{AtomicUsize, Ordering};

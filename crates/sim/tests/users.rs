@@ -1,5 +1,5 @@
-//! Checks that no directory contains a password in plain text. etcd's CVE-2021-28235 exposed
-//! passwords.
+//! Checks that no data directory contains a password in plain text. Compare CVE-2021-28235, in
+//! which etcd exposed passwords.
 
 use api::auth::{AuthEnableRequest, ROOT};
 use api::auth::{AuthUserAddRequest, AuthUserGrantRoleRequest, AuthenticateRequest};
@@ -38,7 +38,10 @@ fn no_directory_holds_a_password() {
     let has = |bytes: &[u8], text: &str| bytes.windows(text.len()).any(|w| w == text.as_bytes());
     for name in &names {
         let image = cluster.image(name);
-        assert!(image.values().any(|file| has(file, "$2a$04$")), "{name} has the hash");
-        assert!(!image.values().any(|file| has(file, PASSWORD)), "{name} has the password");
+        assert!(image.values().any(|file| has(file, "$2a$04$")), "{name} lacks the bcrypt hash");
+        assert!(
+            !image.values().any(|file| has(file, PASSWORD)),
+            "{name} stores the plain password"
+        );
     }
 }

@@ -25,7 +25,7 @@ fn run_shard(shard: u64) -> Stats {
         stats.add(&outcome.stats);
     }
     if number("SEED").is_none() && number("SEEDS").is_none() {
-        // A cluster without requests or answers would prove nothing.
+        // Check that the runs did real work: an idle cluster would satisfy all invariants too.
         assert!(stats.answered > 100 * stats.runs, "{stats:?}");
         assert!(stats.committed > 60 * stats.runs, "{stats:?}");
         assert!(stats.events > 100 * stats.runs, "{stats:?}");

@@ -25,7 +25,7 @@ pub(crate) struct Options {
 pub(crate) fn build(options: Options) -> Result<PathBuf> {
     let site = site(if options.debug_wasm { Kind::Debug } else { Kind::Release })?;
     if !options.page_only {
-        // The program's build script uses this site instead of building one.
+        // Pass the site to the program's build script, which would otherwise build it again.
         run::run(program_with(&site).args(["--release", "--package", "kvorum"]))?;
         run::step("Built", &root::relative(&root::target().join("release/kvorum")));
     }

@@ -11,12 +11,11 @@ use crate::run;
 /// The wasm target that a page runs.
 pub(crate) const WASM: &str = "wasm32-unknown-unknown";
 
-/// The name of the node's module.
+/// The name of the module with the node (a running member).
 pub(crate) const NODE: &str = "kvorum_worker";
 
 /// A crate that becomes a wasm module.
 pub(crate) struct Module {
-    /// The name of the crate.
     pub(crate) package: &'static str,
     /// The name of the module's files.
     pub(crate) name: &'static str,
@@ -25,7 +24,6 @@ pub(crate) struct Module {
     pub(crate) dir: &'static str,
 }
 
-/// The node's module.
 pub(crate) const NODE_MODULE: Module = Module { package: "kvorum-worker", name: NODE, dir: "" };
 
 /// The relay for the tabs of a page that has no hub.
@@ -35,7 +33,8 @@ const TABS: Module = Module { package: "kvorum-tabs", name: "kvorum_tabs", dir: 
 pub(crate) const CONVERT: Module =
     Module { package: "kvorum-convert", name: "kvorum_convert", dir: "convert/" };
 
-/// The module that follows another cluster, and writes the archive.
+/// The *sidecar*: the module that runs beside a node to follow another cluster, or to write
+/// continuous backups.
 pub(crate) const SIDECAR: Module =
     Module { package: "kvorum-sidecar-js", name: "kvorum_sidecar", dir: "sidecar/" };
 
@@ -78,7 +77,6 @@ impl Kind {
     }
 }
 
-/// Compiles wasm modules.
 pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Modules> {
     add_wasm_target()?;
     let profile = if kind == Kind::Release { "wasm" } else { "dev" };

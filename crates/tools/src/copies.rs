@@ -12,14 +12,14 @@ use crate::{root, run};
 /// The files that cargo needs to build the crates.
 const SOURCES: &[&str] = &["Cargo.toml", "Cargo.lock", "crates", "web", "worker"];
 
-/// A copy of the sources.
 pub(crate) struct SourceCopy {
     dir: PathBuf,
 }
 
 impl SourceCopy {
     /// Copies the sources to `target/NAME`. `version` is prepended to the workspace version,
-    /// because cargo treats packages with the same name and version as identical.
+    /// because cargo would otherwise mistake the copy's packages for the originals in the shared
+    /// target directory.
     pub(crate) fn new(name: &str, version: &str) -> Result<Self> {
         let copy = Self { dir: root::target().join(name) };
         let list = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", "--"];
@@ -36,7 +36,6 @@ impl SourceCopy {
         Ok(copy)
     }
 
-    /// Reads a file of the copy.
     pub(crate) fn read(&self, file: &str) -> Result<String> {
         fs::read_to_string(self.dir.join(file)).with_context(|| file.to_owned())
     }
@@ -62,7 +61,6 @@ impl SourceCopy {
     }
 }
 
-/// The modification time of a source file.
 pub(crate) fn modified(file: &str) -> Result<SystemTime> {
     Ok(fs::metadata(root::path(file))?.modified()?)
 }

@@ -24,7 +24,7 @@ pub(crate) struct Options {
     script: Option<PathBuf>,
 }
 
-/// Prints the differences. Fails if there are any.
+/// Runs the comparison, and prints the differences. Fails if there are any.
 pub(crate) fn diff_etcd(options: &Options) -> Result<()> {
     let etcd = tools::etcd()?;
     let random_seed =
@@ -38,5 +38,5 @@ pub(crate) fn diff_etcd(options: &Options) -> Result<()> {
     if let Some(script) = &options.script {
         cargo.env("KVORUM_DIFF_SCRIPT", std::path::absolute(script)?);
     }
-    run::run(tools::give(&mut cargo, &etcd))
+    run::run(tools::with_env(&mut cargo, &etcd))
 }

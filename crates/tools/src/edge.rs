@@ -17,7 +17,8 @@ use crate::{root, run, up};
 
 /// The directory of the project's own files.
 const PROJECT: &str = "worker/cloudflare";
-/// The server is killed, because it would otherwise wait for all watches to end. No data is lost.
+/// How to probe and stop workerd. It gets SIGKILL, because a graceful stop waits for all watches to
+/// end. This loses no data.
 const READINESS: Readiness =
     Readiness { path: "/version", text: "etcdserver", stop_signal: Signal::KILL };
 

@@ -32,11 +32,10 @@ struct Edit {
     file: String,
     /// The existing lines, without indentation.
     old: Vec<String>,
-    /// The new lines.
     new: Vec<String>,
 }
 
-/// For `cargo xtask verify`: checks that every change can be applied.
+/// For `cargo xtask verify`: checks that all mutants apply and compile.
 pub(crate) fn check() -> Result<()> {
     run::run(copy(&read()?)?.cargo().args(["check", "--quiet", "--package", "sim"]))
 }
@@ -115,7 +114,8 @@ fn copy(mutants: &[Mutant]) -> Result<SourceCopy> {
     Ok(copy)
 }
 
-/// The expression that replaces `MUTANT`: whether the environment names this mutant.
+/// The Rust expression that replaces the word `MUTANT` in an edit. It is true if [`ENV_VAR`] names
+/// this mutant.
 fn condition(name: &str) -> String {
     format!(
         "*std::sync::LazyLock::force({{ static ON: std::sync::LazyLock<bool> = \
@@ -124,7 +124,7 @@ fn condition(name: &str) -> String {
     )
 }
 
-/// Applies a change to a text, which must contain the old lines exactly once.
+/// Applies an edit to a text, which must contain the old lines exactly once.
 fn apply(text: &str, edit: &Edit, condition: &str) -> Result<String> {
     let lines: Vec<&str> = text.lines().collect();
     let matches_at = |at: &usize| {

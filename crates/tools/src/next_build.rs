@@ -1,6 +1,7 @@
 //! Tests mixed-version clusters with two builds: the current sources, and the *next build*, which
-//! is the same sources with `tests/next-build/sources.patch`. The patch adds a field, an operation
-//! and a feature level, as a later version would.
+//! is the same sources with `tests/next-build/sources.patch`. The patch adds a field and an
+//! operation, and raises the feature level (the version that members agree on), as a later release
+//! would.
 //!
 //! ```text
 //!  these sources ──copy, patch──► target/next-build ──► program
@@ -16,7 +17,6 @@ use anyhow::{Context, Result};
 use crate::copies::{SourceCopy, modified};
 use crate::{root, run};
 
-/// The patch for the next build.
 const PATCH: &str = "tests/next-build/sources.patch";
 
 /// The tests of the next build, and their paths in the copy.
@@ -51,7 +51,7 @@ pub(crate) fn tests() -> Result<Command> {
 fn patch(dir: &Path, options: &[&str]) -> Result<()> {
     let mut git = run::command("git");
     git.args(["apply", "-C1"]).args(options).arg(root::path(PATCH)).current_dir(dir);
-    // Git must not treat the copy as a part of the surrounding repository.
+    // Hide the surrounding repository from git, so that the patch's paths are relative to `dir`.
     git.env("GIT_CEILING_DIRECTORIES", root::target());
     run::run(&mut git).with_context(|| format!("{PATCH} has to be brought up to date"))
 }

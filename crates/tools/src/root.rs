@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-/// The directory of the repository.
 pub(crate) fn dir() -> &'static Path {
     static DIR: LazyLock<PathBuf> = LazyLock::new(|| {
         // Cargo sets the variable when it runs this program. If a user runs it directly, the path
@@ -15,7 +14,6 @@ pub(crate) fn dir() -> &'static Path {
     &DIR
 }
 
-/// A path inside the repository.
 pub(crate) fn path(relative: &str) -> PathBuf {
     dir().join(relative)
 }
@@ -25,7 +23,7 @@ pub(crate) fn relative(path: &Path) -> String {
     path.strip_prefix(dir()).unwrap_or(path).display().to_string()
 }
 
-/// Cargo's target directory, which also contains the site, tools, stamps and logs.
+/// Cargo's target directory, which also holds the built site, test tools and test logs.
 pub(crate) fn target() -> PathBuf {
     // Cargo resolves a relative path from its working directory, which is the repository.
     dir().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))

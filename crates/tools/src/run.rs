@@ -11,7 +11,8 @@ use crate::root;
 /// A cargo command in the directory of the repository.
 pub(crate) fn cargo() -> Command {
     let mut command = command(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    // Variables that cargo has set for this program must not affect the packages that it builds.
+    // Remove the variables that cargo has set for this program, so that they do not leak into the
+    // new build.
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("CARGO_PKG_") {
             command.env_remove(name);

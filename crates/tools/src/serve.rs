@@ -17,16 +17,13 @@ use signal_hook::iterator::Signals;
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval at which a starting server is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// The time limit for a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How to recognise that a server is ready, and how to stop it.
 pub(crate) struct Readiness {
-    /// The path to request.
     pub(crate) path: &'static str,
     /// A text that the response must contain.
     pub(crate) text: &'static str,
-    /// The signal that stops the server.
     pub(crate) stop_signal: Signal,
 }
 
@@ -84,7 +81,7 @@ fn http_get(address: SocketAddr, path: &str) -> Option<String> {
     let request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).ok()?;
     let mut response = Vec::new();
-    // If the server does not close the connection, the bytes so far are the answer.
+    // Ignore a read timeout: if the server keeps the connection open, use the bytes so far.
     let _ = stream.take(64 * 1024).read_to_end(&mut response);
     let response = String::from_utf8_lossy(&response).into_owned();
     response.starts_with("HTTP/1.1 200").then_some(response)

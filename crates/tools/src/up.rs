@@ -24,7 +24,7 @@ pub(crate) struct Options {
 /// Builds the site, and replaces this process by a hub that serves it.
 pub(crate) fn up(options: &Options) -> Result<()> {
     let port = options.port;
-    // This is checked before the build, which takes minutes.
+    // Check the port first, because the build takes minutes.
     require_free(SocketAddr::from((Ipv4Addr::LOCALHOST, port)))?;
     let site = build::site(Kind::Quick)?;
     let mut command = run::command(run::workspace_bin("kvorum")?);

@@ -20,17 +20,17 @@ const WORKSPACE: [&str; 6] =
 
 fn main() -> ExitCode {
     let args: Vec<_> = std::env::args_os().skip(1).collect();
-    let checks = args.first().is_some_and(|word| CHECKS.iter().any(|check| word == check));
+    let is_check = args.first().is_some_and(|word| CHECKS.iter().any(|check| word == check));
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    // Variables that cargo has set for this package must not affect the packages that it builds
-    // next.
+    // Remove the variables that cargo has set for this program, so that they do not leak into the
+    // new build.
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("CARGO_PKG_") {
             cargo.env_remove(name);
         }
     }
     cargo.env_remove("CARGO_MANIFEST_DIR").env_remove("CARGO_MANIFEST_PATH");
-    let built = cargo.args(if checks { &WORKSPACE[..] } else { &PRODUCT[..] }).status();
+    let built = cargo.args(if is_check { &WORKSPACE[..] } else { &PRODUCT[..] }).status();
     match built {
         Ok(status) if status.success() => {}
         Ok(_) => return ExitCode::FAILURE,

@@ -1,4 +1,5 @@
-//! The buttons that inject faults into the selected member or link, or into the whole cluster.
+//! The buttons that inject faults into the selected member, the selected link between two members,
+//! or the whole cluster. Each button adds an action to the simulation's script, as text.
 
 use leptos::prelude::*;
 
@@ -8,7 +9,7 @@ use crate::recording::Detail;
 use kvorum_web::parts::Part;
 use kvorum_web::rules::scene::{FaultKind, ProcessState};
 
-/// Speeds of a clock, in percent of the others'.
+/// The selectable speeds of a member's clock, in percent of the correct speed, with their labels.
 const CLOCKS: [(u64, &str); 4] =
     [(50, "half as fast"), (100, "correct"), (150, "fast"), (300, "very fast")];
 
@@ -44,8 +45,8 @@ fn MemberActions(name: String) -> impl IntoView {
     });
     let detail = Memo::new(move |_| {
         player.view.with(|view| {
-            let at = view.scene.position_of(&stored_name.read_value())?;
-            view.details.get(at).cloned()
+            let index = view.scene.position_of(&stored_name.read_value())?;
+            view.details.get(index).cloned()
         })
     });
     let act = move |verb: &'static str| {
@@ -135,14 +136,14 @@ fn LinkActions(a: String, b: String) -> impl IntoView {
 #[component]
 fn ClusterActions() -> impl IntoView {
     let player = player();
-    let faults = Memo::new(move |_| player.view.with(|view| !view.scene.faults.is_empty()));
+    let has_faults = Memo::new(move |_| player.view.with(|view| !view.scene.faults.is_empty()));
     let rule = move |(name, label): (&'static str, &'static str)| {
         view! { <option value=name>{label}</option> }
     };
     let set_rule = move |event| player.act(&format!("break {}", event_target_value(&event)));
     view! {
         <div class="actions">
-            <Show when=move || faults.get()>
+            <Show when=move || has_faults.get()>
                 <button type="button" on:click=move |_| player.act("heal")>
                     "Restore all links"
                 </button>

@@ -44,7 +44,7 @@ pub(super) fn Client(picked: RwSignal<Option<Part>>) -> impl IntoView {
     let put = move |event: SubmitEvent| {
         event.prevent_default();
         send("put", format!("={}", escaped(value.read_untracked().as_bytes())));
-        // The next put gets another value, so that puts can be distinguished.
+        // Increment a numeric value, so that the user can tell consecutive puts apart.
         value.update(|value| {
             if let Ok(number) = value.parse::<u64>() {
                 *value = number.saturating_add(1).to_string();

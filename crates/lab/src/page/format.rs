@@ -1,5 +1,5 @@
-//! Helpers for the page: formats times and speeds, lists the rules, and finds the causes of an
-//! event.
+//! Helpers for the page: formats times and speeds, lists the rules that the user can break, and
+//! finds the causes of an event.
 
 use crate::recording::Event;
 
@@ -20,10 +20,10 @@ pub(super) const RULES: [(&str, &str); 5] = [
 
 /// The indexes of the events that led to an event, the direct cause first.
 pub(super) fn causes(events: &[Event], effect: usize) -> Vec<usize> {
-    let before = |at: &usize| events.get(*at).and_then(|event| event.cause);
-    // Causes are older than their effects, so this always ends.
-    std::iter::successors(before(&effect).filter(|cause| *cause < effect), |at| {
-        before(at).filter(|cause| cause < at)
+    let cause_of = |index: &usize| events.get(*index).and_then(|event| event.cause);
+    // Follow only causes that are older than their effect, so that a cycle cannot occur.
+    std::iter::successors(cause_of(&effect).filter(|cause| *cause < effect), |index| {
+        cause_of(index).filter(|cause| cause < index)
     })
     .collect()
 }

@@ -28,7 +28,8 @@ use share::{Share, SharedMoment};
 use story::Story;
 use transport::Transport;
 
-/// The names of the counters on which the steps of a lesson can wait. Each begins at 0.
+/// The event counters that a lesson can wait for, such as the number of puts. They are listed so
+/// that each has the value 0 before its first event.
 const COUNTERS: [&str; 6] = ["puts", "deletes", "gets", "serializable gets", "answers", "errors"];
 
 /// Shows the Lab.
@@ -52,7 +53,7 @@ fn show_panic(error: &str) {
     }
 }
 
-/// The player of the simulation, for all components.
+/// The player that all components share, from Leptos's context.
 fn player() -> Player {
     expect_context::<Player>()
 }
@@ -160,7 +161,7 @@ fn Workspace(lessons: Lessons) -> impl IntoView {
 fn blur_button(event: MouseEvent) {
     let focused = document().active_element().and_then(|e| e.dyn_into::<HtmlElement>().ok());
     let button = focused.filter(|element| element.matches("button").unwrap_or(false));
-    // A click by keyboard has `detail() == 0`.
+    // Keep the focus if the button was pressed by keyboard, in which case `detail()` is 0.
     if let Some(button) = button.filter(|_| event.detail() > 0) {
         let _ = button.blur();
     }

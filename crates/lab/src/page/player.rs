@@ -15,11 +15,11 @@ use crate::lab::Lab;
 use crate::recording::{Event, View};
 use crate::script::Script;
 
-/// The most steps of the simulation per animation frame. They take a few milliseconds.
+/// The maximum number of simulation steps per animation frame, which take a few milliseconds.
 const STEPS_PER_FRAME: u64 = 500;
 
-/// The most real time that one animation frame accounts for, so that a hidden page does not jump
-/// ahead.
+/// The cap on the real time between two animation frames. A hidden tab gets no frames, and would
+/// otherwise jump ahead when it is shown again.
 const MAX_FRAME_MS: f64 = 100.0;
 
 /// Plays a simulation. Copies share the same state.
@@ -41,14 +41,14 @@ pub(super) struct Player {
     pub(super) is_over: RwSignal<bool>,
     /// The reason why the last action was refused.
     pub(super) action_error: RwSignal<Option<String>>,
-    /// The title and the time of the shared moment, if the page was opened by a link.
+    /// The title and the time of the moment to which the opened link points, if any.
     pub(super) shared: RwSignal<Option<(String, u64)>>,
     /// The moment at which to pause.
     pause_at: StoredValue<Option<f64>>,
     /// The script before each action, for undo.
     pub(super) undo_stack: RwSignal<Vec<String>>,
     /// The time at which the pending animation frame was requested, if there is one.
-    frame: StoredValue<Option<f64>>,
+    frame_requested_at: StoredValue<Option<f64>>,
 }
 
 impl Player {
@@ -68,7 +68,7 @@ impl Player {
             shared: RwSignal::default(),
             pause_at: StoredValue::default(),
             undo_stack: RwSignal::default(),
-            frame: StoredValue::default(),
+            frame_requested_at: StoredValue::default(),
         };
         player.open_link(script);
         // Without a script the simulation plays at once, so that visitors see a cluster start.
@@ -91,7 +91,6 @@ impl Player {
         self.playing.set(true);
     }
 
-    /// Loads another script.
     pub(super) fn load(self, script: &str) {
         match Script::parse(script) {
             Ok(script) => {
@@ -107,14 +106,12 @@ impl Player {
         }
     }
 
-    /// Shows another moment.
     pub(super) fn seek(self, at: f64) {
         self.at.set(at.max(0.0));
         self.pause_at.set_value(None);
         self.request_frame();
     }
 
-    /// Plays or pauses the simulation.
     pub(super) fn toggle(self) {
         self.playing.update(|playing| *playing = !*playing);
         self.request_frame();
@@ -161,13 +158,14 @@ impl Player {
         let (origin, path) = (location.origin().ok()?, location.pathname().ok()?);
         let address = format!("{origin}{path}?lab#{script}");
         let history = window().history().ok()?;
-        // Browsers refuse this after about a hundred calls in quick succession.
+        // Ignore an error: browsers refuse after about a hundred calls in quick succession, and the
+        // URL can still be copied.
         let _ = history.replace_state_with_url(&JsValue::NULL, "", Some(&address));
         Some(address)
     }
 
-    /// The number of events up to the moment that is shown. It is a memo, because the moment
-    /// changes sixty times a second.
+    /// The number of events up to the moment that is shown. It is a memo, so that views update when
+    /// the count changes, not on every animation frame.
     pub(super) fn event_count(self) -> Memo<usize> {
         Memo::new(move |_| {
             let at = self.at.get();
@@ -198,16 +196,17 @@ impl Player {
     /// Requests an animation frame, unless one is pending. `draw` requests more while the
     /// simulation plays or catches up.
     fn request_frame(self) {
-        if self.frame.get_value().is_none() {
-            self.frame.set_value(Some(now_ms()));
+        if self.frame_requested_at.get_value().is_none() {
+            self.frame_requested_at.set_value(Some(now_ms()));
             request_animation_frame(move || self.draw());
         }
     }
 
     fn draw(self) {
         let now = now_ms();
-        let elapsed = self.frame.get_value().map_or(0.0, |last| (now - last).min(MAX_FRAME_MS));
-        self.frame.set_value(None);
+        let elapsed =
+            self.frame_requested_at.get_value().map_or(0.0, |last| (now - last).min(MAX_FRAME_MS));
+        self.frame_requested_at.set_value(None);
         let mut at = self.at.get_untracked();
         if self.playing.get_untracked() {
             at += elapsed * SPEEDS[self.speed.get_untracked()];
@@ -247,8 +246,8 @@ impl Player {
         if self.is_over.get_untracked() != is_over {
             self.is_over.set(is_over);
         }
-        let known = self.events.with_untracked(Vec::len);
-        let new = self.with_lab(|lab| lab.events().get(known..).unwrap_or_default().to_vec());
+        let old_count = self.events.with_untracked(Vec::len);
+        let new = self.with_lab(|lab| lab.events().get(old_count..).unwrap_or_default().to_vec());
         if let Some(new) = new.filter(|new| !new.is_empty()) {
             self.events.update(|events| events.extend(new));
         }

@@ -7,7 +7,7 @@ use wasm_bindgen_futures::spawn_local;
 use super::player;
 use crate::script::TITLE_CHARS;
 
-/// The time for which a button shows that it has copied the link.
+/// How long the button shows "Link copied".
 const COPIED_MS: u32 = 1500;
 
 /// The button that copies a link to this moment, and puts it in the address bar. An input for the

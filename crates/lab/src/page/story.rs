@@ -8,7 +8,7 @@ use super::player;
 use crate::recording::Event;
 use kvorum_web::parts::prose;
 
-/// The most events that are shown.
+/// The maximum number of events that are shown.
 const MAX_SHOWN: usize = 60;
 
 #[component]
@@ -20,7 +20,7 @@ pub(super) fn Story() -> impl IntoView {
         let last = count.get();
         player.events.with(|events| {
             let newest = (last.saturating_sub(MAX_SHOWN)..last.min(events.len())).rev();
-            newest.map(|at| (at, events[at].clone())).collect::<Vec<_>>()
+            newest.map(|index| (index, events[index].clone())).collect::<Vec<_>>()
         })
     };
     view! {
@@ -29,10 +29,10 @@ pub(super) fn Story() -> impl IntoView {
             <ol>
                 <For
                     each=shown
-                    key=|(at, event)| (*at, event.at, event.text.clone())
-                    let((at, event))
+                    key=|(index, event)| (*index, event.at, event.text.clone())
+                    let((index, event))
                 >
-                    <Item at event opened/>
+                    <Item index event opened/>
                 </For>
             </ol>
             <Show when=move || count.get() == 0>
@@ -43,9 +43,9 @@ pub(super) fn Story() -> impl IntoView {
 }
 
 #[component]
-fn Item(at: usize, event: Event, opened: RwSignal<Option<usize>>) -> impl IntoView {
+fn Item(index: usize, event: Event, opened: RwSignal<Option<usize>>) -> impl IntoView {
     let player = player();
-    let is_open = Memo::new(move |_| opened.get() == Some(at));
+    let is_open = Memo::new(move |_| opened.get() == Some(index));
     let when = event.at as f64;
     let go = move |when: f64| {
         move |_| {
@@ -53,7 +53,7 @@ fn Item(at: usize, event: Event, opened: RwSignal<Option<usize>>) -> impl IntoVi
             player.seek(when);
         }
     };
-    let toggle = move |_| opened.set(Some(at).filter(|_| !is_open.get_untracked()));
+    let toggle = move |_| opened.set(Some(index).filter(|_| !is_open.get_untracked()));
     let reasons = move || {
         player.events.with(|events| {
             let cause = |cause: usize| {
@@ -68,7 +68,7 @@ fn Item(at: usize, event: Event, opened: RwSignal<Option<usize>>) -> impl IntoVi
                     </li>
                 }
             };
-            causes(events, at).into_iter().map(cause).collect_view()
+            causes(events, index).into_iter().map(cause).collect_view()
         })
     };
     view! {

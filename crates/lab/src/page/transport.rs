@@ -79,7 +79,7 @@ pub(super) fn Transport() -> impl IntoView {
 fn Timeline() -> impl IntoView {
     let player = player();
     let length = Memo::new(move |_| player.end.get().max(MIN_LENGTH_MS));
-    // Only important events have a mark, because there are too many others.
+    // Mark events on the timeline, except for client and log events, which are too frequent.
     let marks = move || {
         player.events.with(|events| {
             let marks =

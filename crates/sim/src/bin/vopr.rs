@@ -83,14 +83,14 @@ fn run_one(seed: u64, fault: Option<HostFault>) -> ExitCode {
     report_outcome(seed, &outcome)
 }
 
-/// Simulates consecutive seeds from `first` on, while `more` returns true for the number of runs.
-fn run_many(first: u64, more: impl Fn(u64) -> bool) -> ExitCode {
+/// Simulates consecutive seeds from `first` on. `should_continue` gets the number of finished runs.
+fn run_many(first: u64, should_continue: impl Fn(u64) -> bool) -> ExitCode {
     let mut stats = Stats::default();
     let mut last_report = Instant::now();
-    for seed in (first..).take_while(|seed| more(seed - first)) {
+    for seed in (first..).take_while(|seed| should_continue(seed - first)) {
         let outcome = simulate(seed);
         if outcome.result.is_err() {
-            // Run it again with a trace.
+            // Run the failed seed again to print its trace, which is not recorded by default.
             return run_one(seed, None);
         }
         stats.add(&outcome.stats);

@@ -15,7 +15,7 @@ pub const HASH_INTERVAL: i64 = 16;
 /// All hashes so far.
 #[derive(Debug, Default)]
 pub struct Hashes {
-    /// The hash for each revision and compact revision, and the first machine that had it.
+    /// By revision and compact revision: the hash, and the machine that first computed it.
     known: BTreeMap<(i64, i64), (u32, String)>,
     /// By machine: the process id, and the last revision that was hashed.
     seen: BTreeMap<String, (u64, i64)>,

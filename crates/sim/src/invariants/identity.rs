@@ -1,6 +1,6 @@
-//! Identity: a member with its own directory is never refused and never halts. A member whose
-//! directory was wiped or rolled back is refused once its peers are connected to it, which is
-//! checked at the end of a run.
+//! Identity: a member whose data directory is intact is never refused by its peers, and never
+//! halts. A member whose directory was wiped or rolled back is refused once its peers are connected
+//! to it, which is checked at the end of a run.
 
 use api::report::{MemberReport, Role};
 
@@ -8,7 +8,7 @@ use super::{Check, ensure};
 
 const NAME: &str = "identity";
 
-/// Checks that a member on its own directory is not refused and has not halted.
+/// Checks that a member with an intact directory is not refused and has not halted.
 pub fn check(machine: &str, report: Option<&MemberReport>) -> Check {
     let role = report.map(|report| &report.role);
     ensure(!matches!(role, Some(Role::Refused(_) | Role::Halted(_))), NAME, || {

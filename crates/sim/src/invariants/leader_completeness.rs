@@ -18,7 +18,8 @@ impl CheckedLeaders {
         if !state.view.leads || !self.0.insert((machine.into(), term)) {
             return Ok(());
         }
-        // Entries before the beginning of the log are in the store.
+        // Equal chains (hashes of a log up to an index) imply equal entries, so compare one index.
+        // It must not be below the anchor, the last entry that was compacted from the log.
         let last = truth.last_before(term).max(state.view.anchor.0);
         let Some(committed) = truth.at(last) else { return Ok(()) };
         ensure(logs.chain(machine, last) == Some(committed.chain), "leader_completeness", || {

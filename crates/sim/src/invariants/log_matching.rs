@@ -3,7 +3,8 @@
 //!
 //! A sole voter begins to lead a term before it has synced that term, because no other member
 //! relies on it. If a crash loses the term, the voter may lead the same term again with other
-//! entries. So when it restarts, the check forgets the entries that only this voter had.
+//! entries. That is not a violation, so when it restarts, the check forgets the uncommitted entries
+//! that only this voter had.
 //!
 //! Each entry has a *chain*: a hash of all entries up to it. Comparing two chains compares both
 //! prefixes of the logs.
@@ -64,6 +65,7 @@ impl Logs {
             *log = Log { first: anchor, chains: vec![(anchor_term, chain.unwrap_or_default())] };
         }
         *process = state.process_id;
+        // Recompute the chains from the first entry that may have changed.
         let kept = state.view.changed.max(anchor + 1) - log.first;
         log.chains.truncate(usize::try_from(kept).unwrap_or(usize::MAX));
         for index in log.first + log.chains.len() as u64..=state.view.last {

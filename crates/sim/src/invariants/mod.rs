@@ -11,7 +11,7 @@
 //! | `equal_hash_at_equal_revision` | stores at the same revision are equal | etcd's HashKV |
 //! | `watch_reliable` | no event is lost, repeated or out of order | etcd's watch guarantees |
 //! | `strict_serializability` | answers fit one order of requests in real time | Papadimitriou |
-//! | `identity` | a member is refused exactly if its directory is not its own | Kvorum |
+//! | `identity` | peers refuse only a member with a wiped or rolled back directory | Kvorum |
 //!
 //! A node is checked only when it has received an input.
 
@@ -49,7 +49,7 @@ pub(crate) fn ensure(holds: bool, property: &'static str, text: impl FnOnce() ->
     if holds { Ok(()) } else { Err(Violation { property, text: text() }) }
 }
 
-/// The state of one node, for the checks.
+/// The state of one node (a running member), for the checks.
 pub struct NodeState<'a> {
     /// The machine on which the node runs.
     pub machine: &'a str,
@@ -76,8 +76,8 @@ pub struct Invariants {
 
 impl Invariants {
     /// Checks every node that has received an input since the last call, and returns the first
-    /// violation. `impostor` is exempt from `identity`: it is a machine whose member was removed,
-    /// or whose directory was wiped or rolled back.
+    /// violation. `impostor` names a machine that its peers may rightly refuse, because its member
+    /// was removed, or its directory was wiped or rolled back. The check `identity` skips it.
     pub fn check_cluster(
         &mut self,
         cluster: &mut Cluster,

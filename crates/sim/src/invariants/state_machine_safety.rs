@@ -37,7 +37,8 @@ impl Commits {
         ensure(from <= view.commit, NAME, || {
             format!("{machine} went back from commit {from} to {}", view.commit)
         })?;
-        // Entries before the start of the log are in the store, which other properties check.
+        // Skip the entries below the anchor (the last compacted entry): they exist only in the
+        // store, which other properties check.
         let first = (from.min(truth.last()) + 1).max(view.anchor.0);
         for index in first.max(1)..=view.commit {
             let chain = logs.chain(machine, index);
@@ -54,6 +55,8 @@ impl Commits {
     }
 }
 
+/// Adds an entry that no member has committed before to the ground truth, and checks its request.
+/// `chain` is the hash of the log up to the entry.
 fn commit(
     state: &NodeState<'_>,
     index: u64,
@@ -65,8 +68,8 @@ fn commit(
     let (Some((_, data)), Some(chain)) = (state.node.entry(index), chain) else {
         return ensure(false, NAME, || format!("{machine} commits {index} but lacks that entry"));
     };
-    let first = truth.commit(chain, state.view.term, data);
-    ensure(first, NAME, || {
+    let is_new = truth.commit(chain, state.view.term, data);
+    ensure(is_new, NAME, || {
         format!("the request in entry {index} of {machine} was committed twice")
     })?;
     match truth.at(index) {

@@ -63,7 +63,7 @@ struct Invocation {
     kind: Kind,
     floor: i64,
     /// The compact revision when the request began.
-    compacted: i64,
+    compact_revision: i64,
 }
 
 /// The requests of all clients.
@@ -97,9 +97,9 @@ impl History {
         if kind == Kind::Write {
             self.writes.insert(request.encode_to_vec(), floor);
         }
-        let compacted = truth.model().store.compacted;
-        let client = client.into();
-        self.pending.insert(self.last_id, Invocation { client, request, kind, floor, compacted });
+        let compact_revision = truth.model().store.compacted;
+        let call = Invocation { client: client.into(), request, kind, floor, compact_revision };
+        self.pending.insert(self.last_id, call);
         self.last_id
     }
 
@@ -124,7 +124,8 @@ impl History {
     /// which must not have been refused, and must not be ordered before its floor.
     pub fn committed(&self, index: u64, entry: &Committed) -> Check {
         let Some((request, result)) = &entry.command else { return Ok(()) };
-        // Members themselves raise alarms and end leases.
+        // Skip alarms and lease requests: they are not unique, and members also propose some of
+        // them without a client.
         if matches!(request, Request::Alarm(_) | Request::LeaseGrant(_) | Request::LeaseRevoke(_)) {
             return Ok(());
         }
@@ -238,9 +239,10 @@ fn check_read(client: &str, call: &Invocation, response: Response, truth: &Commi
         format!("{client} read revision {revision} although {floor} was already committed")
     })?;
     if let Request::Range(range) = request {
-        let is_compacted = call.kind == Kind::Read && (1..call.compacted).contains(&range.revision);
+        let is_compacted =
+            call.kind == Kind::Read && (1..call.compact_revision).contains(&range.revision);
         ensure(!is_compacted, NAME, || {
-            let compacted = call.compacted;
+            let compacted = call.compact_revision;
             format!("{client} read revision {} when {compacted} was compacted", range.revision)
         })?;
     }
@@ -253,13 +255,15 @@ fn check_read(client: &str, call: &Invocation, response: Response, truth: &Commi
     })
 }
 
-/// Checks the error of a read: `FutureRev` and `Compacted` must be true of the requested revision.
+/// Checks the error of a read: `FutureRev` is wrong for a revision that was committed before a
+/// linearizable read began, and `Compacted` for a revision that is not compacted.
 fn check_failed_read(call: &Invocation, error: &Error, truth: &CommittedLog) -> Check {
     let Request::Range(range) = &call.request else { return Ok(()) };
     let revision = range.revision;
-    let early = *error == Error::FutureRev && call.kind == Kind::Read && revision <= call.floor;
-    let late = *error == Error::Compacted && revision >= truth.model().store.compacted;
-    ensure(!early && !late, NAME, || {
+    let wrongly_future =
+        *error == Error::FutureRev && call.kind == Kind::Read && revision <= call.floor;
+    let wrongly_compacted = *error == Error::Compacted && revision >= truth.model().store.compacted;
+    ensure(!wrongly_future && !wrongly_compacted, NAME, || {
         let (client, floor) = (&call.client, call.floor);
         format!("{client} cannot read revision {revision} (newest: {floor}): {error}")
     })

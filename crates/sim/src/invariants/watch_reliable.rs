@@ -26,7 +26,7 @@ pub struct Watch {
 #[derive(Debug, Default)]
 pub struct Watches {
     watches: BTreeMap<(String, i64), Watch>,
-    last: i64,
+    last_id: i64,
     ended: Vec<Watch>,
     /// The number of events that watches have received.
     pub events: u64,
@@ -35,16 +35,16 @@ pub struct Watches {
 impl Watches {
     /// Begins a watch, or continues one in another session. Returns the request that creates it.
     pub fn create(&mut self, client: &str, watch: Watch) -> WatchCreateRequest {
-        self.last += 1;
+        self.last_id += 1;
         let request = WatchCreateRequest {
             key: watch.key.clone(),
             range_end: watch.range_end.clone(),
             start_revision: watch.next.unwrap_or(0),
             prev_kv: watch.prev_kv,
-            watch_id: self.last,
+            watch_id: self.last_id,
             ..WatchCreateRequest::default()
         };
-        self.watches.insert((client.into(), self.last), watch);
+        self.watches.insert((client.into(), self.last_id), watch);
         request
     }
 
@@ -90,7 +90,7 @@ impl Watches {
         let last = last.kv.mod_revision;
         let mut expected: Vec<Event> = watch.expected(next, last, truth);
         self.events += response.events.len() as u64;
-        // The previous key-value pair may already be compacted when the event is sent.
+        // Accept a missing `prev_kv` if a compaction may have removed it before the event was sent.
         let compacted = truth.model().store.compacted;
         for (event, sent) in expected.iter_mut().zip(&response.events) {
             if sent.prev_kv.is_none() && event.kv.mod_revision <= compacted {
@@ -111,13 +111,13 @@ impl Watches {
     /// Checks a cancellation by the member, which is allowed only if the watch's next revision is
     /// compacted. The watch is then resumed at the compact revision.
     fn canceled(&mut self, client: &str, response: &WatchResponse, truth: &CommittedLog) -> Check {
-        let (id, at) = (response.watch_id, response.compact_revision);
+        let (id, resume_at) = (response.watch_id, response.compact_revision);
         let Some(watch) = self.watches.remove(&(client.to_string(), id)) else { return Ok(()) };
-        let compacted = at > 0 && at <= truth.model().store.compacted;
-        ensure(compacted && watch.next.is_none_or(|next| next < at), NAME, || {
+        let is_compacted = resume_at > 0 && resume_at <= truth.model().store.compacted;
+        ensure(is_compacted && watch.next.is_none_or(|next| next < resume_at), NAME, || {
             format!("watch {id} of {client} was cancelled at {:?}: {response:?}", watch.next)
         })?;
-        self.ended.push(Watch { next: Some(at), ..watch });
+        self.ended.push(Watch { next: Some(resume_at), ..watch });
         Ok(())
     }
 

@@ -1,5 +1,5 @@
-//! The script command `forge`, which replaces a frame by a raft message that no correct member
-//! sends.
+//! The script command `forge`, which replaces a frame (network message) by a raft message that no
+//! correct member sends.
 
 use api::frame::{Frame, Route};
 use goldenscript::ArgumentConsumer;
@@ -44,7 +44,7 @@ impl Runner {
     }
 
     /// Intercepts the next frame between two members, and delivers another body in its place,
-    /// optionally with another counter.
+    /// optionally with another `counter`, the frame's sequence number.
     pub(super) fn replace(
         &mut self,
         from: &str,

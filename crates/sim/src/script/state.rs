@@ -24,7 +24,8 @@ impl Runner {
             let peers = report.peers.iter().map(|peer| format!("{} {:?}", peer.name, peer.link));
             let store = node.store_hash(0);
             let (revision, hash) = store.map_or((0, 0), |store| (store.revision, store.hash));
-            // A node rarely reports while it only appends entries, so read these from raft.
+            // Read the log indexes from raft: the node's status report may be stale, because
+            // appends alone rarely trigger a new one.
             let raft = node.raft_view();
             let (anchor, last) = raft.map_or((0, 0), |raft| (raft.anchor.0, raft.last));
             let commit = raft.map_or(report.commit, |raft| raft.commit);

@@ -90,7 +90,6 @@ const ACTIONS: &[(Action, u64, bool)] = &[
 const MIN_FLIP_BYTES: u64 = 2000;
 
 impl Simulation {
-    /// Runs a random action on a random machine.
     pub(super) fn run_random_action(&mut self) -> Result<(), Violation> {
         let action = self.choose_action();
         let machine = self.random_machine();
@@ -138,7 +137,7 @@ impl Simulation {
             Action::MakeRoom if !self.invariants.truth.model().alarms().is_empty() => {
                 for request in self.requests_to_free_space() {
                     self.request(&machine, request);
-                    // The request may stop the member, so check its answer first.
+                    // Check the answer now, because the next request may stop the member.
                     self.check_step()?;
                 }
             }
@@ -152,7 +151,7 @@ impl Simulation {
 
     fn choose_action(&mut self) -> Action {
         let is_enabled = |bit: usize, action: Action, is_fault: bool| {
-            // Clock faults could make a lease expire early.
+            // Exclude clock faults from runs with leases, which they could make expire early.
             let excluded = self.plan.leases && matches!(action, Action::ClockRate | Action::Jump);
             !is_fault || (self.plan.fault_mask >> bit & 1 == 1 && !excluded)
         };
@@ -168,7 +167,7 @@ impl Simulation {
         Action::Start
     }
 
-    /// Chooses a random machine, the leader's more often than others.
+    /// Chooses a random machine, with a bias towards the leader.
     fn random_machine(&mut self) -> String {
         if self.random.in_1000(250)
             && let Some(leader) = self.leader()
@@ -190,7 +189,8 @@ impl Simulation {
         self.cluster.crash(machine, crash);
     }
 
-    /// Crashes a member soon after the event that the crash trigger waits for.
+    /// Schedules a crash if the event that `crash_trigger` waits for has happened, and carries out
+    /// a scheduled crash that is due.
     pub(super) fn fire_crash_trigger(&mut self) {
         let (leader, finisher) =
             (self.new_leader(), self.cluster.trace.finishing_generation.take());
@@ -216,16 +216,16 @@ impl Simulation {
         if stuck {
             self.stall_disk(&machine);
         }
-        // With a stuck disk the crash is later: a follower first reports its log position through
-        // the hub, and only then receives the writes.
+        // With a stuck disk, allow more time before the crash, so that the writes of `stall_disk`
+        // can spread: a follower receives them only after it has reported its log position.
         let hops = if stuck { 16 } else { 4 };
         let within = hops * (self.plan.latency_ms + self.plan.sync_ms + self.plan.step_ms);
         let at = self.cluster.now() + self.random.between(0, within);
         self.crash_trigger = Some(CrashTrigger::Fired { at, machine });
     }
 
-    /// Blocks the syncs of a member, and then sends it one to three writes at once. If it crashes,
-    /// no other member must have relied on the lost data.
+    /// Blocks the syncs of a member, and then sends it one to three writes at once. The following
+    /// crash loses these writes, which exposes any member that relied on them.
     fn stall_disk(&mut self, machine: &str) {
         self.record_fault("stuck disk at the worst time", machine);
         self.cluster.hold_syncs(machine, true);
@@ -235,7 +235,7 @@ impl Simulation {
         }
     }
 
-    /// Starts a member. If the directory is its own, the start must succeed.
+    /// Starts a member, unless it runs. A failure to start is a violation.
     pub(super) fn start(&mut self, machine: &str) -> Result<(), Violation> {
         if self.cluster.is_running(machine) {
             return Ok(());
@@ -401,11 +401,11 @@ impl Simulation {
 
     /// Stops a member and flips a bit of old synced data. The member must then refuse to start, and
     /// must start once the bit is restored. Data is old if it was written before the member's last
-    /// start, because the first batch of a boot confirms all earlier batches. Damage in later data
-    /// could be mistaken for a torn write.
+    /// start, because the first log batch after a start confirms that all earlier batches were
+    /// synced. Damage in newer data could be mistaken for a torn write.
     fn corrupt_log(&mut self, machine: &str) -> Result<(), Violation> {
-        // The bytes may include that first batch itself, which no later batch confirms yet. So the
-        // last quarter is excluded.
+        // Leave out the last quarter of the used bytes: it may contain that first batch, which no
+        // later batch confirms yet.
         let Some((file, used)) = self.oldest_logs.get(machine).cloned() else { return Ok(()) };
         let used = used * 3 / 4;
         let exists = self.cluster.image(machine).contains_key(&file);
@@ -413,16 +413,17 @@ impl Simulation {
         if !self.cluster.is_running(machine) || !formed || used < MIN_FLIP_BYTES || !exists {
             return Ok(());
         }
-        let (at, bit) = (self.random.between(0, used), self.random.between(0, 8) as u8);
+        let (offset, bit) = (self.random.between(0, used), self.random.between(0, 8) as u8);
         self.record_fault("bit flip", machine);
         self.cluster.crash(machine, Crash::Lose);
         self.cluster.clear_disk_faults(machine);
-        self.cluster.flip_bit(machine, &file, at, bit);
+        self.cluster.flip_bit(machine, &file, offset, bit);
         if self.cluster.start(machine).is_ok() {
-            let text = format!("{machine} starts with bit {bit} of byte {at} of {used} flipped");
+            let text =
+                format!("{machine} starts with bit {bit} of byte {offset} of {used} flipped");
             return Err(Violation { property: "recovery", text });
         }
-        self.cluster.flip_bit(machine, &file, at, bit);
+        self.cluster.flip_bit(machine, &file, offset, bit);
         self.start(machine)
     }
 
@@ -432,7 +433,8 @@ impl Simulation {
         if self.plan.members - self.plan.learners < 3 || self.impostor.is_some() {
             return Ok(());
         }
-        // Before the cluster has formed, an empty directory is not an error.
+        // Skip the wipe before the first leader: until the cluster has formed, peers rightly accept
+        // a member with an empty directory.
         if self.highest_leader_term == 0 {
             return Ok(());
         }
@@ -444,7 +446,7 @@ impl Simulation {
         self.start(machine)
     }
 
-    /// Restores the member's own directory.
+    /// Restarts the member that was wiped or rolled back, on its original directory.
     pub(super) fn restore(&mut self) -> Result<(), Violation> {
         let Some(Impostor { machine, image }) = self.impostor.take() else { return Ok(()) };
         self.cluster.crash(&machine, Crash::Keep);

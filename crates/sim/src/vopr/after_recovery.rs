@@ -1,6 +1,6 @@
-//! The last phase of a run, after the cluster has recovered. In this file a member restarts on a
-//! directory that was wiped or rolled back, and must be refused. `replace` and `guests` have the
-//! other scenarios.
+//! The last phase of a run, after the cluster has recovered. This file has the scenario in which a
+//! member restarts on a wiped or rolled back directory, and its peers must refuse it. The modules
+//! `replace` and `guests` have the other scenarios.
 
 use storage::Crash;
 
@@ -46,8 +46,8 @@ impl Simulation {
         self.settle()
     }
 
-    /// Restarts a member, and waits until all peers have accepted this boot and it has served a
-    /// write.
+    /// Restarts a member, and waits until its peers have accepted it and it has served a write. The
+    /// peers can then recognise any earlier copy of its directory as rolled back.
     fn restart(&mut self, machine: &str) -> Result<(), Failure> {
         self.cluster.crash(machine, Crash::Keep);
         self.start(machine)?;

@@ -21,10 +21,10 @@ const INVITATION_KEY: u128 = 8;
 const PROMOTION_TIMEOUT_MS: u64 = 3000;
 
 impl Simulation {
-    /// Guests must not change the majority: without them, the other members must continue as if
-    /// there had been no guests.
+    /// Checks that guests do not raise the quorum: after they crash, a bare majority of the
+    /// permanent voters must still serve.
     pub(super) fn guests(&mut self) -> Result<(), Failure> {
-        // With a quota, the free space may be used up before the operator's requests succeed.
+        // Skip runs with a quota, in which a full store could reject this scenario's requests.
         if self.plan.limits.quota_bytes < u64::MAX {
             return Ok(());
         }

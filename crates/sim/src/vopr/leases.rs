@@ -24,12 +24,11 @@ use crate::truth::CommittedLog;
 
 const NEVER_EARLY: &str = "lease_never_early";
 const MUTUAL_EXCLUSION: &str = "mutual_exclusion";
-/// The key of the lock.
 const LOCK: &str = "lock";
-/// The shortest and the longest TTL of a lease, in seconds.
+/// The range of TTLs in seconds, excluding its end.
 const TTL: (u64, u64) = (2, 5);
-/// The longest time until all leases have expired once no client renews them. A new leader adds an
-/// election timeout to each.
+/// The time limit for all leases to expire after the last renewal. It exceeds the TTL, because a
+/// new leader extends each lease by an election timeout.
 const EXPIRY_TIMEOUT_MS: u64 = 9000;
 
 /// The client's state of a lease.
@@ -64,8 +63,8 @@ impl Leases {
         Self { random, by_id, pending, holder: None, checked_index: 0 }
     }
 
-    /// Whether the next request is about a lease.
-    pub(super) fn is_next(&mut self) -> bool {
+    /// Decides at random whether the next request is a lease request.
+    pub(super) fn choose_lease_request(&mut self) -> bool {
         self.random.in_1000(300)
     }
 
@@ -96,8 +95,8 @@ impl Leases {
             }
             13..15 if self.holder == Some(lease) => {
                 self.holder = None;
-                // The range contains only the lock, and its end makes the request unique. The
-                // comparison is needed because another client may hold the lock on arrival.
+                // Release the lock, unless another lease holds it by the time the request arrives.
+                // The range contains only the lock; the id in its end makes the request unique.
                 let range_end = format!("{LOCK}\0#{id}").into();
                 let free = DeleteRangeRequest { key: LOCK.into(), range_end, prev_kv: false };
                 let ours = Compare::new(LOCK, CompareResult::Equal, TargetUnion::Lease(lease));
@@ -186,7 +185,6 @@ fn locking_lease(txn: &TxnRequest) -> Option<i64> {
 }
 
 impl Simulation {
-    /// Sends a random lease request from a client.
     pub(super) fn send_lease_request(&mut self, client: &str) {
         let (id, now) = (self.history.next(), self.cluster.now());
         let request = self.leases.next_request(id, now);

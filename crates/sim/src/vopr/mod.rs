@@ -2,10 +2,10 @@
 //! injected first, then the cluster must recover.
 //!
 //! ```text
-//!  seed ─► Plan ─► faults (5 to 9 s) ───► faults off ─► does it recover in time? ──► last fault
+//!  seed ─► Plan ─► faults (5 to 9 s) ───► faults off ─► does it recover in time? ──► scenario
 //!            │        │ actions: faults and repairs                          │
 //!            │        │ workload: requests of clients              a member is wiped, rolled
-//!            │        └ invariants: checked after every step       back, replaced, or none is
+//!            │        └ invariants: checked after every step       back or replaced; guests join
 //!            └ the number of members, the faults, the speed
 //! ```
 //!
@@ -15,9 +15,10 @@
 //!
 //! # Testing the simulator
 //!
-//! Hosts and nodes are broken on purpose, and the simulator must detect each bug within some number
-//! of seeds. [`mutants::MUTANTS`] lists the bugs of hosts. `mutants.txt` of this crate lists
-//! patches of the node's code, which are applied to a copy of the sources.
+//! Nodes (running members) and their hosts (the code that does their I/O) are broken on purpose,
+//! and the simulator must detect each bug within some number of seeds. [`mutants::MUTANTS`] lists
+//! the bugs of hosts. `mutants.txt` of this crate lists patches of the node's code, which are
+//! applied to a copy of the sources.
 
 mod actions;
 mod after_recovery;
@@ -84,7 +85,7 @@ pub struct Stats {
     pub committed: u64,
     /// Events sent to watches.
     pub events: u64,
-    /// Jobs that members have run on their stores, by kind.
+    /// Background jobs of the stores, such as flushes, by kind.
     pub jobs: BTreeMap<&'static str, u64>,
     /// Faults, by kind.
     pub faults: BTreeMap<&'static str, u64>,
@@ -138,8 +139,8 @@ pub fn simulate(seed: u64) -> Outcome {
     simulate_with(seed, None, &[])
 }
 
-/// Runs the simulation of a seed, with an optional fault of the hosts, and a trace of these kinds
-/// of lines.
+/// Runs the simulation of a seed, with an optional bug in all hosts. The trace records the kinds of
+/// lines in `show`.
 #[must_use]
 pub fn simulate_with(seed: u64, host_fault: Option<HostFault>, show: &[Kind]) -> Outcome {
     let mut simulation = Simulation::new(seed, host_fault);
@@ -148,8 +149,8 @@ pub fn simulate_with(seed: u64, host_fault: Option<HostFault>, show: &[Kind]) ->
     simulation.outcome(result)
 }
 
-/// Calls `simulate`, and turns a panic into a failure. After a panic, only trace and statistics are
-/// used.
+/// Calls `simulate`, and turns a panic into a failure. Unwinding is safe, because only the trace
+/// and the statistics are read afterwards.
 fn catch_crash(simulate: impl FnOnce() -> Result<(), Failure>) -> Result<(), Failure> {
     catch_unwind(AssertUnwindSafe(simulate)).unwrap_or_else(|panic| {
         let literal = panic.downcast_ref::<&str>().map(ToString::to_string);

@@ -1,6 +1,7 @@
-//! Hosts with deliberate bugs, and the number of seeds within which the simulator must detect each.
+//! Deliberate bugs (*mutants*) in the host, the code that does a member's I/O, and the number of
+//! seeds within which the simulator must detect each.
 //!
-//! The bugs of the node itself are patches, in `crates/sim/mutants.txt`.
+//! Deliberate bugs in the member's own code are patches, in `crates/sim/mutants.txt`.
 
 use crate::host_fault::HostFault;
 
@@ -13,8 +14,8 @@ pub struct Mutant {
     pub fault: HostFault,
     /// The number of seeds, from 0 on, within which the fault must be detected.
     pub within: u64,
-    /// The first seed that detects the fault. A test run tries this seed first, and searches for
-    /// another one only if it fails. `vopr mutants ''` prints the seeds.
+    /// The first seed that detects the fault. A test run tries this seed first, and searches
+    /// further only if the seed no longer detects it. `vopr mutants ''` prints the seeds.
     pub seed: u64,
 }
 

@@ -12,7 +12,7 @@ use crate::random::Random;
 pub struct Plan {
     /// The number of members.
     pub members: u64,
-    /// The number of members without a vote, which are the last ones.
+    /// The number of learners. They are the members with the highest numbers.
     pub learners: u64,
     /// How members are linked to each other.
     pub links: Links,
@@ -22,7 +22,8 @@ pub struct Plan {
     pub latency_ms: u64,
     /// The milliseconds that a disk takes to sync.
     pub sync_ms: u64,
-    /// The longest pause between two actions or requests, in milliseconds.
+    /// The longest pause between two actions (faults or repairs) or client requests, in
+    /// milliseconds.
     pub pause_ms: u64,
     /// The probability that an action follows a pause, in thousandths. Otherwise a request follows.
     pub action_rate: u64,
@@ -36,7 +37,7 @@ pub struct Plan {
     pub limits: StorageLimits,
     /// The minimum interval between two ticks of a node, in milliseconds.
     pub turn_ms: u64,
-    /// The milliseconds that a step of a job takes.
+    /// The milliseconds that each step of a store job, such as a flush, takes.
     pub step_ms: u64,
     /// What happens after the cluster has recovered.
     pub after_recovery: AfterRecovery,
@@ -45,7 +46,8 @@ pub struct Plan {
     /// Whether clients use leases. Clock faults are then disabled, because they could make a lease
     /// expire early.
     pub leases: bool,
-    /// Whether the cluster is private. Then clients cannot use the hub.
+    /// Whether the cluster is private: members encrypt their traffic, and serve no clients through
+    /// the hub.
     pub private: bool,
     /// The factor for all timeouts. It is above 1 if links or disks are slow during the whole run.
     pub timeout_factor: u64,
@@ -62,7 +64,7 @@ pub enum AfterRecovery {
     RolledBack,
     /// A member is replaced by a new one.
     Replaced,
-    /// Guests join and disappear.
+    /// Guests (members that are not permanent) join and disappear.
     Guests,
 }
 
@@ -76,7 +78,7 @@ impl Plan {
         // In some runs syncs are slow, so that many events happen during a sync.
         let slow = random.in_1000(250);
         let after_recovery = match random.between(0, 4) {
-            // Without the only voter, the other members could not continue.
+            // The scenarios take a voter down, so skip them if there is only one.
             _ if members - learners == 1 => AfterRecovery::None,
             0 => AfterRecovery::Wiped,
             1 => AfterRecovery::RolledBack,
@@ -124,7 +126,8 @@ fn limits(random: &mut Random) -> StorageLimits {
         return StorageLimits::NATIVE;
     }
     let size = random.between(1, 12);
-    // A single write often visits more keys than this, and so takes several turns.
+    // With the limit 5, a single write often exceeds the work that a node may do at once, and must
+    // be split.
     let max = if random.in_1000(500) { 5 } else { 60 };
     StorageLimits {
         flush_rows: size as usize * 8,
@@ -132,7 +135,7 @@ fn limits(random: &mut Random) -> StorageLimits {
         flush_entries: size * 12,
         keep_entries: random.between(1, 40),
         keep_bytes: size as usize * 8192,
-        // Even a nearly empty file reaches the smaller value.
+        // Even a nearly empty store file exceeds 60,000 bytes, so rewrites happen often.
         rewrite_bytes: if random.in_1000(500) { 60_000 } else { 4_000_000 },
         quota_bytes: if random.in_1000(100) { 5000 } else { u64::MAX },
         read_keys: random.between(1, 6) as usize,

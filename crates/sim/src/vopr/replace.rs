@@ -16,8 +16,8 @@ const NEW: &str = "new";
 /// The key of the invitation by which the new member joins, if it has one.
 const INVITATION_KEY: u128 = 7;
 
-/// The time until a leader accepts a new member. The leader must first have been connected to a
-/// majority for a while.
+/// The extra time limit for joining. A leader accepts a new member only after it has been connected
+/// to a majority for five seconds.
 const HEALTHY_MS: u64 = 6000;
 
 /// The number of attempts for a request, one per second. A leader refuses membership changes until
@@ -26,7 +26,7 @@ const MAX_ATTEMPTS: u64 = 12;
 
 impl Simulation {
     pub(super) fn replace(&mut self) -> Result<(), Failure> {
-        // With a quota, the free space may be used up before the operator's requests succeed.
+        // Skip runs with a quota, in which a full store could reject this scenario's requests.
         if self.plan.limits.quota_bytes < u64::MAX {
             return Ok(());
         }
@@ -44,7 +44,7 @@ impl Simulation {
         let remove = Request::MemberRemove(MemberRemoveRequest { id });
         self.maybe_restart_member()?;
         self.retry_until_done(&self.members[0].clone(), &remove, &Error::MemberNotFound)?;
-        // The new member is added by name, or invited.
+        // Add the new member by invitation in about half of all runs, otherwise by its peer URL.
         let key = (id % 2 == 1).then_some(INVITATION_KEY);
         let add = MemberAddRequest {
             peer_urls: vec![format!("http://{NEW}.relay:2380")],
@@ -69,13 +69,12 @@ impl Simulation {
             .set_changes(NEW, Changes { joins: true, invitation: key, ..Changes::default() });
         self.start(NEW)?;
         self.maybe_restart_member()?;
-        // An invited member waits until the others have been connected for a while.
         self.wait_for(
             LEADER_TIMEOUT_MS + HEALTHY_MS,
             "leader with the new member",
             Cluster::has_leader,
         )?;
-        // The new member can serve once it has the log.
+        // Retry a read until the new member has caught up with the log.
         let read = self.range(false);
         self.retry_until_done(NEW, &read, &Error::Compacted)?;
         for machine in members {
@@ -107,8 +106,8 @@ impl Simulation {
     /// Sometimes crashes and restarts a random member.
     fn maybe_restart_member(&mut self) -> Result<(), Failure> {
         if self.random.in_1000(300) {
-            let at = self.random.between(0, self.members.len() as u64) as usize;
-            let machine = self.members[at].clone();
+            let index = self.random.between(0, self.members.len() as u64) as usize;
+            let machine = self.members[index].clone();
             self.cluster.crash(&machine, Crash::Lose);
             let pause = self.random.between(1, 400);
             self.run(pause)?;

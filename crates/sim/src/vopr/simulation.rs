@@ -25,23 +25,24 @@ const FORM_TIMEOUT_MS: u64 = 5000;
 /// The time limit for a graceful shutdown.
 const LEAVE_TIMEOUT_MS: u64 = 2200;
 
-/// The time limit for all members to follow one leader after the faults. A member may wait for two
-/// election timeouts.
+/// The time limit for all members to follow one leader after the faults. It allows for a member
+/// that waits two election timeouts before it campaigns.
 pub(super) const LEADER_TIMEOUT_MS: u64 = 5000;
 
 /// The time limit for a recovered member to answer a write or a read.
 pub(super) const REQUEST_TIMEOUT_MS: u64 = 2000;
 
-/// The most attempts to free space and clear the alarms.
+/// The maximum number of attempts to free space and clear the alarms.
 const ALARM_ATTEMPTS: u64 = 4;
 
 /// A period without requests, in which members and watches must catch up.
 const QUIET_MS: u64 = 1500;
 
-/// The most quiet periods during which delayed requests may still be committed.
+/// The maximum number of quiet periods to wait for delayed requests to be committed.
 const QUIET_PERIODS: u64 = 10;
 
-/// The most frames per second from one idle member to another. More indicate an endless exchange.
+/// The maximum rate of frames (network messages) between idle members. More indicate an endless
+/// exchange.
 const MAX_IDLE_FRAMES_PER_SECOND: u64 = 60;
 
 /// A machine whose directory was wiped or rolled back, and the files of its original directory.
@@ -56,7 +57,7 @@ pub(super) enum CrashTrigger {
     Forming,
     /// A member begins to lead.
     Leader,
-    /// A member has nearly completed a new generation.
+    /// A member has nearly completed a new generation (store file).
     Generation,
     /// A member has received a part of a snapshot. Then this member or the leader crashes.
     Snapshot,
@@ -79,7 +80,7 @@ pub(super) struct Simulation {
     pub(super) watches_to_resume: Vec<Watch>,
     /// By machine: the id of the process to which its client is connected.
     process_ids: std::collections::BTreeMap<String, u64>,
-    /// The name of the connected console, if any.
+    /// The name of the connected console (a client that reaches members through the hub), if any.
     pub(super) console: Option<String>,
     /// The number of consoles so far.
     consoles: u64,
@@ -145,7 +146,6 @@ impl Simulation {
         }
     }
 
-    /// Runs all phases.
     pub(super) fn simulate(&mut self) -> Result<(), Failure> {
         if self.plan.timeout_factor > 1 {
             self.stats.count("permanently slow links or disks", 1);
@@ -192,7 +192,7 @@ impl Simulation {
                 true => self.run_random_action()?,
                 false => self.send_random_request(),
             }
-            // Answers that come at once are checked before the next request.
+            // Check immediate answers before the next request is sent.
             self.check_step()?;
         }
         Ok(())
@@ -220,7 +220,7 @@ impl Simulation {
             self.cluster.set_link_full(&machine, false);
         }
         self.restore()?;
-        // Members that were leaving have left after this time.
+        // Let graceful shutdowns finish, so that those members are restarted below.
         self.run(self.scaled_timeout(LEAVE_TIMEOUT_MS))?;
         for machine in self.members.clone() {
             self.start(&machine)?;
@@ -239,7 +239,8 @@ impl Simulation {
     /// equal.
     pub(super) fn settle(&mut self) -> Result<(), Failure> {
         let mut frames = 0;
-        // A throttled link may still delay an old request.
+        // Repeat until a quiet period commits nothing: a throttled link may still hold an old
+        // request.
         for _ in 0..QUIET_PERIODS {
             let last = self.invariants.truth.last();
             frames = self.run_idle()?;
@@ -253,7 +254,8 @@ impl Simulation {
             let text = format!("{frames} frames in {ms} quiet ms between {pairs} pairs");
             return Err(Failure::Liveness(text));
         }
-        // A member that reads history in small steps may need longer to send all events.
+        // Keep waiting while events arrive: a member that reads history in small steps is slow to
+        // send them all.
         let mut sent = 0;
         while self.watches.check_complete(&self.invariants.truth).is_err()
             && sent < self.watches.events
@@ -273,7 +275,7 @@ impl Simulation {
     /// Frees space and clears all alarms, as an operator would, until no alarm returns.
     fn clear_alarms(&mut self) -> Result<(), Failure> {
         for round in 0..ALARM_ATTEMPTS {
-            // A member that still has no space raises its alarm again within this time.
+            // Wait long enough for a member that still has no space to raise its alarm again.
             self.run(self.scaled_timeout(REQUEST_TIMEOUT_MS))?;
             let alarms = self.invariants.truth.model().alarms();
             if alarms.is_empty() && (round > 0 || self.plan.limits.quota_bytes == u64::MAX) {
@@ -306,7 +308,8 @@ impl Simulation {
             let started = self.cluster.now();
             let mut result = self.request_and_wait(machine, request)?;
             if result == Err(api::Error::Timeout.to_string()) {
-                // A member that installs a snapshot may never learn the result of a pending write.
+                // Retry once: a member that installs a snapshot may never learn the result of a
+                // pending write.
                 let retry = if write { self.put(self.history.next()) } else { self.range(false) };
                 result = self.request_and_wait(machine, retry)?;
             }
@@ -398,7 +401,7 @@ impl Simulation {
     fn receive(&mut self, client: &str, message: ServerMessage) -> Check {
         let console = self.console.as_deref() == Some(client);
         if !console && !self.members.iter().any(|machine| machine == client) {
-            // The console disconnected before this message arrived.
+            // Ignore messages to a console that has disconnected.
             return Ok(());
         }
         let truth = &self.invariants.truth;
@@ -439,12 +442,10 @@ impl Simulation {
         }
     }
 
-    /// Whether the member on a machine accepts requests now.
     pub(super) fn accepts_requests(&self, machine: &str) -> bool {
         self.cluster.is_running(machine) && !self.cluster.is_frozen(machine)
     }
 
-    /// Handles the end of a client's session.
     pub(super) fn client_lost(&mut self, client: &str) {
         self.history.lost(client);
         self.watches_to_resume.extend(self.watches.lost(client));
@@ -456,9 +457,8 @@ impl Simulation {
         has_members && self.cluster.is_hub_running()
     }
 
-    /// Opens a console if there is none and the hub runs.
+    /// Opens a console if there is none, and members can answer it through the hub.
     fn open_console(&mut self) {
-        // If no member is connected to the hub, a console is useless.
         if self.console.is_none() && self.is_served_by_hub() {
             self.consoles += 1;
             let name = format!("c{}", self.consoles);
@@ -482,7 +482,7 @@ impl Simulation {
         }
     }
 
-    /// The machine of a member that reports that it leads.
+    /// The machine of a running member that considers itself leader.
     pub(super) fn leader(&self) -> Option<String> {
         let leads = |machine: &&String| {
             let report = self.cluster.report(machine);

@@ -13,14 +13,13 @@ use api::watch::WatchRequest;
 use super::simulation::Simulation;
 use crate::invariants::watch_reliable::Watch;
 
-/// The most watches at once.
+/// The maximum number of concurrent watches.
 const MAX_WATCHES: usize = 6;
 
 impl Simulation {
-    /// Sends a random request from a random client.
     pub(super) fn send_random_request(&mut self) {
         let Some(client) = self.random_client() else { return };
-        if self.plan.leases && self.leases.is_next() {
+        if self.plan.leases && self.leases.choose_lease_request() {
             return self.send_lease_request(&client);
         }
         match self.random.between(0, 100) {
@@ -36,10 +35,10 @@ impl Simulation {
         }
     }
 
-    /// Chooses a client on a running machine, or the console.
+    /// Chooses a client on a running machine, or the console (the client at the hub).
     fn random_client(&mut self) -> Option<String> {
-        let at = self.random.between(0, self.members.len() as u64 + 2) as usize;
-        match self.members.get(at) {
+        let index = self.random.between(0, self.members.len() as u64 + 2) as usize;
+        match self.members.get(index) {
             Some(machine) => self.accepts_requests(machine).then(|| machine.clone()),
             None => self.console.clone(),
         }
@@ -54,8 +53,8 @@ impl Simulation {
     pub(super) fn request(&mut self, client: &str, request: Request) -> u64 {
         let id = self.history.invoke(client, request.clone(), &self.invariants.truth);
         if !self.cluster.send_message(client, &ClientMessage::Request(Call::new(id, request))) {
-            // The request could not be sent. The session is treated as lost once earlier answers
-            // were checked.
+            // The member is down. End the session later, in `check_step`, so that answers that have
+            // already arrived are checked first.
             self.unreachable_clients.push(client.into());
         }
         id
@@ -74,7 +73,7 @@ impl Simulation {
     fn delete_range(&mut self, id: u64) -> DeleteRangeRequest {
         let (from, to) = (self.random.between(0, self.plan.keys), self.plan.keys - 1);
         let last = if self.random.in_1000(700) { from } else { to.max(from) };
-        // The range ends between its last key and the next one. No other range has the same end.
+        // End the range just after key `last`. The request id in the end makes the request unique.
         let range_end = format!("k{last}\0#{id}").into();
         let prev_kv = self.random.in_1000(250);
         DeleteRangeRequest { key: format!("k{from}").into(), range_end, prev_kv }
@@ -88,7 +87,7 @@ impl Simulation {
         // A transaction may not write a key twice, so the keys differ.
         let count = self.plan.keys;
         let (first, second) = (self.random.between(0, count), self.random.between(1, count));
-        let key = |at: u64| Bytes::from(format!("k{}", at % count));
+        let key = |index: u64| Bytes::from(format!("k{}", index % count));
         let mut success = vec![RequestOp::Put(value_put(key(first), id))];
         if self.random.in_1000(500) {
             success.push(RequestOp::Put(value_put(key(first + second), id)));
@@ -184,7 +183,6 @@ impl Simulation {
         self.begin_watch(client, watch);
     }
 
-    /// Creates a watch of a client.
     pub(super) fn begin_watch(&mut self, client: &str, watch: Watch) {
         let request = self.watches.create(client, watch);
         if !self

@@ -1,4 +1,6 @@
-//! Fuzzing of frames, commands and snapshots, which come from peers and clients.
+//! Fuzzing of the decoders for frames (network messages), commands (the contents of log entries)
+//! and snapshots. A snapshot consists of *pieces* with rows, and a *summary* with metadata. Each
+//! target returns a description of its outcome, by which the fuzzer recognises new behaviour.
 
 use api::frame::{ClientKind, CloseCode, Frame, PeerBody, Register, Route, VERSION};
 use api::identity::{Boot, ClusterId, RaftId};
@@ -174,7 +176,8 @@ pub(crate) fn snapshot(input: &[u8]) -> String {
     let base = match install_snapshot(rows.clone(), summary.clone()) {
         Ok(base) => base,
         Err(reason) => {
-            // If the summary has a wrong size, correct it and try again.
+            // If the size in the summary is wrong, take the right one from the error and retry, so
+            // that mutated rows get past this check.
             let found = reason.strip_prefix("it has ").and_then(|rest| rest.split(' ').next());
             let Some(bytes) = found.and_then(|found| found.parse().ok()) else { return reason };
             match install_snapshot(rows, Summary { bytes, ..summary.clone() }) {
@@ -183,7 +186,7 @@ pub(crate) fn snapshot(input: &[u8]) -> String {
             }
         }
     };
-    // An accepted store must be readable, or return errors.
+    // Reading an installed snapshot may fail, but must not panic.
     let store = Store::with_base(base);
     let all = RangeRequest { key: vec![0].into(), range_end: vec![0].into(), ..Default::default() };
     let decoded = store.range(&all).map(|decoded| "r".repeat(decoded.kvs.len().min(9)));

@@ -9,27 +9,27 @@ use std::time::{Duration, Instant, SystemTime};
 
 use sim::random::Random;
 
-/// The seconds for each target in a usual test run.
+/// The default time for each target.
 const SECONDS: u64 = 6;
-/// The most inputs in the corpus in memory, and the size of each.
+/// The maximum number and size of inputs in the in-memory corpus.
 const CORPUS_INPUTS: usize = 4096;
 const INPUT_BYTES: usize = 64 * 1024;
-/// The most inputs per target that are saved in the repository, and the size of each.
+/// The maximum number and size of inputs that each target saves in the repository.
 const SAVED_INPUTS: usize = 48;
 const SAVED_BYTES: usize = 2048;
 /// The memory limit for all targets together. Valid input needs a tenth of it.
 const MEMORY_KIB: u64 = 1024 * 1024;
-/// The time limit for one input.
 const INPUT_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Runs a target with many inputs. `run` panics on an error, and otherwise describes the outcome.
+/// Runs a target with mutations of the valid inputs `seeds`. `run` panics if it finds a bug, and
+/// otherwise describes the outcome.
 pub(crate) fn fuzz(name: &str, seeds: Vec<Vec<u8>>, mut run: impl FnMut(&[u8]) -> String) {
     let seconds = env_number("KVORUM_FUZZ_SECONDS").unwrap_or(SECONDS);
-    let keep = std::env::var_os("KVORUM_FUZZ_KEEP").is_some();
+    let extends_corpus = std::env::var_os("KVORUM_FUZZ_KEEP").is_some();
     let saved = load_corpus(name);
-    // By default the seed depends only on the corpus, so that failures can be reproduced. Long
-    // tests use a new seed each time.
-    let seed = env_number("KVORUM_FUZZ_SEED").unwrap_or_else(|| match keep {
+    // By default the random seed depends only on the corpus, so that failures can be reproduced.
+    // Runs that extend the corpus seed from the clock, to try new inputs each time.
+    let seed = env_number("KVORUM_FUZZ_SEED").unwrap_or_else(|| match extends_corpus {
         true => {
             SystemTime::UNIX_EPOCH.elapsed().expect("the clock is after 1970").as_nanos() as u64
         }
@@ -45,14 +45,14 @@ pub(crate) fn fuzz(name: &str, seeds: Vec<Vec<u8>>, mut run: impl FnMut(&[u8]) -
         let input = fuzzer.next_input();
         inputs += 1;
         let new = fuzzer.try_one(input, &mut run);
-        if let Some(input) = new.filter(|input| keep && input.len() <= SAVED_BYTES)
+        if let Some(input) = new.filter(|input| extends_corpus && input.len() <= SAVED_BYTES)
             && saved < SAVED_INPUTS
         {
             fuzzer.write("", &input);
             saved += 1;
         }
     }
-    // `cargo xtask test --long` parses this.
+    // `cargo xtask test --long` parses this line.
     println!("fuzz {name}: {inputs} inputs, {} outcomes, seed {seed}", fuzzer.seen.len());
 }
 
@@ -125,8 +125,8 @@ impl Fuzzer<'_> {
 
     /// A random input of the corpus, with random changes.
     fn next_input(&mut self) -> Vec<u8> {
-        let at = self.below(self.corpus.len());
-        let mut input = self.corpus[at].clone();
+        let index = self.below(self.corpus.len());
+        let mut input = self.corpus[index].clone();
         for _ in 0..=self.below(6) {
             self.mutate(&mut input);
         }

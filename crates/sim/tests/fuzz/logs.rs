@@ -88,6 +88,7 @@ pub(crate) fn run(input: &[u8]) -> String {
         let (old, new) = (&recovered.entries, &reopened.entries[..reopened.entries.len() - 1]);
         assert_eq!(old.as_slice(), new);
     }
+    // Write counts in unary, because the fuzzer ignores digits in outcomes.
     let size = |count: usize| "i".repeat(count.min(6));
     format!(
         "{} segments {} entries {} slots torn {} goes on {:?}",

@@ -1,9 +1,9 @@
 //! Fuzzing of `Node::handle` with forged messages of peers, in every role.
 //!
-//! The member under test runs in the simulator, partitioned from its peers. It receives forged
-//! frames in their name, which are built from the fuzzer's input. It may trust their contents. But
-//! it must never panic, its log and store must stay consistent, committed entries must not change,
-//! and it must be able to restart.
+//! The member under test runs in the simulator, partitioned from its peers. It receives frames
+//! (network messages) that are built from the fuzzer's input, and appear to come from those peers.
+//! The member may act on false claims in them. But it must never panic, its log and store must stay
+//! consistent, committed entries must not change, and it must be able to restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,13 +30,13 @@ pub(crate) enum Role {
 
 /// The time limit for the member to reach its role.
 const TIMEOUT_MS: u64 = 20_000;
-/// The most steps of one input.
+/// The maximum number of actions that are taken from one input.
 const STEPS_MAX: usize = 60;
 /// The number of kinds of raft messages.
 const KINDS: u64 = 19;
 
-/// Each byte of an input selects an action: see [`Forger`]. These seeds have a heartbeat, an append
-/// and its answer, votes, and reads.
+/// The initial inputs, which include one for each kind of raft message. The bytes of an input
+/// select actions and their arguments: see [`Forger::step`].
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let message = |kind: u8| {
         let mut step = vec![0, 0, kind];
@@ -97,8 +97,8 @@ struct NodeState {
 impl NodeState {
     fn of(cluster: &Cluster, machine: &str) -> Option<Self> {
         if let Some(ReportedRole::Halted(reason)) = role_of(cluster, machine) {
-            // A leader may commit an entry that cannot be decoded. The member then halts with a
-            // reason.
+            // The only valid reason to halt is a forged entry that is committed but cannot be
+            // decoded.
             assert!(reason.contains("cannot be read"), "the node halted: {reason}");
             return None;
         }
@@ -112,14 +112,17 @@ impl NodeState {
         Some(Self { view, entries, committed })
     }
 
-    /// Checks that the state is consistent.
     fn check_consistent(&self) {
         let RaftView { anchor, applied, commit, last, term, .. } = self.view;
         assert!(anchor.0 <= applied && applied <= commit && commit <= last, "{:?}", self.view);
         assert_eq!(self.entries.len() as u64, last - anchor.0, "entries are missing");
         let terms = self.entries.values().map(|(term, _)| *term);
         assert!(terms.clone().is_sorted() && terms.max() <= Some(term), "{:?}", self.view);
-        assert!(self.entries.values().all(|(at, _)| *at >= anchor.1), "{:?}", self.view);
+        assert!(
+            self.entries.values().all(|(entry_term, _)| *entry_term >= anchor.1),
+            "{:?}",
+            self.view
+        );
     }
 
     /// Checks that the state may follow an earlier one.
@@ -195,8 +198,9 @@ impl<'a> Forger<'a> {
         forger
     }
 
-    /// Intercepts a frame of a peer, and records its route. This may fail, because a learner or a
-    /// follower gets frames only from the leader.
+    /// Intercepts a frame of a peer, and records its route (the header with sender and receiver)
+    /// for forging. Does nothing if the peer sends none: a learner or a follower gets frames only
+    /// from the leader.
     fn learn_route(&mut self, name: &str) {
         let until = self.cluster.now() + 400;
         let id = self.cluster.trace.id_of(name).expect("the trace has the peer's id");
@@ -209,14 +213,15 @@ impl<'a> Forger<'a> {
         }
     }
 
-    /// Restarts a peer, and lets its real frames through until the handshake is complete. If the
-    /// member was ignoring the peer, it accepts its frames again.
+    /// Restarts a peer, and lets its real frames through until the handshake is complete. The
+    /// member then accepts frames from this peer again, even if it had dropped the peer for an
+    /// invalid one.
     fn restart_peer(&mut self) {
-        let at = usize::from(self.input.byte()) % self.names.len();
-        let name = self.names[at].clone();
+        let index = usize::from(self.input.byte()) % self.names.len();
+        let name = self.names[index].clone();
         self.cluster.net.clear();
         self.cluster.crash(&name, Crash::Keep);
-        // The peer starts with the state that forged frames may have caused.
+        // The start must succeed even if forged frames have affected the peer's data.
         self.cluster.start(&name).expect("restart the peer");
         self.cluster.run_until(self.cluster.now() + 200);
         self.peers.retain(|peer| peer.name != name);
@@ -226,8 +231,8 @@ impl<'a> Forger<'a> {
 
     fn partition(&mut self) {
         let all = [self.names.as_slice(), std::slice::from_ref(&self.machine)].concat();
-        for (at, a) in all.iter().enumerate() {
-            all[at + 1..].iter().for_each(|b| self.cluster.partition(a, b));
+        for (index, a) in all.iter().enumerate() {
+            all[index + 1..].iter().for_each(|b| self.cluster.partition(a, b));
         }
     }
 
@@ -261,10 +266,10 @@ impl<'a> Forger<'a> {
         if self.peers.is_empty() {
             return;
         }
-        let at = usize::from(self.input.byte()) % self.peers.len();
+        let peer_index = usize::from(self.input.byte()) % self.peers.len();
         let kind = self.input.byte();
         let messages: Vec<Vec<u8>> =
-            (0..1 + kind / 128).map(|_| self.message(at, u64::from(kind) % 26)).collect();
+            (0..1 + kind / 128).map(|_| self.message(peer_index, u64::from(kind) % 26)).collect();
         let raft = messages.iter().map(Vec::as_slice).collect();
         let (rows, summary) = (self.input.0, self.input.0);
         let body = match kind % 26 {
@@ -293,7 +298,7 @@ impl<'a> Forger<'a> {
             24 => (PeerBody::FreeSpace { bytes: u64::from(self.input.byte()) * 100 }).encode(),
             _ => PeerBody::Raft(raft).encode(),
         };
-        let peer = &mut self.peers[at];
+        let peer = &mut self.peers[peer_index];
         if let Route::Members { counter, .. } = &mut peer.route {
             *counter += 1;
         }
@@ -318,14 +323,14 @@ impl<'a> Forger<'a> {
     }
 
     /// Creates a raft message of a peer. The input decides which fields are correct.
-    fn message(&mut self, at: usize, kind: u64) -> Vec<u8> {
+    fn message(&mut self, peer_index: usize, kind: u64) -> Vec<u8> {
         let kind = match kind {
-            // An offer contains a message with a snapshot.
+            // Kind 20 selects `PeerBody::Offer`, which wraps raft's `MsgSnapshot` (7).
             20 => 7,
             kind => kind % KINDS,
         };
         let view = self.view();
-        let (peer, stranger) = (self.peers[at].id, self.input.byte());
+        let (peer, stranger) = (self.peers[peer_index].id, self.input.byte());
         let from = if stranger == 255 { 4242 } else { peer };
         let to = if stranger == 254 { 4242 } else { view.id };
         let term = self.near(view.term);
@@ -349,7 +354,7 @@ impl<'a> Forger<'a> {
             message.number(11, hint).number(13, request.into()).number(16, u64::MAX);
         }
         if shape & 16 != 0 {
-            // raft marks an election after a leadership transfer in this way.
+            // This context marks a vote request that results from a leadership transfer.
             message.bytes(12, b"CampaignTransfer");
         }
         if kind == 7 || shape & 32 != 0 {
@@ -425,7 +430,6 @@ impl<'a> Forger<'a> {
         lines.into_iter().collect()
     }
 
-    /// Restarts the member from its disk.
     fn restart(&mut self) {
         let machine = self.machine.clone();
         self.cluster.hold_syncs(&machine, false);

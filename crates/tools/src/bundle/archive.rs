@@ -10,19 +10,15 @@ use flate2::write::GzEncoder;
 
 /// A file of an archive.
 pub(crate) struct Entry<'a> {
-    /// The file's path in the archive.
     pub(crate) path: String,
-    /// The file's contents.
     pub(crate) bytes: &'a [u8],
-    /// Whether the file is executable.
-    pub(crate) is_program: bool,
+    pub(crate) is_executable: bool,
 }
 
-/// Creates a tar archive of these files.
 pub(crate) fn tar<'a>(files: impl IntoIterator<Item = Entry<'a>>) -> Result<Vec<u8>> {
     let mut archive = tar::Builder::new(Vec::new());
-    for Entry { path, bytes, is_program } in files {
-        archive.append_data(&mut file_header(bytes, is_program), path, bytes)?;
+    for Entry { path, bytes, is_executable } in files {
+        archive.append_data(&mut file_header(bytes, is_executable), path, bytes)?;
     }
     Ok(archive.into_inner()?)
 }
@@ -31,7 +27,7 @@ pub(crate) fn tar<'a>(files: impl IntoIterator<Item = Entry<'a>>) -> Result<Vec<
 pub(crate) fn tar_with_dirs(files: &[Entry<'_>]) -> Result<Vec<u8>> {
     let mut archive = tar::Builder::new(Vec::new());
     let mut dirs = BTreeSet::new();
-    for Entry { path, bytes, is_program } in files {
+    for Entry { path, bytes, is_executable } in files {
         let ancestors: Vec<&Path> = Path::new(path).ancestors().skip(1).collect();
         for dir in ancestors.into_iter().rev().filter(|dir| *dir != Path::new("")) {
             if dirs.insert(dir.to_owned()) {
@@ -42,19 +38,22 @@ pub(crate) fn tar_with_dirs(files: &[Entry<'_>]) -> Result<Vec<u8>> {
                 archive.append_data(&mut header, format!("./{}/", dir.display()), &[][..])?;
             }
         }
-        archive.append_data(&mut file_header(bytes, *is_program), format!("./{path}"), *bytes)?;
+        archive.append_data(
+            &mut file_header(bytes, *is_executable),
+            format!("./{path}"),
+            *bytes,
+        )?;
     }
     Ok(archive.into_inner()?)
 }
 
-fn file_header(bytes: &[u8], is_program: bool) -> tar::Header {
+fn file_header(bytes: &[u8], is_executable: bool) -> tar::Header {
     let mut header = tar::Header::new_gnu();
     header.set_size(bytes.len() as u64);
-    header.set_mode(if is_program { 0o755 } else { 0o644 });
+    header.set_mode(if is_executable { 0o755 } else { 0o644 });
     header
 }
 
-/// Compresses bytes with gzip.
 pub(crate) fn gzip(bytes: &[u8]) -> Result<Vec<u8>> {
     let mut packed = GzEncoder::new(Vec::new(), Compression::best());
     packed.write_all(bytes)?;

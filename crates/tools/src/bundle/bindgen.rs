@@ -9,7 +9,7 @@ use crate::{root, run};
 use anyhow::{Context, Result};
 use wasm_bindgen_cli_support::Bindgen;
 
-/// The version of wasm-bindgen. The modules must use the same version.
+/// The version of the wasm-bindgen tool. It must equal that of the library in the wasm modules.
 pub(crate) const VERSION: &str = "0.2.130";
 
 /// Writes both files for `name`, and returns their directory, which contains nothing else.

@@ -10,7 +10,6 @@ use anyhow::Result;
 
 use super::archive::{self, Entry};
 
-/// Creates a package.
 pub(crate) fn package(control: &[Entry<'_>], data: &[Entry<'_>]) -> Result<Vec<u8>> {
     let members = [
         ("debian-binary", b"2.0\n".to_vec()),
@@ -38,7 +37,7 @@ mod tests {
 
     #[test]
     fn the_package_has_the_format_of_dpkg() {
-        let file = |path: &str| Entry { path: path.into(), bytes: b"text", is_program: false };
+        let file = |path: &str| Entry { path: path.into(), bytes: b"text", is_executable: false };
         let package = package(&[file("control")], &[file("usr/share/doc/a")]).unwrap();
         assert!(package.starts_with(
             b"!<arch>\ndebian-binary   0           0     0     100644  4         `\n2.0\n"

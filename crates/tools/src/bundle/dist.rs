@@ -41,7 +41,7 @@ pub(crate) fn dist(program: &Path, site: &Path, package: &Path) -> Result<()> {
     release.insert(format!("{name}.tar.gz"), tar_gz(&name, &tarball_files(&installed))?);
     if cfg!(target_os = "linux") {
         if let Some(unit) = installed.get_mut(UNIT) {
-            // Packages do not install programs in /usr/local.
+            // Point the unit at /usr/bin, where the Debian package installs the program.
             let text = String::from_utf8_lossy(unit).replace("/usr/local/bin/", "/usr/bin/");
             *unit = text.into_bytes();
         }
@@ -50,7 +50,7 @@ pub(crate) fn dist(program: &Path, site: &Path, package: &Path) -> Result<()> {
     }
     let mut page = Files::new();
     collect(site, "", &mut page)?;
-    // Static web hosts compress files themselves.
+    // Leave out the brotli copies, because static web hosts compress files themselves.
     page.retain(|name, _| !name.ends_with(".br"));
     let name = format!("kvorum-site-{VERSION}");
     release.insert(format!("{name}.tar.gz"), tar_gz(&name, &page)?);
@@ -136,14 +136,14 @@ fn debian(installed: &Files) -> Result<(String, Vec<u8>)> {
 }
 
 fn regular_file<'a>(name: &str, bytes: &'a [u8]) -> Entry<'a> {
-    Entry { path: name.into(), bytes, is_program: false }
+    Entry { path: name.into(), bytes, is_executable: false }
 }
 
 fn entries<'a>(prefix: &str, files: &'a Files) -> impl Iterator<Item = Entry<'a>> {
     files.iter().map(move |(path, bytes)| Entry {
         path: format!("{prefix}{path}"),
         bytes,
-        is_program: [PROGRAM, "kvorum"].contains(&path.as_str()),
+        is_executable: [PROGRAM, "kvorum"].contains(&path.as_str()),
     })
 }
 

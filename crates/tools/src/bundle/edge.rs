@@ -12,7 +12,7 @@ use super::{bindgen, package};
 /// The directory of the project's own files.
 const PROJECT: &str = "worker/cloudflare";
 
-/// The scripts that the project shares with other hosts.
+/// The scripts that the project shares with the page and the npm package.
 const SHARED: [&str; 3] = ["worker/host.js", "worker/package/s3.js", "worker/package/upstream.js"];
 
 /// Writes all files for the deployment to `target/edge`.

@@ -10,7 +10,8 @@ use wasmparser::{Parser, Payload};
 
 use super::size;
 
-/// The list: a name and its reason on each line. Lines that start with `#` are comments.
+/// Each line of this file has an import's name, and the reason why it is needed. Lines that start
+/// with `#` are comments.
 const LIST: &str = "worker/imports.txt";
 
 /// Fails when the module's imports and the list differ.

@@ -16,14 +16,13 @@ const START_PAGE: &str = "tutorial.md";
 /// The only page that has its own directory, together with the files that it describes.
 const DEPLOY: &str = "deploy/README.md";
 
-/// A page of the manual.
 struct Page {
     title: String,
     /// The text in HTML, without the template around it.
     text: String,
 }
 
-/// Adds all pages to a site, and `docs/index.html`, which is a copy of the first page.
+/// Adds all pages to a site, and `docs/index.html`, which is a copy of the start page.
 pub(super) fn add(files: &mut Files) -> Result<()> {
     let template = fs::read_to_string(root::path("web/manual.html")).context("no manual.html")?;
     let deploy = root::path("docs").join(DEPLOY);
@@ -52,7 +51,7 @@ pub(super) fn add(files: &mut Files) -> Result<()> {
 }
 
 fn fill(template: &str, name: &str, page: &Page, pages: &BTreeMap<&str, Page>) -> String {
-    // The first page comes first, and the others follow by their titles.
+    // In the navigation, list the start page first, and sort the others by title.
     let mut links: Vec<(&&str, &Page)> = pages.iter().collect();
     links.sort_by_key(|(name, page)| (**name != START_PAGE, page.title.to_lowercase()));
     let link = |(other, page): (&&str, &Page)| {
@@ -127,7 +126,7 @@ fn anchor(heading: &str) -> String {
 /// to them lead to the top of the current page.
 fn target(url: &str, is_page: impl Fn(&str) -> bool) -> String {
     let (file, rest) = url.split_at(url.find('#').unwrap_or(url.len()));
-    // On the site all pages are in the same directory.
+    // Strip `../`, because all pages of the site are in one directory.
     match file.trim_start_matches("../") {
         "" => url.to_owned(),
         file if is_page(file) => html_name(file) + rest,

@@ -1,4 +1,4 @@
-//! The npm package: the node's module, its hosts in JavaScript and a client, in
+//! The npm package: the wasm module of a member, the scripts that run it, and a client, in
 //! `target/npm/kvorum-VERSION.tgz`.
 //!
 //! ```text
@@ -6,7 +6,7 @@
 //! host.js, opfs.js, *.mjs                 from worker, as in the site
 //! kvorum_worker.js                        wasm-bindgen's script, as a function
 //! kvorum_worker_bg.wasm                   the module
-//! kvorum_sidecar.js, …_bg.wasm            the same for following and archiving
+//! kvorum_sidecar.js, …_bg.wasm            the module for read replicas and continuous backups
 //! *.cjs, *.d.cts                          the files for Node, converted for `require`
 //! ```
 
@@ -41,7 +41,7 @@ pub(crate) fn package() -> Result<PathBuf> {
         path: format!("package/{name}"),
         bytes,
         // Files that npm links as commands must be executable.
-        is_program: name.starts_with("bin/"),
+        is_executable: name.starts_with("bin/"),
     }))?)?;
     fs::write(&file, &packed).with_context(|| format!("cannot write {}", file.display()))?;
     run::step("Packed", &format!("{} ({} KB)", root::relative(&file), packed.len() / 1000));
@@ -58,7 +58,6 @@ fn gzip(bytes: &[u8]) -> Result<Vec<u8>> {
     Ok(packed)
 }
 
-/// The files of the package.
 fn files() -> Result<Files> {
     let mut files = Files::new();
     collect(&root::path("worker/package"), "", &mut files)?;
@@ -85,8 +84,9 @@ fn files() -> Result<Files> {
     Ok(files)
 }
 
-/// Puts wasm-bindgen's glue code into a function. The glue code itself allows one instance of its
-/// module. With the function there can be any number, and a panic in one does not affect others.
+/// Puts wasm-bindgen's glue code into a function. Unwrapped, the glue code allows only one instance
+/// of its wasm module. Each call of the function creates another, so a panic in one instance does
+/// not affect the others.
 pub(crate) fn wrap_glue(glue: &str) -> Result<String> {
     let mut names = Vec::new();
     let mut body = String::new();

@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! index.html                 from the root of the repository, with placeholders replaced
-//! build.json                 {"build": "…", "files": {"host.js": "sha256-…"}}: a tab detects a new
-//!                            build by it, and keeps the cached files whose hash is unchanged
+//! build.json                 {"build": "…", "files": {"host.js": "sha256-…"}}: lets a tab detect a
+//!                            new build, and keep the cached files whose hash is unchanged
 //! kvorum_web.js, …_bg.wasm   the page
 //! kvorum_worker.js, …        the node
 //! *.js                       from worker/*.js, the other scripts of the Worker
@@ -50,8 +50,8 @@ impl File {
 /// The suffix of a compressed file's name.
 const BROTLI_SUFFIX: &str = ".br";
 
-/// The quality of brotli for development, from 0 to 11. It is low, because only a browser on this
-/// machine loads the files.
+/// The brotli quality (0 to 11) of development builds. Speed matters more than size, because only a
+/// local browser loads the files.
 const QUICK_QUALITY: i32 = 2;
 
 /// Builds the site in this directory.
@@ -125,8 +125,8 @@ pub(crate) fn collect(dir: &Path, prefix: &str, files: &mut Files) -> Result<()>
 }
 
 fn insert(files: &mut Files, name: String, bytes: Vec<u8>) -> Result<()> {
-    // Several modules may have the same snippet of a shared crate. Two different files with the
-    // same name are an error.
+    // Allow identical duplicates: wasm-bindgen emits a crate's JavaScript snippets for every module
+    // that uses the crate.
     match files.get(&name) {
         Some(existing) if *existing != bytes => {
             bail!("two different files of the site are named {name}")
@@ -154,8 +154,8 @@ fn fill(files: &mut Files) -> Result<String> {
             *bytes = filled.into_bytes();
         }
     }
-    // `index.html` is excluded, because some web hosts redirect it to `/`. The converter is
-    // excluded, because few users have data of an early version.
+    // Browsers cache the files in `build.json`. Leave out `index.html`, which some web hosts
+    // redirect to `/`, and the converter for data of early versions, which few users need.
     let others = files
         .iter()
         .filter(|(name, _)| *name != "index.html" && !name.starts_with(compile::CONVERT.dir));
@@ -189,7 +189,8 @@ pub(crate) fn fill_placeholders(
     Ok(Some(values.iter().fold(text.to_owned(), fill)))
 }
 
-/// Compresses the files in parallel. Unchanged files are taken from the site in `previous_dir`.
+/// Compresses the files in parallel. For unchanged files, reuses the compressed copies in
+/// `previous_dir`.
 fn pack(files: Files, previous_dir: &Path, kind: Kind) -> Result<BTreeMap<String, File>> {
     let existing = read(previous_dir).unwrap_or_default();
     let mut params = BrotliEncoderParams::default();
@@ -227,9 +228,9 @@ fn packed(bytes: Vec<u8>, params: &BrotliEncoderParams) -> Result<File> {
 
 /// Replaces the whole site atomically, so that a hub serves either the old or the new one.
 fn write(files: &BTreeMap<String, File>, dir: &Path) -> Result<()> {
-    let (next, last) = (dir.with_extension("next"), dir.with_extension("last"));
+    let (next, previous) = (dir.with_extension("next"), dir.with_extension("last"));
     bindgen::remove_dir(&next)?;
-    bindgen::remove_dir(&last)?;
+    bindgen::remove_dir(&previous)?;
     let write = |name: &str, bytes: &[u8]| {
         let path = next.join(name);
         fs::create_dir_all(path.parent().unwrap_or(&next))?;
@@ -242,13 +243,12 @@ fn write(files: &BTreeMap<String, File>, dir: &Path) -> Result<()> {
         }
     }
     if dir.exists() {
-        fs::rename(dir, &last)?;
+        fs::rename(dir, &previous)?;
     }
     fs::rename(&next, dir).with_context(|| format!("cannot write {}", dir.display()))?;
-    bindgen::remove_dir(&last)
+    bindgen::remove_dir(&previous)
 }
 
-/// Reads a site from disk.
 fn read(dir: &Path) -> Result<BTreeMap<String, File>> {
     let mut files = Files::new();
     collect(dir, "", &mut files)?;
@@ -316,8 +316,7 @@ mod tests {
         assert!(packed["a/b.js"].sent().len() < 100 && packed["c"].sent() == [1]);
         write(&packed, &dir).unwrap();
         assert_eq!(std::fs::read(dir.join("a/b.js.br")).unwrap(), packed["a/b.js"].sent());
-        // This invalid file shows that existing compressed files are reused if their source is
-        // unchanged.
+        // Plant a marker in the compressed file. It must survive while the source is unchanged.
         std::fs::write(dir.join("a/b.js.br"), b"as it was").unwrap();
         assert_eq!(read(&dir).unwrap().len(), 2);
         assert_eq!(pack(site(), &dir, Kind::Release).unwrap()["a/b.js"].sent(), b"as it was");

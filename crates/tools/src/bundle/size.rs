@@ -9,7 +9,7 @@ use anyhow::{Result, bail};
 
 use super::site::File;
 
-/// The budget for the node's wasm module, in bytes.
+/// The budget for the wasm module of the node (a running member), in bytes.
 const NODE_MAX: usize = 480_000;
 /// The budget for all files of a first visit, in bytes.
 const LOAD_MAX: usize = 1_000_000;
@@ -17,8 +17,8 @@ const LOAD_MAX: usize = 1_000_000;
 /// The node's module in the site.
 pub(crate) const NODE_WASM: &str = "kvorum_worker_bg.wasm";
 
-/// Files that are loaded only for a lesson, the terminal, embedding, the manual, data of an early
-/// version, an archive, or without a hub.
+/// Path prefixes of the files that a first visit does not load. They serve lessons, the terminal,
+/// embedding, the manual, old data formats, archives, or a page without a hub.
 const ON_DEMAND: [&str; 9] = [
     "docs/",
     "lessons/",
@@ -37,11 +37,10 @@ pub(crate) struct Sizes {
     node: usize,
     /// All files of the site, except those that are loaded on demand.
     first_load: usize,
-    /// Each wasm, by name.
+    /// The name and size of each wasm module.
     wasm: Vec<(String, usize)>,
 }
 
-/// Measures a site's files.
 pub(crate) fn measure<'a>(files: impl Iterator<Item = (&'a str, &'a File)>) -> Sizes {
     let mut sizes = Sizes { node: 0, first_load: 0, wasm: Vec::new() };
     for (name, file) in files {

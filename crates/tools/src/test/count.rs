@@ -5,7 +5,6 @@ use std::ops::AddAssign;
 /// Numbers of tests.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Counts {
-    /// Tests that have passed.
     pub(crate) passed: u64,
     /// Tests that have failed, and steps that could not run.
     pub(crate) failed: u64,
@@ -34,8 +33,8 @@ impl Counts {
     }
 }
 
-/// The number of inputs in the fuzzer's line `fuzz NAME: N inputs, …`. A failed target does not
-/// print it.
+/// The number of inputs in the fuzzer's line `fuzz NAME: N inputs, …`. Returns 0 for a failed
+/// target, which does not print that line.
 pub(crate) fn fuzzed(log: &str) -> u64 {
     let line = log.lines().find(|line| line.starts_with("fuzz "));
     line.map_or(0, |line| before(line, " inputs"))

@@ -22,7 +22,7 @@ use super::tools;
 use crate::{build, root, run};
 
 const PACKAGES: [&str; 2] = ["common", "e2e"];
-/// The tests of a default test run, which cover the most common functions in a minute.
+/// The tests that plain `cargo xtask test` runs. They cover the main features in a minute.
 const SHORT: &[&str] = &[
     "TestAlarm",
     "TestCompact",
@@ -34,7 +34,6 @@ const SHORT: &[&str] = &[
     "TestTxnSucc",
     "TestWatch",
 ];
-/// The timeout of a single test.
 const TIMEOUT: &str = "-test.timeout=180s";
 
 /// Runs the short list of tests. Skips them if Go cannot download the modules of etcd's tests.
@@ -46,19 +45,19 @@ pub(super) fn short(prepared: &Prepared) -> (Counts, Result<()>) {
     run_selected(prepared, run::workspace_bin("kvorum"), |test| SHORT.contains(&test))
 }
 
-/// Runs all tests except for excluded ones. Some have deadlines that a debug build misses.
+/// Runs all tests that are not in `left-out.tsv`. Uses a release build, because a debug build
+/// misses some of their deadlines.
 pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
     let file = root::path("tests/etcd-suite/left-out.tsv");
     let Ok(left_out) = fs::read_to_string(&file) else {
         return (Counts::default(), Err(anyhow!("cannot read {}", file.display())));
     };
     let left_out: Vec<&str> = left_out.lines().filter_map(|line| line.split('\t').next()).collect();
-    let program = release();
-    run_selected(prepared, program, |test| !left_out.contains(&test))
+    run_selected(prepared, build_release(), |test| !left_out.contains(&test))
 }
 
 /// Builds an optimised program without the page.
-fn release() -> Result<PathBuf> {
+fn build_release() -> Result<PathBuf> {
     let mut cargo = build::program_with(Path::new("none"));
     run::run(cargo.args(["--release", "--package", "kvorum"]))?;
     Ok(root::target().join("release/kvorum"))
@@ -66,33 +65,34 @@ fn release() -> Result<PathBuf> {
 
 fn run_selected(
     prepared: &Prepared,
-    program: Result<PathBuf>,
+    kvorum: Result<PathBuf>,
     is_selected: impl Fn(&str) -> bool,
 ) -> (Counts, Result<()>) {
     let mut counts = Counts::default();
-    let dir = match program.and_then(|program| build(prepared, &program)) {
+    let dir = match kvorum.and_then(|kvorum| build(prepared, &kvorum)) {
         Ok(dir) => dir,
         Err(error) => return (counts, Err(error)),
     };
     let mut failures = Vec::new();
     for package in PACKAGES {
-        let (home, program) = (dir.join(package), format!("./{package}.test"));
-        let list = run::output(run::command(&program).args(["-test.list", "."]).current_dir(&home));
+        let (home, test_binary) = (dir.join(package), format!("./{package}.test"));
+        let list =
+            run::output(run::command(&test_binary).args(["-test.list", "."]).current_dir(&home));
         let list = match list {
             Ok(list) => list,
             Err(error) => return (counts, Err(error)),
         };
         // Each test runs in a separate process, so that a panic does not end others.
         for test in list.lines().filter(|test| test.starts_with("Test") && is_selected(test)) {
-            let mut command = run::command(&program);
+            let mut command = run::command(&test_binary);
             command.current_dir(&home).arg("--bin-dir").arg(dir.join("bin"));
             command.args(["-test.v", TIMEOUT, "-test.run", &format!("^{test}$")]);
             let passed = |log: &str| log.contains(&format!("--- PASS: {test} "));
             match logged(&format!("etcd-suite/{test}"), &mut command, passed) {
                 (passed, Ok(())) => counts.passed += u64::from(passed),
                 (_, Err(error)) => {
-                    // A test that timed out leaves servers running on the ports that the next test
-                    // needs.
+                    // Kill leftover servers: a test that timed out leaves them on the ports that
+                    // the next test needs.
                     let _ = run::command("pkill").arg("--full").arg(dir.join("bin/etcd")).status();
                     counts.failed += 1;
                     failures.push(format!("{test}: {error:#}"));
@@ -152,8 +152,8 @@ pub(super) fn programs(prepared: &Prepared, kvorum: &PathBuf, bin: &Path) -> Res
     Ok(())
 }
 
-/// Copies the missing files of a directory. Existing ones are kept, because copies of Go's modules
-/// are read-only.
+/// Copies the missing files of a directory. Existing files cannot be overwritten, because copies
+/// from Go's module cache are read-only.
 fn copy(from: &Path, to: &Path) -> Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from).with_context(|| format!("cannot list {}", from.display()))? {

@@ -12,7 +12,7 @@ use crate::root;
 /// Runs the benchmarks, and prints their tables.
 pub(crate) fn figures() -> Result<ExitCode> {
     let prepared = prepare(IN_BROWSERS.iter().chain(&[Need::Edge, Need::Package]));
-    prepared.complete()?;
+    prepared.ensure_complete()?;
     let files = test_files(&root::path("tests/figures"))?;
     let (tables, result) = logged("figures", &mut node_tests(&prepared, &files), tables);
     result?;

@@ -27,7 +27,7 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
     let run = || {
         let (storage, server) = build()?;
         let mut tests = run::command(&storage);
-        // Some tests read files of their package.
+        // Run in the Go package's directory, because some tests read files from it.
         let package = run::output(&mut go(&["list", "-f", "{{.Dir}}", STORAGE])?)?;
         tests.args(["-test.v", "-test.timeout=900s"]).current_dir(package.trim());
         tests.env("KVORUM", run::workspace_bin("kvorum")?);
@@ -63,6 +63,7 @@ fn build() -> Result<(PathBuf, PathBuf)> {
     tools::when_changed("kubernetes-storage", &input, &storage, || {
         run::step("Building", "the tests of Kubernetes' storage");
         let module = run::output(&mut go(&["list", "-m", "-f", "{{.Dir}}", MODULE])?)?;
+        // Copy the read-only module, and replace its test server by one that starts Kvorum.
         let copy = dir.join("apiserver");
         run::run(run::command("cp").args(["-rT", module.trim()]).arg(&copy))?;
         run::run(run::command("chmod").args(["-R", "u+w"]).arg(&copy))?;

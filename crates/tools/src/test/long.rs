@@ -1,5 +1,5 @@
-//! `cargo xtask test --long NAME`: tests that take hours. They run in rounds, so the time can be
-//! divided among any number of runs.
+//! `cargo xtask test --long NAME`: tests that take hours. Each consists of short rounds whose
+//! results add up, so it can be spread over many invocations.
 
 mod list;
 mod results;
@@ -25,19 +25,19 @@ pub(crate) fn run(name: &str, minutes: u64) -> Result<ExitCode> {
         anyhow!("there is no long test {name}; there are {}", names.join(", "))
     })?;
     let file = root::path("tests/long-runs.tsv");
-    let mut row = start(long)?;
+    let mut row = new_row(long)?;
     let mut earlier = read(&file)?;
     earlier.retain(|old| !row.replaces(old));
     report(long, &earlier, &row.code);
     let (started, limit) = (Instant::now(), Duration::from_secs(minutes * 60));
     let mut result = Ok(());
-    let (before, _) = sum(&earlier, name, &row.code);
+    let (done_before, _) = sum(&earlier, name, &row.code);
     let mut runs = VoprTotals::default();
     let prepared = prepare(long.needs());
-    prepared.complete()?;
+    prepared.ensure_complete()?;
     while result.is_ok() && (row.count == 0 || (started.elapsed() < limit && !long.has_one_round()))
     {
-        let (count, outcome) = round(long, &prepared, before + row.count, &mut runs);
+        let (count, outcome) = round(long, &prepared, done_before + row.count, &mut runs);
         result = outcome;
         row.count += count;
         row.seconds = started.elapsed().as_secs();
@@ -55,8 +55,8 @@ pub(crate) fn run(name: &str, minutes: u64) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The row of this run before its first round.
-fn start(long: &LongTest) -> Result<Row> {
+/// Creates this run's row for the results file. Fails if the tested code is not committed.
+fn new_row(long: &LongTest) -> Result<Row> {
     let git = |args: &[&str]| run::output(run::command("git").args(args));
     let mut status = vec!["status", "--porcelain", "--"];
     status.extend(long.covers);
@@ -79,8 +79,8 @@ fn start(long: &LongTest) -> Result<Row> {
     })
 }
 
-/// Runs a round. Proptest generates new cases each time. It saves the seed of a failed case beside
-/// the test, and all later runs try it first.
+/// Runs a round, and returns its count in the test's unit. `done` is the count so far; seeded tests
+/// use it as their first seed, so that rounds do not repeat each other.
 fn round(
     long: &LongTest,
     prepared: &Prepared,
@@ -205,7 +205,7 @@ impl VoprTotals {
     }
 }
 
-/// Prints the totals for the current code.
+/// Prints the totals for the sources with the hash `code`.
 fn report(long: &LongTest, rows: &[Row], code: &str) {
     let (count, seconds) = sum(rows, long.name, code);
     println!("{}: {count} {} in {seconds} s in total for code {code}", long.name, long.unit);

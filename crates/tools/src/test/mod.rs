@@ -62,7 +62,7 @@ pub(crate) struct Prepared {
 
 impl Prepared {
     /// Fails if something could not be prepared.
-    fn complete(&self) -> Result<()> {
+    fn ensure_complete(&self) -> Result<()> {
         match self.missing.values().next() {
             Some(missing) => bail!("could not run: {missing}"),
             None => Ok(()),
@@ -122,7 +122,7 @@ fn select_steps(only: Option<&str>) -> Result<Vec<&'static Step>> {
 /// Prepares everything that the steps need, and reports early if something is missing.
 fn prepare<'a>(needs: impl IntoIterator<Item = &'a Need>) -> Prepared {
     let mut prepared = Prepared { site: None, env: Env::new(), missing: BTreeMap::new() };
-    // The order of `Need` puts tools that may be missing before the long builds.
+    // Sort, so that a missing tool is reported before the long builds: `Need` lists tools first.
     let mut needs: Vec<Need> = needs.into_iter().copied().collect();
     needs.sort();
     needs.dedup();

@@ -8,22 +8,20 @@
 //!          failures:                            ...
 //! ```
 
-/// The most lines that are quoted for a test, half from the beginning and half from the end.
+/// The maximum number of lines that are quoted for a test, half from the beginning and half from
+/// the end.
 const TEST_LINES: usize = 40;
 
-/// The number of last lines that are quoted from a log without a failed test.
+/// The number of lines that are quoted from the end of a log that names no failed test.
 const TAIL_LINES: usize = 80;
 
-/// A test that failed.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Failed<'a> {
-    /// The test's name.
     pub(crate) name: &'a str,
     /// The lines of the log about the test.
     lines: Vec<&'a str>,
 }
 
-/// The failed tests in a log.
 pub(crate) fn failed(log: &str) -> Vec<Failed<'_>> {
     let mut failed: Vec<Failed<'_>> = Vec::new();
     // The lines since the result of the previous test. Node prints a test's output before its

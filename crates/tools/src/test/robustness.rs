@@ -27,17 +27,19 @@ const MODULE: &str = "go.etcd.io/etcd/tests/v3";
 const OVERRIDES: [&str; 2] = ["failpoint/kvorum.go", "report/kvorum.go"];
 /// Replacements in etcd's files, as (file, old text, new text).
 const CHANGES: [(&str, &str, &str); 2] = [
-    // The tests do not need an etcd with failpoints, and must not use the ports of another run.
+    // Do not require gofail's failpoints, which Kvorum lacks, and use free ports, so that
+    // concurrent runs do not collide.
     (
         "scenarios/scenarios.go",
         "e2e.WithGoFailEnabled(true)",
         "e2e.WithBasePort(failpoint.FreePorts())",
     ),
+    // Rename etcd's log reader, because `report/kvorum.go` defines its own `ReadWAL`.
     ("report/wal.go", "func ReadWAL(", "func readEtcdWAL("),
 ];
 
-/// The failures of a default test run. After `KillAll`, all acknowledged writes must still exist.
-/// During `CutOffLeader`, a deposed leader must not return stale data.
+/// The failures that plain `cargo xtask test` injects. After `KillAll`, all acknowledged writes
+/// must still exist. During `CutOffLeader`, a deposed leader must not return stale data.
 const SHORT: [&str; 2] = ["KillAll", "CutOffLeader"];
 /// The tests whose clients only put and read. Their histories are checked in a second; with
 /// deletions this may take minutes.
@@ -67,8 +69,8 @@ pub(super) fn round(prepared: &Prepared) -> (Counts, Result<()>) {
     })
 }
 
-/// Runs the histories that `choose` selects. The test program owns the terminals of the members, so
-/// they exit when it does.
+/// Runs the histories that `choose` selects. The members need no cleanup: they run on
+/// pseudo-terminals of the test program, and exit with it.
 fn histories(
     prepared: &Prepared,
     log: &str,
@@ -85,19 +87,19 @@ fn histories(
         choose(&mut tests);
         let (counts, result) = logged(log, &mut tests, of_histories);
         clear_dir(&data)?;
-        // etcd's tests also succeed if they are skipped.
+        // Treat zero histories as a failure, because skipped tests also exit with success.
         let none_ran = counts == Counts::default() && result.is_ok();
         Ok((counts, if none_ran { Err(anyhow!("no history was recorded")) } else { result }))
     };
     run().unwrap_or_else(|error| (Counts::default(), Err(error)))
 }
 
-/// Counts lines such as `--- PASS: TEST/CLIENTS/MEMBERS/FAILURE (9.55s)`. The lines of their parent
-/// tests repeat the result.
+/// Counts lines such as `--- PASS: TEST/CLIENTS/MEMBERS/FAILURE (9.55s)`. Lines with fewer slashes
+/// belong to parent tests, and would count a history twice.
 fn of_histories(log: &str) -> Counts {
     let count = |head| {
-        let go_mod = log.lines().filter_map(|line| line.trim_start().strip_prefix(head));
-        go_mod.filter(|name| name.matches('/').count() == 3).count() as u64
+        let names = log.lines().filter_map(|line| line.trim_start().strip_prefix(head));
+        names.filter(|name| name.matches('/').count() == 3).count() as u64
     };
     Counts { passed: count("--- PASS: "), failed: count("--- FAIL: ") }
 }

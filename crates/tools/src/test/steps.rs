@@ -17,7 +17,6 @@ use crate::{compile, root, run};
 pub(crate) enum Need {
     /// Chromium and chromedriver.
     Chromium,
-    /// Firefox.
     Firefox,
     /// WebKitGTK, its driver, and a virtual display.
     WebKit,
@@ -25,9 +24,8 @@ pub(crate) enum Need {
     Node,
     /// etcd, etcdctl and etcdutl.
     Etcd,
-    /// The page, the node's wasm and the native program.
+    /// The page, its wasm modules and the native program.
     Site,
-    /// The npm package.
     Package,
     /// The project of worker/cloudflare, and workerd.
     Edge,
@@ -41,18 +39,16 @@ pub(crate) enum Need {
 pub(crate) struct Step {
     /// The step's name, for `--only`.
     pub(crate) name: &'static str,
-    /// A description of the step.
     pub(crate) about: &'static str,
     /// The programs that the step requires.
     pub(crate) needs: &'static [Need],
-    /// The function that runs the step.
     pub(crate) run: fn(&Prepared) -> (Counts, Result<()>),
 }
 
 /// The requirements of tests in a browser.
 pub(crate) const IN_BROWSERS: &[Need] = &[Need::Chromium, Need::Node, Need::Etcd, Need::Site];
 
-/// The files in `tests/browser` that each test run also runs in Firefox.
+/// The files in `tests/browser` that the step `firefox` runs without `--long`.
 const MAIN_BROWSER_TESTS: &[&str] =
     &["first_steps", "main_job", "three_tabs", "closed_tab", "terminal", "offline"];
 
@@ -147,11 +143,11 @@ fn check(check: impl FnOnce() -> Result<()>) -> (Counts, Result<()>) {
 
 fn native(prepared: &Prepared) -> (Counts, Result<()>) {
     let mut cargo = run::cargo();
-    // The ignored tests need etcd, which this step provides. With the same features as
-    // in `cargo xtask`, nothing is compiled again.
+    // Include the ignored tests: they need etcd, which this step provides. Use the features with
+    // which `cargo xtask` built the workspace, to avoid a rebuild.
     cargo.args(["test", "--workspace", "--features", "tools/wasm-tests", "--no-fail-fast"]);
     cargo.args(["--", "--include-ignored"]);
-    logged("native", tools::give(&mut cargo, &prepared.env), Counts::of_cargo)
+    logged("native", tools::with_env(&mut cargo, &prepared.env), Counts::of_cargo)
 }
 
 fn wasm(prepared: &Prepared) -> (Counts, Result<()>) {
@@ -159,10 +155,10 @@ fn wasm(prepared: &Prepared) -> (Counts, Result<()>) {
     cargo.args(["test", "--no-fail-fast", "--target", compile::WASM]);
     cargo.args(["--package", "kvorum-worker"]);
     cargo.env("WASM_BINDGEN_TEST_WEBDRIVER_JSON", root::path("tests/webdriver.json"));
-    // The time limit for one module, in seconds. A debug build in a browser is slow on two busy
+    // Raise the timeouts (in seconds), because a debug build in a browser is slow on two busy
     // cores.
     cargo.env("WASM_BINDGEN_TEST_TIMEOUT", "300").env("WASM_BINDGEN_TEST_DRIVER_TIMEOUT", "30");
-    logged("wasm", tools::give(&mut cargo, &prepared.env), Counts::of_cargo)
+    logged("wasm", tools::with_env(&mut cargo, &prepared.env), Counts::of_cargo)
 }
 
 /// Runs the JavaScript tests of a step, which are in `tests/NAME`. With `long`, those that take
@@ -195,12 +191,12 @@ pub(crate) fn node_tests(prepared: &Prepared, files: &[PathBuf]) -> Command {
     let mut command = run::command(node.map_or(Path::new("node"), PathBuf::as_path));
     // One file at a time, because several browsers on two cores would time out.
     command.args(["--test", "--test-concurrency=1", "--test-reporter=tap"]).args(files);
-    tools::give(&mut command, &prepared.env);
+    tools::with_env(&mut command, &prepared.env);
     command
 }
 
-/// The test files of a directory: `*.test.mjs`. They are passed one by one, because versions of
-/// Node treat a directory differently.
+/// The test files of a directory: `*.test.mjs`. They are passed one by one, because Node versions
+/// differ in how they treat a directory argument.
 pub(super) fn test_files(dir: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(dir).with_context(|| format!("cannot list {}", dir.display()))? {
@@ -216,8 +212,8 @@ pub(super) fn test_files(dir: &Path) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Runs a command, and writes its output to the step's log. Returns the number of tests in the log,
-/// and an error with the failed ones.
+/// Runs a command, and writes its output to the step's log. Returns the result of `count` on that
+/// log, and, if the command fails, an error that quotes the failed tests.
 pub(crate) fn logged<C>(
     name: &str,
     command: &mut Command,
@@ -276,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn skipped_tests_are_after_marker() {
+    fn reasons_for_skipped_tests_are_extracted() {
         let log = "test a ... SKIPPED: no disk space\nok\n# SKIPPED: no strace\n";
         assert_eq!(
             after_marker(log, "SKIPPED: ").collect::<Vec<_>>(),

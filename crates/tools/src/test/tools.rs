@@ -66,8 +66,8 @@ pub(crate) fn node() -> Result<Env> {
     Ok(vec![("NODE", node), ("NPM", npm), ("DENO", deno)])
 }
 
-/// Installs the npm packages in a directory's lock file. `name` is one of them, whose absence
-/// triggers a reinstall. Returns the path of npm.
+/// Runs `npm ci` in `dir`, unless the lock file is unchanged and the package `name` is installed.
+/// Returns the path of npm.
 pub(crate) fn packages(dir: &Path, name: &str) -> Result<PathBuf> {
     let npm = find_or_install("NPM", &["npm"], "npm", &["npm"])?;
     let lock = dir.join("package-lock.json");
@@ -98,7 +98,6 @@ pub(crate) fn musl() -> Result<PathBuf> {
     find_or_install("MUSL_GCC", &["musl-gcc"], "musl-gcc", &["musl-tools"])
 }
 
-/// The program `go`.
 pub(super) fn go() -> Result<PathBuf> {
     let names = ["go", "/usr/local/go/bin/go", "/usr/lib/go/bin/go"];
     find_or_install("GO", &names, "Go", &["golang-go"])
@@ -209,7 +208,6 @@ fn can_install() -> bool {
     root && run::find(&["apt-get"]).is_some()
 }
 
-/// The runner of wasm tests.
 pub(crate) fn wasm_runner() -> Result<Env> {
     crate::compile::add_wasm_target()?;
     Ok(vec![(
@@ -218,8 +216,8 @@ pub(crate) fn wasm_runner() -> Result<Env> {
     )])
 }
 
-/// Sets the environment variables of a command.
-pub(crate) fn give<'a>(command: &'a mut Command, env: &Env) -> &'a mut Command {
+/// Adds `env` to the environment of a command.
+pub(crate) fn with_env<'a>(command: &'a mut Command, env: &Env) -> &'a mut Command {
     command.envs(env.iter().map(|(name, value)| (name, value)))
 }
 

@@ -32,7 +32,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "migrate", "node", "recipes", "relay", "sidecar", "storage",
         ],
     ),
-    // The simulator's disk returns the contents of a log, in types of `wal`.
+    // `sim` needs `wal`, because its disk returns log contents in that crate's types.
     ("sim", &["api", "client", "mvcc", "node", "relay", "storage", "wal"]),
     ("lab", &["api", "node", "sim", "storage", "web"]),
     ("disk", &["storage"]),
@@ -66,8 +66,8 @@ const CORE: &[(&str, &[&str])] = &[
     ("api", &["bytes", "postcard", "prost", "serde", "sha2", "thiserror"]),
     ("mvcc", &["bytes", "crc32c", "goldenscript", "litemap", "prost", "thiserror"]),
     ("wal", &["bytes", "crc32c", "goldenscript", "litemap", "thiserror"]),
-    // redb uses a storage backend of this crate. fs4 is only for the files of native hosts, in
-    // std_fs.
+    // redb does its I/O only through a backend that this crate provides. fs4 is used only by the
+    // module `std_fs`, for the files of native servers.
     ("storage", &["bytes", "crc32c", "fs4", "goldenscript", "litemap", "redb", "thiserror"]),
     (
         "node",
@@ -75,7 +75,7 @@ const CORE: &[(&str, &[&str])] = &[
             "base64",
             "blowfish",
             "bytes",
-            // Private clusters need a cipher. The host provides the randomness for its nonces.
+            // The cipher of private clusters. The caller provides the randomness for its nonces.
             "chacha20poly1305",
             "goldenscript",
             "litemap",
@@ -88,7 +88,7 @@ const CORE: &[(&str, &[&str])] = &[
             "thiserror",
         ],
     ),
-    // As in the node, the host provides the nonces.
+    // As in `node`, the caller provides the cipher's nonces.
     ("archive", &["chacha20poly1305", "crc32c", "prost", "sha2", "thiserror"]),
     ("migrate", &["postcard", "serde", "thiserror"]),
     ("etcd-log", &["crc32c", "thiserror"]),
@@ -113,7 +113,6 @@ const RESTRICTED: &[(&str, &[&str])] = &[
 const FORBIDDEN: &[(&str, &str)] =
     &[("web", "node"), ("web", "mvcc"), ("mvcc", "wal"), ("wal", "mvcc")];
 
-/// Checks the workspace.
 pub(super) fn check(metadata: &Metadata) -> Result<()> {
     let crates: Vec<Crate> = metadata.workspace_packages().into_iter().map(Crate::of).collect();
     fail_if_any(findings(&crates))
@@ -130,21 +129,21 @@ struct Crate {
 
 impl Crate {
     fn of(package: &Package) -> Self {
-        let mut package_deps = Self { name: short(&package.name), ..Self::default() };
+        let mut krate = Self { name: short(&package.name), ..Self::default() };
         for dependency in &package.dependencies {
             let name = short(&dependency.name);
             let internal = dependency.path.is_some();
-            if internal && name == package_deps.name {
+            if internal && name == krate.name {
                 continue; // A crate's tests switch on features of the crate itself.
             }
             match (internal, dependency.kind) {
-                (true, DependencyKind::Development) => package_deps.internal_in_tests.insert(name),
-                (true, _) => package_deps.internal.insert(name),
-                (false, DependencyKind::Normal) => package_deps.external.insert(name),
+                (true, DependencyKind::Development) => krate.internal_in_tests.insert(name),
+                (true, _) => krate.internal.insert(name),
+                (false, DependencyKind::Normal) => krate.external.insert(name),
                 (false, _) => false,
             };
         }
-        package_deps
+        krate
     }
 }
 

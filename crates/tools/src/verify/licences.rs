@@ -37,7 +37,7 @@ pub(super) fn check(metadata: &Metadata) -> Result<()> {
 
 /// Whether an expression such as `(MIT OR GPL-3.0) AND Zlib` can be satisfied.
 fn allowed(expression: &str) -> Result<bool> {
-    // The old form of OR is a slash.
+    // Older crates write `/` for OR.
     let spaced = expression.replace('/', " OR ").replace('(', " ( ").replace(')', " ) ");
     let tokens: Vec<&str> = spaced.split_whitespace().collect();
     let mut cursor = 0;

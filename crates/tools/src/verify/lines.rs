@@ -33,9 +33,9 @@ const TOP_LEVEL_NAMES: &[&str] = &[
     "worker",
 ];
 
-/// The most lines of a hand-written file.
+/// The maximum number of lines in a hand-written file.
 const LINES_MAX: usize = 1000;
-/// The most columns of a line in Rust.
+/// The maximum width of a line of Rust.
 const COLUMNS_MAX: usize = 100;
 /// The suffixes of hand-written files.
 const SOURCE_SUFFIXES: &[&str] = &[".rs", ".js", ".mjs", ".css", ".html", ".md", ".toml"];
@@ -76,7 +76,7 @@ pub(super) fn check() -> Result<()> {
             findings.push(format!("{top}: not an allowed top-level name (verify/lines.rs)"));
         }
         if SOURCE_SUFFIXES.iter().any(|end| path.ends_with(end)) {
-            // A file that was just removed may still be in git's list.
+            // Skip unreadable files: git still lists a deleted file until the deletion is staged.
             if let Ok(text) = fs::read_to_string(root::path(&path)) {
                 findings.extend(findings_in(&path, &text));
             }

@@ -16,7 +16,6 @@ use cargo_metadata::{CargoOpt, Metadata, MetadataCommand};
 
 use crate::{compile, mutants, root, run};
 
-/// The name of a check and its function.
 type Check = (&'static str, fn() -> Result<()>);
 
 /// All checks, the fastest first.
@@ -76,6 +75,7 @@ fn features() -> Result<()> {
     let args = ["tree", "--edges", "normal", "--prefix", "none", "--format", "{p} {f}"];
     let tree = run::output(run::cargo().args(args))?;
     let for_tests = |line: &&str| line.contains("testing");
+    // `cargo tree` prints a path in parentheses only for the crates of this workspace.
     let ours = tree.lines().filter(|line| line.contains("(/"));
     fail_if_any(ours.filter(for_tests).map(str::to_owned).collect())
 }
@@ -100,7 +100,7 @@ fn rustdoc() -> Result<()> {
     cargo.args(["doc", "--workspace", "--no-deps", "--document-private-items"]);
     // Use the same features as for clippy. Otherwise cargo would check a hundred libraries again.
     cargo.args(["--features", "tools/wasm-tests"]);
-    // Private items are documented as well, so that links to them work.
+    // Allow links to private items: they work, because those items are documented too.
     run::run(cargo.env("RUSTDOCFLAGS", "-D warnings -A rustdoc::private-intra-doc-links"))
 }
 

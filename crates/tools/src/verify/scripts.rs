@@ -1,4 +1,5 @@
-//! Checks new JavaScript files with ESLint, and those that are shipped also with TypeScript.
+//! Lints JavaScript files with ESLint, and type-checks the shipped ones with TypeScript. Only *new*
+//! scripts are checked: those that `tests/older-scripts.txt` does not list.
 
 use std::fs;
 
@@ -12,10 +13,8 @@ use crate::{root, run};
 /// comments.
 const OLDER: &str = "tests/older-scripts.txt";
 
-/// The file extensions of scripts.
 const SCRIPTS: [&str; 3] = [".js", ".mjs", ".cjs"];
 
-/// Checks all new scripts.
 pub(super) fn check() -> Result<()> {
     let older = fs::read_to_string(root::path(OLDER)).with_context(|| format!("no {OLDER}"))?;
     let new = new_scripts(lines::files()?, &older);
@@ -30,7 +29,7 @@ pub(super) fn check() -> Result<()> {
     if shipped.is_empty() {
         return Ok(());
     }
-    // The types are in JSDoc comments.
+    // Check the JavaScript against the types in its JSDoc comments.
     let options = ["--noEmit", "--allowJs", "--checkJs", "--strict", "--skipLibCheck"];
     let target = ["--target", "es2023", "--module", "esnext", "--moduleResolution", "bundler"];
     let types = ["--typeRoots", "tests/node_modules/@types", "--types", "node"];

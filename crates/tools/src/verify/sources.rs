@@ -1,4 +1,5 @@
-//! Checks that the core crates use no clock, threads, files or platform-specific code.
+//! Checks that the core crates, which must be deterministic and run in wasm, use no clock, threads,
+//! files or platform-specific code. `edges.rs` lists these crates.
 
 use std::fs;
 
@@ -39,7 +40,7 @@ pub(super) fn check() -> Result<()> {
     for path in lines::files()? {
         let inside = core.iter().any(|dir| path.starts_with(dir)) && path.ends_with(".rs");
         if inside && path != STD_FS {
-            // A file that was just removed may still be in git's list.
+            // Skip unreadable files: git still lists a deleted file until the deletion is staged.
             if let Ok(text) = fs::read_to_string(root::path(&path)) {
                 findings.extend(findings_in(&path, &text));
             }
@@ -51,7 +52,7 @@ pub(super) fn check() -> Result<()> {
 fn findings_in(path: &str, text: &str) -> Vec<String> {
     let mut findings = Vec::new();
     for (number, line) in (1..).zip(text.lines()) {
-        // By convention, the tests of a module are at the end of its file.
+        // Stop at the test module, which by convention is at the end of the file.
         if line.trim_start().starts_with("#[cfg(test)]") && !line.contains(';') {
             break;
         }

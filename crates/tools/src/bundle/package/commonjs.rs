@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::bundle::site::Files;
 
-/// The expression for the URL of a script, which modules get from `import.meta`.
+/// The CommonJS replacement for `import.meta.url`.
 const URL: &str = "require('node:url').pathToFileURL(__filename).href";
 
 /// Globals that the copies import from Node's modules. Jest's jsdom environment lacks some of them,

@@ -6,12 +6,11 @@ use crate::test::steps::{IN_BROWSERS, Need, STEPS};
 pub(crate) struct LongTest {
     /// The test's name, for `--long`.
     pub(crate) name: &'static str,
-    /// A description of the test.
     pub(crate) about: &'static str,
-    /// The unit of the count.
+    /// What the test counts, such as `cases` or `runs`.
     pub(super) unit: &'static str,
-    /// The directories and files that the test covers. A change of them invalidates all earlier
-    /// runs.
+    /// The directories and files that the test covers. A change to any of these invalidates all
+    /// earlier runs.
     pub(super) covers: &'static [&'static str],
     /// The work of a round, which takes a few minutes.
     pub(super) round: RoundKind,
@@ -37,22 +36,19 @@ impl LongTest {
     }
 }
 
-/// The kinds of rounds.
 pub(super) enum RoundKind {
     /// Property tests with new random cases.
     Proptest {
-        /// The package of the tests.
         package: &'static str,
         /// The integration test that contains the tests.
         tests: &'static str,
-        /// Parts of the names of the tests, if the integration test has others as well.
+        /// Name filters for `cargo test`; empty to run all tests.
         names: &'static [&'static str],
         /// The number of cases of each test.
         cases: u64,
     },
     /// A test that reads a number of rounds and a seed from environment variables.
     Seeded {
-        /// The package of the test.
         package: &'static str,
         /// The integration test that contains the test.
         tests: &'static str,
@@ -75,14 +71,13 @@ pub(super) enum RoundKind {
     Robustness,
     /// The Kubernetes API server and the tests of its storage. There is only one round.
     Kubernetes,
-    /// Rounds of a test that reads their number from `KVORUM_ROUNDS`.
+    /// A browser test that repeats `rounds` times, which it reads from `KVORUM_ROUNDS`.
     InBrowsers { test: &'static str, rounds: u64 },
-    /// All tests in the step of this name, including those that take minutes. There is only one
-    /// round.
+    /// All tests of the `cargo xtask test` step with this name, including those that take minutes.
+    /// There is only one round.
     Step(&'static str),
 }
 
-/// All long tests.
 pub(crate) const LONG_TESTS: &[LongTest] = &[
     LongTest {
         name: "mvcc-model",

@@ -25,7 +25,7 @@ pub(super) struct Row {
 }
 
 impl Row {
-    /// Whether `old` is a result of the same test for other code.
+    /// Whether `old` is a result of the same test for a different version of the sources.
     pub(super) fn replaces(&self, old: &Self) -> bool {
         self.name == old.name && self.code != old.code
     }
