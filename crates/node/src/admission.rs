@@ -136,10 +136,10 @@ impl Admission {
 
     /// Records that this member now leads in `term`. It inherits `bytes` of uncommitted entries,
     /// which end at `last_index`.
-    pub(crate) fn lead(&mut self, term: u64, last: u64, bytes: usize) {
+    pub(crate) fn lead(&mut self, term: u64, last_index: u64, bytes: usize) {
         self.stop_leading();
         self.term = term;
-        self.record_append(last, bytes, true);
+        self.record_append(last_index, bytes, true);
     }
 
     /// Stops counting the entries up to index `commit`.

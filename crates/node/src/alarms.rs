@@ -25,8 +25,8 @@ impl Alarms {
             // As in etcd, the type NONE is accepted and has no effect.
             _ if request.alarm() == AlarmType::None => Vec::new(),
             AlarmAction::Activate => {
-                if let Err(at) = self.0.binary_search(&alarm) {
-                    self.0.insert(at, alarm);
+                if let Err(index) = self.0.binary_search(&alarm) {
+                    self.0.insert(index, alarm);
                 }
                 vec![alarm]
             }

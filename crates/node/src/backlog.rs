@@ -36,14 +36,14 @@ pub(crate) struct Backlog {
 
 impl Backlog {
     /// Records whether the host's queue for a link is full.
-    pub(crate) fn hold(&mut self, link: LinkId, full: bool) {
+    pub(crate) fn set_link_full(&mut self, link: LinkId, full: bool) {
         match full {
             true => self.full.insert(link, ()),
             false => self.full.remove(&link),
         };
     }
 
-    pub(crate) fn is_held(&self, origin: Origin) -> bool {
+    pub(crate) fn is_link_full(&self, origin: Origin) -> bool {
         matches!(origin, Origin::Link(link) if self.full.contains_key(&link))
     }
 
@@ -56,7 +56,7 @@ impl Backlog {
     pub(crate) fn accepts(&self, origin: Origin) -> bool {
         let is_queued = matches!(origin, Origin::Link(link) if self.waiting.contains_key(&link));
         let sent = self.sent.get(&origin).copied().unwrap_or(0);
-        !self.is_held(origin) && !is_queued && sent < TURN_BYTES
+        !self.is_link_full(origin) && !is_queued && sent < TURN_BYTES
     }
 
     /// Sends a message to a client in the host's own process. Such a client accepts any size.
@@ -138,9 +138,9 @@ pub(crate) fn server_frame(session: u64, body: &[u8]) -> Vec<u8> {
 /// Encodes a message as one frame, or as several pieces if it is large.
 fn frames(session: u64, body: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     let (count, fits) = (body.len().div_ceil(PIECE_BYTES), body.len() <= PIECE_BYTES);
-    body.chunks(PIECE_BYTES).enumerate().map(move |(at, piece)| match fits {
+    body.chunks(PIECE_BYTES).enumerate().map(move |(index, piece)| match fits {
         true => server_frame(session, piece),
-        false => Frame::Piece { session, last: at + 1 == count, body: piece }.encode(),
+        false => Frame::Piece { session, last: index + 1 == count, body: piece }.encode(),
     })
 }
 
@@ -184,11 +184,11 @@ mod tests {
     #[test]
     fn a_full_link_gets_nothing() {
         let mut backlog = Backlog::default();
-        backlog.hold(7, true);
+        backlog.set_link_full(7, true);
         assert_eq!(show(&backlog.send(7, 1, vec![0; PIECE_BYTES + 1])), []);
         assert_eq!(show(&backlog.send(7, 2, vec![0; PIECE_BYTES])), [(2, PIECE_BYTES, true)]);
         assert!(backlog.release().is_empty() && !backlog.accepts(LINK));
-        backlog.hold(7, false);
+        backlog.set_link_full(7, false);
         assert_eq!(show(&backlog.release()), [(1, PIECE_BYTES, false)]);
         backlog.end(LINK, 1);
         assert!(backlog.release().is_empty() && backlog.accepts(LINK));

@@ -143,9 +143,9 @@ mod tests {
     const TWO_OF_THREE: Connectivity = Connectivity { initial: 3, connected: 2, is_first: true };
 
     fn list(names: &[&str]) -> Formation {
-        let member = |(at, name): (usize, &&str)| InitialMember {
+        let member = |(index, name): (usize, &&str)| InitialMember {
             name: (*name).into(),
-            incarnation: Incarnation(at as u128 + 1),
+            incarnation: Incarnation(index as u128 + 1),
             ..<_>::default()
         };
         Formation { members: names.iter().enumerate().map(member).collect(), ..<_>::default() }
@@ -176,16 +176,16 @@ mod tests {
     #[test]
     fn a_majority_waits_for_the_others_at_first() {
         let (mut bootstrap, vote) = (Bootstrap::default(), Vote::default());
-        let mut at = |now, peers| {
+        let mut proposes_at = |now, peers| {
             bootstrap.propose((now, 1000), peers, ("a", &vote), || list(&["a", "b"])).is_some()
         };
-        assert!(!at(0, Connectivity { connected: 1, ..TWO_OF_THREE }));
-        assert!(!at(1, TWO_OF_THREE));
-        assert!(!at(1000, TWO_OF_THREE));
-        assert!(!at(1001, Connectivity { is_first: false, ..TWO_OF_THREE }));
-        assert!(at(1001, TWO_OF_THREE));
-        assert!(!at(1002, TWO_OF_THREE), "one attempt at a time");
-        assert!(at(1001 + RETRY_MS, TWO_OF_THREE));
+        assert!(!proposes_at(0, Connectivity { connected: 1, ..TWO_OF_THREE }));
+        assert!(!proposes_at(1, TWO_OF_THREE));
+        assert!(!proposes_at(1000, TWO_OF_THREE));
+        assert!(!proposes_at(1001, Connectivity { is_first: false, ..TWO_OF_THREE }));
+        assert!(proposes_at(1001, TWO_OF_THREE));
+        assert!(!proposes_at(1002, TWO_OF_THREE), "must not propose while a ballot is in flight");
+        assert!(proposes_at(1001 + RETRY_MS, TWO_OF_THREE));
     }
 
     #[test]

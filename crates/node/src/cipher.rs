@@ -97,11 +97,11 @@ mod tests {
             assert_eq!(cipher.open(&route, &body).as_deref(), Some(&b"secret"[..]));
             assert_eq!(Cipher::new(6).open(&route, &body), None, "another key");
             assert_eq!(cipher.open(&self::route(2), &body), None, "another route");
-            for at in 0..body.len() {
+            for index in 0..body.len() {
                 let mut changed = body.clone();
-                changed[at] ^= 1;
-                assert_eq!(cipher.open(&route, &changed), None, "byte {at}");
-                assert_eq!(cipher.open(&route, &body[..at]), None, "cut at {at}");
+                changed[index] ^= 1;
+                assert_eq!(cipher.open(&route, &changed), None, "byte {index}");
+                assert_eq!(cipher.open(&route, &body[..index]), None, "cut at {index}");
             }
         }
     }

@@ -66,12 +66,12 @@ impl Followed {
             Request::Txn(_) if request.is_read() => return self.check_read(),
             _ => {}
         }
-        let changes = match request {
+        let is_write = match request {
             Request::Follow(_) | Request::Alarm(_) => false,
             Request::LeaseKeepAlive(_) => true,
             _ => request.is_change() && !request.changes_members(),
         };
-        match self.is_following() && changes {
+        match self.is_following() && is_write {
             true => Err(refused(format!(
                 "kvorum: this cluster follows cluster {:x}, and accepts no writes or logins: \
                  send them to that cluster, or to a member here that runs with --follow",

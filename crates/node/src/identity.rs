@@ -185,7 +185,7 @@ impl Identity {
 
     /// Records the list that forms the cluster. This happens only once.
     pub(crate) fn form(&mut self, formation: Formation) -> Record {
-        debug_assert!(self.names.formation.is_none(), "a cluster forms once");
+        debug_assert!(self.names.formation.is_none(), "the cluster has already formed");
         self.names.vote = None;
         self.names.formation = Some(formation);
         self.formed = self.names.formed();
@@ -244,11 +244,11 @@ impl KnownBoots {
     /// the same name.
     fn of(&mut self, name: &str, member: u64) -> &mut KnownBoot {
         let known = self.peers.iter().position(|known| known.name == name);
-        let at = known.unwrap_or_else(|| {
+        let index = known.unwrap_or_else(|| {
             self.peers.push(KnownBoot { name: name.into(), ..KnownBoot::default() });
             self.peers.len() - 1
         });
-        let known = &mut self.peers[at];
+        let known = &mut self.peers[index];
         if known.member != member {
             *known = KnownBoot { name: name.into(), member, ..KnownBoot::default() };
         }
@@ -272,8 +272,8 @@ impl Boots {
     }
 
     fn nonce(&self, counter: u64) -> u64 {
-        let at = counter.checked_sub(self.first).and_then(|at| usize::try_from(at).ok());
-        at.and_then(|at| self.nonces.get(at)).copied().unwrap_or(0)
+        let index = counter.checked_sub(self.first).and_then(|index| usize::try_from(index).ok());
+        index.and_then(|index| self.nonces.get(index)).copied().unwrap_or(0)
     }
 }
 
@@ -335,12 +335,14 @@ pub(crate) fn raft_start(
         )));
     }
     let mut entries = Vec::with_capacity(recovered.entries.len());
-    for (at, payload) in recovered.entries.iter().filter(|(at, _)| *at > index) {
+    for (record_index, payload) in
+        recovered.entries.iter().filter(|(record_index, _)| *record_index > index)
+    {
         let entry = Entry::decode(payload.as_ref())
-            .map_err(|error| corrupt(format!("entry {at} cannot be read: {error}")))?;
+            .map_err(|error| corrupt(format!("entry {record_index} cannot be read: {error}")))?;
         let expected = index + 1 + entries.len() as u64;
-        if entry.index != *at || *at != expected {
-            return Err(corrupt(format!("expected entry {expected}, found {at}")));
+        if entry.index != *record_index || *record_index != expected {
+            return Err(corrupt(format!("expected entry {expected}, found {record_index}")));
         }
         entries.push(entry);
     }

@@ -67,14 +67,14 @@ impl Leases {
 
     /// The next lease that has expired, if its revocation may be proposed now.
     pub(crate) fn next_expired(&self, now: u64) -> Option<i64> {
-        let (at, id) = *self.queue.first()?;
-        (self.revoking.len() < MAX_REVOKING && at <= now - self.stalled).then_some(id)
+        let (expires_at, id) = *self.queue.first()?;
+        (self.revoking.len() < MAX_REVOKING && expires_at <= now - self.stalled).then_some(id)
     }
 
     /// Records that the revocation of a lease is proposed.
     pub(crate) fn revoke(&mut self, id: i64) {
-        if let Some(at) = self.expiry.get(&id) {
-            self.queue.remove(&(*at, id));
+        if let Some(expires_at) = self.expiry.get(&id) {
+            self.queue.remove(&(*expires_at, id));
         }
         self.revoking.insert(id);
     }
@@ -123,7 +123,10 @@ impl Leases {
             }
             Request::LeaseTimeToLive(request) => {
                 let (id, granted) = (request.id, store.lease(request.id));
-                let left = self.expiry.get(&id).map_or(0, |at| at.saturating_sub(now) / 1000);
+                let left = self
+                    .expiry
+                    .get(&id)
+                    .map_or(0, |expires_at| expires_at.saturating_sub(now) / 1000);
                 let ttl = granted.map_or(-1, |_| i64::try_from(left).unwrap_or(i64::MAX));
                 let granted_ttl = granted.unwrap_or(0);
                 Some(LeaseTimeToLiveResponse { id, ttl, granted_ttl, ..<_>::default() }.into())
@@ -149,15 +152,15 @@ impl Leases {
         self.stalled += millis;
     }
 
-    fn set(&mut self, id: i64, at: u64) {
+    fn set(&mut self, id: i64, expires_at: u64) {
         self.forget(id);
-        self.expiry.insert(id, at);
-        self.queue.insert((at, id));
+        self.expiry.insert(id, expires_at);
+        self.queue.insert((expires_at, id));
     }
 
     fn forget(&mut self, id: i64) {
-        if let Some(at) = self.expiry.remove(&id) {
-            self.queue.remove(&(at, id));
+        if let Some(expires_at) = self.expiry.remove(&id) {
+            self.queue.remove(&(expires_at, id));
         }
         self.revoking.remove(&id);
     }

@@ -26,13 +26,13 @@ use crate::config::StartError;
 const ADDED: &[fn(&Request) -> bool] = &[
     Request::changes_members,
     |request| matches!(request, Request::MemberAdd(add) if add.invitation.is_some()),
-    is_of_level_4,
+    needs_level_4,
     |request| matches!(request, Request::Follow(_)),
 ];
 
 /// Whether a request is larger than older builds accept, sets `max_learners`, or is an invitation
 /// that grants a vote.
-fn is_of_level_4(request: &Request) -> bool {
+fn needs_level_4(request: &Request) -> bool {
     let votes = |add: &MemberAddRequest| add.invitation.as_ref().is_some_and(|invite| invite.votes);
     let adds = matches!(request, Request::MemberAdd(add) if add.max_learners > 0 || votes(add));
     adds || check::is_beyond_defaults(request)
@@ -44,7 +44,7 @@ pub const LEVEL: u32 = 1 + ADDED.len() as u32;
 /// The level that a request needs.
 pub(crate) fn level_of(request: &Request) -> u32 {
     let added = ADDED.iter().rposition(|holds| holds(request));
-    added.map_or(1, |at| at as u32 + 2)
+    added.map_or(1, |index| index as u32 + 2)
 }
 
 #[derive(Clone, Copy, Debug)]

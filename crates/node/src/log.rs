@@ -71,7 +71,7 @@ impl RaftLog {
     }
 
     /// The number of entries, and the bytes of their data.
-    pub(crate) fn weight(&self) -> (u64, usize) {
+    pub(crate) fn size(&self) -> (u64, usize) {
         (self.entries.len() as u64, self.bytes)
     }
 
@@ -247,18 +247,18 @@ mod tests {
     #[test]
     fn truncation_keeps_the_position_before_the_log() {
         let mut log = log(9);
-        assert_eq!(log.weight(), (9, 900));
+        assert_eq!(log.size(), (9, 900));
         assert_eq!(log.cut(6), Some(LogPosition { index: 6, term: 3 }));
         assert_eq!((log.first_index(), log.last_index()), (Ok(7), Ok(9)));
         assert_eq!((log.term(6), log.term(9)), (Ok(3), Ok(4)));
         assert_eq!(log.term(5), Err(Error::Store(StorageError::Compacted)));
         assert_eq!(log.term(10), Err(Error::Store(StorageError::Unavailable)));
         assert_eq!(log.cut(6), None, "already truncated");
-        assert_eq!(log.weight(), (3, 300));
+        assert_eq!(log.size(), (3, 300));
         log.append(&[entry(8)]);
-        assert_eq!((log.last(), log.weight()), (8, (2, 200)));
+        assert_eq!((log.last(), log.size()), (8, (2, 200)));
         assert_eq!(log.cut(8), Some(LogPosition { index: 8, term: 3 }));
-        assert_eq!((log.last(), log.weight()), (8, (0, 0)));
+        assert_eq!((log.last(), log.size()), (8, (0, 0)));
     }
 
     #[test]

@@ -270,8 +270,8 @@ impl Members {
                 Ok(RaftId(remove.id))
             }
             Request::MemberRemove(remove) => {
-                let at = self.position_of(remove.id)?;
-                let member = self.list.remove(at);
+                let index = self.position_of(remove.id)?;
+                let member = self.list.remove(index);
                 let removed = match rules.is_guest(&member) {
                     true => &mut self.removed_guests,
                     false => &mut self.removed,
@@ -283,14 +283,14 @@ impl Members {
                 Ok(RaftId(remove.id))
             }
             Request::MemberUpdate(update) => {
-                let at = self.position_of(update.id)?;
+                let index = self.position_of(update.id)?;
                 self.check_urls(&update.peer_urls, Some(RaftId(update.id)))?;
-                self.list[at].peer_urls.clone_from(&update.peer_urls);
+                self.list[index].peer_urls.clone_from(&update.peer_urls);
                 Ok(RaftId(update.id))
             }
             Request::MemberPromote(promote) => {
-                let at = self.position_of(promote.id)?;
-                let member = &mut self.list[at];
+                let index = self.position_of(promote.id)?;
+                let member = &mut self.list[index];
                 if member.votes {
                     return Err(Error::MemberNotLearner);
                 }
@@ -329,7 +329,7 @@ impl Members {
         let Claim { id, name, incarnation, invitation, peer_urls, is_permanent } = claim;
         let is_known = self.get(id).is_some() || self.is_removed(id);
         let is_taken = self.list.iter().any(|member| member.name == name);
-        let Some(at) = self.invitations.iter().position(|open| open.id == invitation) else {
+        let Some(index) = self.invitations.iter().position(|open| open.id == invitation) else {
             return false;
         };
         if is_known || is_taken || self.list.len() >= limits::MEMBERS {
@@ -340,11 +340,11 @@ impl Members {
             ClusterMember { id, name, incarnation, peer_urls, is_permanent, ..<_>::default() };
         let is_guest = rules.is_guest(&member);
         let has_enough_voters = !is_guest && self.voters(rules) >= limits::INVITED_VOTERS;
-        let invitation = &mut self.invitations[at];
+        let invitation = &mut self.invitations[index];
         member.learner =
             invitation.is_learner || has_enough_voters || (is_guest && !invitation.votes);
         match invitation.uses {
-            ..=1 => drop(self.invitations.remove(at)),
+            ..=1 => drop(self.invitations.remove(index)),
             _ => invitation.uses -= 1,
         }
         self.insert(member);
@@ -375,8 +375,8 @@ impl Members {
     }
 
     fn insert(&mut self, member: ClusterMember) {
-        let at = self.list.partition_point(|other| other.id < member.id);
-        self.list.insert(at, member);
+        let index = self.list.partition_point(|other| other.id < member.id);
+        self.list.insert(index, member);
     }
 
     fn add(&mut self, rules: Rules, id: RaftId, add: &MemberAddRequest) -> Result<()> {
@@ -470,7 +470,7 @@ mod tests {
             Claim { id, name: "b".into(), incarnation, ..Claim::default() }
         };
         assert!(members.claim(RULES, claim(5)));
-        assert!(!members.claim(RULES, claim(6)), "one directory only");
+        assert!(!members.claim(RULES, claim(6)), "a second claim must fail");
         let promote = MemberPromoteRequest { id: id.0 }.into();
         assert_eq!(members.apply(RULES, RequestId::default(), &promote), Ok(id));
         assert_eq!(members.conf().voters, [id.0]);
@@ -578,7 +578,7 @@ mod tests {
             add(&mut members, number, &url, number == 0).expect("add a member");
         }
         assert_eq!(add(&mut members, 98, "http://h:98", true), Err(Error::TooManyLearners));
-        let full = add(&mut members, 99, "http://h:99", false).expect_err("too many voters");
+        let full = add(&mut members, 99, "http://h:99", false).expect_err("reject voter 10");
         assert!(full.text().contains("at most 9"), "{full}");
     }
 

@@ -114,14 +114,18 @@ impl Outbox {
         match self.barrier <= self.durable {
             true => self.send(link, frame),
             // Hellos are repeated while the disk is slow. One copy is enough.
-            false if self.held.iter().any(|(_, at, held)| *at == link && *held == frame) => {}
+            false
+                if self
+                    .held
+                    .iter()
+                    .any(|(_, held_link, held)| *held_link == link && *held == frame) => {}
             false => self.held.push_back((self.barrier, link, frame)),
         }
     }
 
     /// Drops the held messages for a connection that has closed.
     pub(crate) fn drop_link(&mut self, link: LinkId) {
-        self.held.retain(|(_, held, _)| *held != link);
+        self.held.retain(|(_, held_link, _)| *held_link != link);
     }
 
     /// Closes the batch, if it holds anything.
@@ -140,11 +144,11 @@ impl Outbox {
     pub(crate) fn persisted(&mut self, number: u64) -> Vec<OnDurable> {
         self.durable = self.durable.max(number.min(self.next - 1));
         let durable = self.durable;
-        while let Some((_, link, frame)) = self.held.pop_front_if(|(at, ..)| *at <= durable) {
+        while let Some((_, link, frame)) = self.held.pop_front_if(|(batch, ..)| *batch <= durable) {
             self.send(link, frame);
         }
         let mut due = Vec::new();
-        while let Some((_, action)) = self.actions.pop_front_if(|(at, _)| *at <= durable) {
+        while let Some((_, action)) = self.actions.pop_front_if(|(batch, _)| *batch <= durable) {
             due.push(action);
         }
         due

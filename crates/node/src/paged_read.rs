@@ -41,14 +41,14 @@ impl PagedRead {
     /// Reads as much as the budget allows. Returns the answer once it is complete.
     pub(crate) fn step(&mut self, store: &Store, budget: &mut Budget) -> Result<Option<Response>> {
         Ok(match self {
-            Self::Range(reading) => reading.step(store, budget)?.map(Response::Range),
-            Self::Part(reading) => reading.step(store, budget)?.map(|range| {
-                let (header, next) = (range.header, reading.take_next());
+            Self::Range(cursor) => cursor.step(store, budget)?.map(Response::Range),
+            Self::Part(cursor) => cursor.step(store, budget)?.map(|range| {
+                let (header, next) = (range.header, cursor.take_next());
                 let (kvs, more, count) = (range.kvs, range.more, range.count);
                 Response::RangePart(RangePartResponse { header, kvs, more, count, next })
             }),
-            Self::Txn(reading) => reading.step(store, budget)?.map(Response::Txn),
-            Self::Hash(hashing) => hashing.step(store, budget)?.map(|hash| {
+            Self::Txn(cursor) => cursor.step(store, budget)?.map(Response::Txn),
+            Self::Hash(cursor) => cursor.step(store, budget)?.map(|hash| {
                 let mut response = HashKvResponse {
                     hash: hash.hash,
                     compact_revision: hash.compact_revision,
@@ -58,9 +58,9 @@ impl PagedRead {
                 response.header.revision = store.revision();
                 Response::HashKv(response)
             }),
-            Self::History(reading) => reading.step(store, budget)?.map(Response::HistoryPart),
+            Self::History(cursor) => cursor.step(store, budget)?.map(Response::HistoryPart),
             Self::Check(keys, _) => keys.step(store, budget)?.then_some(Response::Nothing),
-            Self::Lease(id, attached) => attached.step(store, budget)?.map(|keys| {
+            Self::Lease(id, cursor) => cursor.step(store, budget)?.map(|keys| {
                 LeaseTimeToLiveResponse { id: *id, keys, ..LeaseTimeToLiveResponse::default() }
                     .into()
             }),

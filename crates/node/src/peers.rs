@@ -325,12 +325,12 @@ impl Peers {
     /// Records the peer at the other end of a direct link. Returns that boot's older links.
     pub(crate) fn set_remote(&mut self, link: LinkId, identity: &MemberIdentity) -> Vec<LinkId> {
         let remote = Some((identity.name.clone(), identity.boot));
-        let older = |(other, held): (&LinkId, &Link)| {
-            (*other != link && held.remote == remote).then_some(*other)
+        let older = |(other, state): (&LinkId, &Link)| {
+            (*other != link && state.remote == remote).then_some(*other)
         };
         let older = self.links.iter().filter_map(older).collect();
-        if let Some(held) = self.links.get_mut(&link) {
-            held.remote = remote;
+        if let Some(state) = self.links.get_mut(&link) {
+            state.remote = remote;
         }
         older
     }

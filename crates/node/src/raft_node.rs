@@ -96,7 +96,7 @@ pub(crate) struct RaftNode {
     early_reads: Vec<Message>,
     /// Whether `--force-new-cluster` is in progress. raft then treats this member as the only
     /// voter, although the other members are not all removed yet.
-    alone: bool,
+    force_new_cluster: bool,
     /// The index of the last applied entry. It can exceed the durable index after a snapshot, so
     /// raft gets the lower of the two.
     applied: u64,
@@ -167,7 +167,7 @@ impl RaftNode {
             hard_state_dirty: false,
             appended_since_tick: false,
             early_reads: Vec::new(),
-            alone: false,
+            force_new_cluster: false,
             applied,
         };
         node.reseed_timeout();
@@ -260,7 +260,7 @@ impl RaftNode {
     }
 
     /// Whether this member's vote for another one may not be durable yet.
-    pub(crate) fn is_voting(&self) -> bool {
+    pub(crate) fn has_unsynced_vote(&self) -> bool {
         let vote = self.raw.raft.vote;
         vote != 0 && vote != self.id && self.durable < self.issued
     }
@@ -376,9 +376,9 @@ impl RaftNode {
                 self.vote_batch = batch;
             }
         }
-        let leading = ready.take_messages();
+        let leader_messages = ready.take_messages();
         let persisted_messages = ready.take_persisted_messages();
-        self.hold(self.vote_batch, leading);
+        self.hold(self.vote_batch, leader_messages);
         self.hold(self.issued, persisted_messages);
         let step = Step {
             records,

@@ -126,11 +126,12 @@ impl Reads {
     /// Records the index that the leader has confirmed for a context. It is valid for all reads
     /// that began before the context was sent.
     pub(crate) fn confirm(&mut self, context: &[u8], index: u64) {
-        let Some(at) = self.attempts.iter().rposition(|attempt| attempt.context == context) else {
+        let Some(position) = self.attempts.iter().rposition(|attempt| attempt.context == context)
+        else {
             return;
         };
         let index = self.confirmed.back().map_or(index, |(last, _)| index.max(*last));
-        let reads = self.attempts.drain(..=at).flat_map(|attempt| attempt.reads).collect();
+        let reads = self.attempts.drain(..=position).flat_map(|attempt| attempt.reads).collect();
         self.confirmed.push_back((index, reads));
         self.forget_attempts();
     }
@@ -290,7 +291,7 @@ mod tests {
         assert_eq!(next(&mut reads, Some(one)), Some(2));
         assert_eq!(next(&mut reads, Some(one)), None);
         assert_eq!(next(&mut reads, None), Some(1));
-        assert_eq!(reads.expire(10).len(), 1, "no read waits for ever");
+        assert_eq!(reads.expire(10).len(), 1, "a ready read must expire, too");
         assert_eq!((reads.count, reads.bytes, reads.ready.len()), (0, 0, 0));
     }
 }

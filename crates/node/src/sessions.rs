@@ -68,13 +68,13 @@ impl Sessions {
 
     /// Records whether the host's queue for a link is full. Returns the numbers of the link's
     /// sessions.
-    pub(crate) fn hold(&mut self, link: LinkId, full: bool) -> Vec<u64> {
-        self.backlog.hold(link, full);
+    pub(crate) fn set_link_full(&mut self, link: LinkId, full: bool) -> Vec<u64> {
+        self.backlog.set_link_full(link, full);
         self.of_link(link).map(|(_, number)| number).collect()
     }
 
-    pub(crate) fn is_held(&self, origin: Origin) -> bool {
-        self.backlog.is_held(origin)
+    pub(crate) fn is_link_full(&self, origin: Origin) -> bool {
+        self.backlog.is_link_full(origin)
     }
 
     /// Whether clients of this origin may be sent one more answer in this turn, of any size.
@@ -188,16 +188,16 @@ mod tests {
 
     #[test]
     fn only_sessions_behind_links_are_limited() {
-        let (mut sessions, most) = (Sessions::default(), limits::SESSIONS as u64);
-        for session in 0..=2 * most {
+        let (mut sessions, limit) = (Sessions::default(), limits::SESSIONS as u64);
+        for session in 0..=2 * limit {
             assert!(sessions.number(Origin::Host, session).is_some());
         }
-        for session in 0..most {
+        for session in 0..limit {
             assert!(sessions.number(Origin::Link(session as u32 % 7), session).is_some());
         }
-        assert_eq!(sessions.number(Origin::Link(1), most), None);
+        assert_eq!(sessions.number(Origin::Link(1), limit), None);
         assert!(sessions.number(Origin::Link(1), 1).is_some(), "an existing session");
         sessions.end_link(0);
-        assert!(sessions.number(Origin::Link(1), most).is_some(), "below the limit again");
+        assert!(sessions.number(Origin::Link(1), limit).is_some(), "below the limit again");
     }
 }

@@ -74,18 +74,18 @@ struct Outgoing {
     /// last piece.
     next: Option<Revision>,
     /// The index of the last entry in the snapshot, once its last piece is sent.
-    last: Option<u64>,
+    last_index: Option<u64>,
 }
 
 impl Outgoing {
-    /// Handles a request of the follower, which has all rows before revision `at`.
-    fn handle_request(&mut self, now: u64, at: Revision, anew: bool) {
+    /// Handles a request of the follower, which has all rows before revision `start`.
+    fn handle_request(&mut self, now: u64, start: Revision, resend: bool) {
         (self.contact_at, self.requested_at) = (now, Some(now));
-        if anew {
+        if resend {
             self.sent.clear();
-            (self.next, self.last) = (Some(at), None);
+            (self.next, self.last_index) = (Some(start), None);
         }
-        while self.sent.front().is_some_and(|sent| *sent < at) {
+        while self.sent.front().is_some_and(|sent| *sent < start) {
             self.sent.pop_front();
         }
     }
@@ -153,7 +153,7 @@ pub(crate) struct PieceRequest {
     pub(crate) id: u64,
     pub(crate) from: Revision,
     /// Whether the leader must resend from `from`, because the pieces in flight are ignored.
-    pub(crate) anew: bool,
+    pub(crate) resend: bool,
 }
 
 pub(crate) struct Piece<'a> {
@@ -183,7 +183,7 @@ impl Snapshots {
             requested_at: None,
             sent: VecDeque::new(),
             next: None,
-            last: None,
+            last_index: None,
         };
         self.outgoing.insert(message.to, outgoing);
     }
@@ -218,11 +218,11 @@ impl Snapshots {
         &mut self,
         from: RaftId,
         id: u64,
-        (at, anew): (Revision, bool),
+        (start, resend): (Revision, bool),
         now: u64,
     ) -> bool {
         let outgoing = self.outgoing.get_mut(&from.0).filter(|outgoing| outgoing.id == id);
-        outgoing.map(|outgoing| outgoing.handle_request(now, at, anew)).is_some()
+        outgoing.map(|outgoing| outgoing.handle_request(now, start, resend)).is_some()
     }
 
     /// The id of a follower's snapshot, and the revision at which its next piece begins, if there
@@ -234,18 +234,23 @@ impl Snapshots {
     }
 
     /// Records that the next piece was sent. The one after it begins at `next`. If it was the last
-    /// piece, `last` is the last entry in the snapshot.
-    pub(crate) fn sent_piece(&mut self, to: RaftId, next: Option<Revision>, last: Option<u64>) {
+    /// piece, `last_index` is the last entry in the snapshot.
+    pub(crate) fn sent_piece(
+        &mut self,
+        to: RaftId,
+        next: Option<Revision>,
+        last_index: Option<u64>,
+    ) {
         let Some(outgoing) = self.outgoing.get_mut(&to.0) else { return };
         outgoing.sent.extend(outgoing.next);
-        (outgoing.next, outgoing.last) = (next, last);
+        (outgoing.next, outgoing.last_index) = (next, last_index);
     }
 
     /// The index after which the log must be retained, for followers that have just received a
     /// snapshot up to it.
     pub(crate) fn pinned_index(&self, now: u64) -> Option<u64> {
         let active = self.outgoing.values().filter(|outgoing| outgoing.is_active(now));
-        active.filter_map(|outgoing| outgoing.last).min()
+        active.filter_map(|outgoing| outgoing.last_index).min()
     }
 
     /// Whether a follower is receiving a snapshot from this member.
@@ -309,20 +314,20 @@ impl Snapshots {
         if has_space { self.request_pieces(now, false) } else { None }
     }
 
-    fn request_pieces(&mut self, now: u64, anew: bool) -> Option<PieceRequest> {
+    fn request_pieces(&mut self, now: u64, resend: bool) -> Option<PieceRequest> {
         let incoming = self.incoming.as_mut()?;
         let from = incoming.next.filter(|_| matches!(incoming.stage, Stage::Filling))?;
         incoming.requested_at = Some(now);
-        Some(PieceRequest { to: incoming.from, id: incoming.id, from, anew })
+        Some(PieceRequest { to: incoming.from, id: incoming.id, from, resend })
     }
 
-    /// The next job for the snapshot. `filling` is the state of the next generation.
-    pub(crate) fn job(&mut self, filling: Next, generation: u64) -> Option<(JobKind, Job)> {
+    /// The next job for the snapshot. `next_state` is the state of the next generation.
+    pub(crate) fn job(&mut self, next_state: Next, generation: u64) -> Option<(JobKind, Job)> {
         let Some(incoming) = &mut self.incoming else {
             // The generation of an abandoned snapshot has to be removed.
-            return (filling == FILLING_FROM_PEER).then_some((JobKind::Abandon, Job::Abandon));
+            return (next_state == FILLING_FROM_PEER).then_some((JobKind::Abandon, Job::Abandon));
         };
-        match (&incoming.stage, filling) {
+        match (&incoming.stage, next_state) {
             (Stage::Pending, Next::None) => {
                 let from = Source::Peer;
                 Some((JobKind::Begin(from), Job::Begin { generation, from }))
@@ -342,9 +347,9 @@ impl Snapshots {
     }
 
     /// Called when a generation was created. If it is for this snapshot, requests the first pieces.
-    pub(crate) fn begun(&mut self, filling: Next, now: u64) -> Option<PieceRequest> {
+    pub(crate) fn begun(&mut self, next_state: Next, now: u64) -> Option<PieceRequest> {
         let incoming = self.incoming.as_mut()?;
-        if !matches!(incoming.stage, Stage::Pending) || filling != FILLING_FROM_PEER {
+        if !matches!(incoming.stage, Stage::Pending) || next_state != FILLING_FROM_PEER {
             return None;
         }
         incoming.stage = Stage::Filling;

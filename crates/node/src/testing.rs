@@ -254,7 +254,7 @@ pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
         is_permanent: true,
     });
     let status_change = Some(StatusChange { id: RaftId(1), votes: true, is_permanent: true });
-    let mut kept = vec![
+    let mut samples = vec![
         ("a level", LevelChange { level: 2 }.encode_to_vec()),
         ("a claim", Command { claim, ..Command::default() }.encode_to_vec()),
         ("a standing", Command { status_change, ..Command::default() }.encode_to_vec()),
@@ -262,8 +262,8 @@ pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
         ("slot 3, a hard state", hard_state.encode_to_vec()),
         ("the store's note", AppliedState::sample().encode_to_vec()),
     ];
-    kept.extend(crate::identity::samples());
-    kept
+    samples.extend(crate::identity::samples());
+    samples
 }
 
 /// A record of the log as a short text.

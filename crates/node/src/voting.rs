@@ -75,7 +75,7 @@ pub(crate) fn next_change(
 }
 
 /// The guest that has to lose its vote before another member is removed, if there is one.
-pub(crate) fn guest_before(members: &Members, rules: Rules, removed: RaftId) -> Option<RaftId> {
+pub(crate) fn guest_to_demote(members: &Members, rules: Rules, removed: RaftId) -> Option<RaftId> {
     let voters = || members.iter().filter(|member| member.votes);
     let others = voters().filter(|member| !rules.is_guest(member) && member.id != removed).count();
     let mut guests = voters().filter(|member| rules.is_guest(member) && member.id != removed);
@@ -170,7 +170,7 @@ mod tests {
         let find = |permanent| {
             members.iter().find(|m| m.votes && m.is_permanent == permanent).expect("a voter").id
         };
-        assert_eq!(guest_before(&members, RULES, find(true)), Some(find(false)));
-        assert_eq!(guest_before(&members, RULES, find(false)), None);
+        assert_eq!(guest_to_demote(&members, RULES, find(true)), Some(find(false)));
+        assert_eq!(guest_to_demote(&members, RULES, find(false)), None);
     }
 }

@@ -60,8 +60,8 @@ impl Window {
     }
 
     fn bit_of(counter: u64) -> (usize, u64) {
-        let at = counter % SIZE;
-        ((at / 64) as usize, 1 << (at % 64))
+        let index = counter % SIZE;
+        ((index / 64) as usize, 1 << (index % 64))
     }
 }
 

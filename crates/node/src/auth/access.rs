@@ -235,8 +235,8 @@ impl LeaseKeys {
     /// Continues as far as the budget allows. Returns true once all keys are checked and allowed.
     pub(crate) fn step(&mut self, store: &Store, budget: &mut Budget) -> Result<bool> {
         while let Some(&lease) = self.leases.last() {
-            let attached = self.keys.get_or_insert_with(|| LeaseKeysCursor::new(lease));
-            let Some(keys) = attached.step(store, budget)? else { return Ok(false) };
+            let cursor = self.keys.get_or_insert_with(|| LeaseKeysCursor::new(lease));
+            let Some(keys) = cursor.step(store, budget)? else { return Ok(false) };
             let allowed = |key: &Bytes| self.allowed.iter().any(|range| range.contains(key));
             if !keys.iter().all(allowed) {
                 return Err(Error::PermissionDenied);

@@ -86,7 +86,7 @@ fn nested_operations_are_checked() {
     let version = TargetUnion::Version(0);
     let compare = vec![Compare::new("w", CompareResult::Equal, version)];
     let txn = TxnRequest { compare, ..TxnRequest::default() };
-    assert_eq!(check(txn.clone()), DENIED, "a comparison reads");
+    assert_eq!(check(txn.clone()), DENIED, "a comparison must need permission to read");
     assert_eq!(check(txn_of(vec![txn.into()])), DENIED);
 }
 

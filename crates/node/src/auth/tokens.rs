@@ -79,8 +79,8 @@ struct Token {
 
 impl Tokens {
     /// Ignores the logins up to this log index, which are replayed after a restart.
-    pub(crate) fn ignore_up_to(&mut self, last: u64) {
-        self.ignored_up_to = last;
+    pub(crate) fn ignore_up_to(&mut self, last_index: u64) {
+        self.ignored_up_to = last_index;
     }
 
     /// Adds the token of the login at log index `index`. It expires after `ttl_ms` without use.

@@ -19,7 +19,7 @@ pub(crate) struct Users {
     #[prost(bool, tag = "1")]
     enabled: bool,
     #[prost(uint64, tag = "2")]
-    changes: u64,
+    change_count: u64,
     /// Invariant: sorted by name.
     #[prost(message, repeated, tag = "3")]
     users: Vec<User>,
@@ -41,7 +41,7 @@ impl Users {
             options: Some(api::auth::UserAddOptions { no_password: true }),
         };
         let role = Role { name: "r".into(), key_permission: vec![perm] };
-        Self { enabled: true, changes: 5, users: vec![user], roles: vec![role] }
+        Self { enabled: true, change_count: 5, users: vec![user], roles: vec![role] }
     }
 
     /// Whether permissions are checked.
@@ -60,21 +60,21 @@ impl Users {
         let StoredAuth { enabled, revision, mut users, mut roles } = stored;
         users.sort_by(|a, b| a.name.cmp(&b.name));
         roles.sort_by(|a, b| a.name.cmp(&b.name));
-        Self { enabled, changes: revision.saturating_sub(1), users, roles }
+        Self { enabled, change_count: revision.saturating_sub(1), users, roles }
     }
 
     /// Whether users and roles have never been changed.
     pub(crate) fn is_untouched(&self) -> bool {
-        self.changes == 0
+        self.change_count == 0
     }
 
     /// The auth revision. It counts the changes of users and roles, from 1 as in etcd.
     pub(crate) fn revision(&self) -> u64 {
-        self.changes + 1
+        self.change_count + 1
     }
 
     pub(crate) fn user(&self, name: &str) -> Option<&User> {
-        self.user_index(name).ok().map(|at| &self.users[at])
+        self.user_index(name).ok().map(|index| &self.users[index])
     }
 
     fn user_index(&self, name: &str) -> Result<usize, usize> {
@@ -82,12 +82,12 @@ impl Users {
     }
 
     fn user_mut(&mut self, name: &str) -> Result<&mut User> {
-        let at = self.user_index(name).map_err(|_| Error::UserNotFound)?;
-        Ok(&mut self.users[at])
+        let index = self.user_index(name).map_err(|_| Error::UserNotFound)?;
+        Ok(&mut self.users[index])
     }
 
     pub(super) fn role(&self, name: &str) -> Option<&Role> {
-        self.role_index(name).ok().map(|at| &self.roles[at])
+        self.role_index(name).ok().map(|index| &self.roles[index])
     }
 
     fn role_index(&self, name: &str) -> Result<usize, usize> {
@@ -95,8 +95,8 @@ impl Users {
     }
 
     fn role_mut(&mut self, name: &str) -> Result<&mut Role> {
-        let at = self.role_index(name).map_err(|_| Error::RoleNotFound)?;
-        Ok(&mut self.roles[at])
+        let index = self.role_index(name).map_err(|_| Error::RoleNotFound)?;
+        Ok(&mut self.roles[index])
     }
 
     /// Applies a change of users, roles or permissions, or answers a query of them. `None` for
@@ -108,7 +108,7 @@ impl Users {
         Some(match request {
             Request::AuthEnable(_) => self.enable(),
             Request::AuthDisable(_) => {
-                self.changes += u64::from(std::mem::take(&mut self.enabled));
+                self.change_count += u64::from(std::mem::take(&mut self.enabled));
                 Ok(AuthDisableResponse::default().into())
             }
             Request::UserAdd(add) => self.add_user(add),
@@ -190,15 +190,15 @@ impl Users {
         if add.name.is_empty() {
             return Err(Error::UserEmpty);
         }
-        let Err(at) = self.user_index(&add.name) else { return Err(Error::UserAlreadyExist) };
+        let Err(index) = self.user_index(&add.name) else { return Err(Error::UserAlreadyExist) };
         let user = User {
             name: add.name.clone(),
             password: add.hashed_password.clone(),
             roles: Vec::new(),
             options: add.options,
         };
-        self.users.insert(at, user);
-        self.changes += 1;
+        self.users.insert(index, user);
+        self.change_count += 1;
         Ok(AuthUserAddResponse::default().into())
     }
 
@@ -206,9 +206,9 @@ impl Users {
         if self.enabled && name == ROOT {
             return Err(Error::InvalidAuthMgmt);
         }
-        let at = self.user_index(name).map_err(|_| Error::UserNotFound)?;
-        self.users.remove(at);
-        self.changes += 1;
+        let index = self.user_index(name).map_err(|_| Error::UserNotFound)?;
+        self.users.remove(index);
+        self.change_count += 1;
         Ok(AuthUserDeleteResponse::default().into())
     }
 
@@ -217,7 +217,7 @@ impl Users {
         if !user.options.is_some_and(|options| options.no_password) {
             user.password.clone_from(&change.hashed_password);
         }
-        self.changes += 1;
+        self.change_count += 1;
         Ok(AuthUserChangePasswordResponse::default().into())
     }
 
@@ -228,9 +228,9 @@ impl Users {
         if !exists {
             return Err(Error::RoleNotFound);
         }
-        if let Err(at) = user.roles.binary_search(&grant.role) {
-            user.roles.insert(at, grant.role.clone());
-            self.changes += 1;
+        if let Err(index) = user.roles.binary_search(&grant.role) {
+            user.roles.insert(index, grant.role.clone());
+            self.change_count += 1;
         }
         Ok(AuthUserGrantRoleResponse::default().into())
     }
@@ -240,9 +240,9 @@ impl Users {
             return Err(Error::InvalidAuthMgmt);
         }
         let user = self.user_mut(name)?;
-        let at = user.roles.iter().position(|granted| granted == role);
-        user.roles.remove(at.ok_or(Error::RoleNotGranted)?);
-        self.changes += 1;
+        let index = user.roles.iter().position(|granted| granted == role);
+        user.roles.remove(index.ok_or(Error::RoleNotGranted)?);
+        self.change_count += 1;
         Ok(AuthUserRevokeRoleResponse::default().into())
     }
 
@@ -250,9 +250,9 @@ impl Users {
         if name.is_empty() {
             return Err(Error::RoleEmpty);
         }
-        let Err(at) = self.role_index(name) else { return Err(Error::RoleAlreadyExist) };
-        self.roles.insert(at, Role { name: name.to_owned(), key_permission: Vec::new() });
-        self.changes += 1;
+        let Err(index) = self.role_index(name) else { return Err(Error::RoleAlreadyExist) };
+        self.roles.insert(index, Role { name: name.to_owned(), key_permission: Vec::new() });
+        self.change_count += 1;
         Ok(AuthRoleAddResponse::default().into())
     }
 
@@ -260,12 +260,12 @@ impl Users {
         if self.enabled && name == ROOT {
             return Err(Error::InvalidAuthMgmt);
         }
-        let at = self.role_index(name).map_err(|_| Error::RoleNotFound)?;
-        self.roles.remove(at);
+        let index = self.role_index(name).map_err(|_| Error::RoleNotFound)?;
+        self.roles.remove(index);
         for user in &mut self.users {
             user.roles.retain(|role| role != name);
         }
-        self.changes += 1;
+        self.change_count += 1;
         Ok(AuthRoleDeleteResponse::default().into())
     }
 
@@ -277,19 +277,19 @@ impl Users {
         let granted = &mut self.role_mut(&grant.name)?.key_permission;
         let keys = |perm: &Permission| (perm.key.clone(), perm.range_end.clone());
         match granted.binary_search_by_key(&keys(perm), keys) {
-            Ok(at) => granted[at].perm_type = perm.perm_type,
-            Err(at) => granted.insert(at, perm.clone()),
+            Ok(index) => granted[index].perm_type = perm.perm_type,
+            Err(index) => granted.insert(index, perm.clone()),
         }
-        self.changes += 1;
+        self.change_count += 1;
         Ok(AuthRoleGrantPermissionResponse::default().into())
     }
 
     fn revoke_permission(&mut self, revoke: &AuthRoleRevokePermissionRequest) -> Result<Response> {
         let granted = &mut self.role_mut(&revoke.role)?.key_permission;
         let keys = (&revoke.key, &revoke.range_end);
-        let at = granted.iter().position(|perm| (&perm.key, &perm.range_end) == keys);
-        granted.remove(at.ok_or(Error::PermissionNotGranted)?);
-        self.changes += 1;
+        let index = granted.iter().position(|perm| (&perm.key, &perm.range_end) == keys);
+        granted.remove(index.ok_or(Error::PermissionNotGranted)?);
+        self.change_count += 1;
         Ok(AuthRoleRevokePermissionResponse::default().into())
     }
 }

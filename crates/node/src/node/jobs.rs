@@ -87,14 +87,14 @@ impl Node {
 
     fn is_flush_due(&self) -> bool {
         let (store, limits) = (&self.state.store, &self.config.limits);
-        let weight = store.recent_size();
+        let unflushed = store.recent_size();
         let base = store.base().map(|base| base.summary());
-        let compacted = base.map_or(-1, |summary| summary.compact_revision);
+        let base_compact_revision = base.map_or(-1, |summary| summary.compact_revision);
         let entries = self.state.applied - self.state.flushed.index;
-        weight.rows >= limits.flush_rows
-            || weight.bytes >= limits.flush_bytes
+        unflushed.rows >= limits.flush_rows
+            || unflushed.bytes >= limits.flush_bytes
             || entries >= limits.flush_entries
-            || store.compact_revision() > compacted
+            || store.compact_revision() > base_compact_revision
             || self.raft.as_ref().is_some_and(RaftNode::base_lacks_member)
     }
 
@@ -104,8 +104,9 @@ impl Node {
         // A purge restarts snapshot transfers, and breaks backups that read the history in several
         // requests. So it waits for both, unless an alarm is raised or a caller waits.
         let needed = !self.state.alarms.is_empty() || !self.waits.is_empty();
-        let is_read = self.clock.now < self.scheduler.history_until;
-        let due = idle && (needed || !is_read && !self.snapshots.is_sending(self.clock.now));
+        let is_history_in_use = self.clock.now < self.scheduler.history_until;
+        let due =
+            idle && (needed || !is_history_in_use && !self.snapshots.is_sending(self.clock.now));
         let base = self.state.store.base().filter(|_| due)?;
         let awaits_archive =
             base.summary().next_purge() > self.scheduler.archived && !self.is_short_of_space();

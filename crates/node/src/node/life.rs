@@ -62,13 +62,13 @@ impl Node {
         let Config { seed, timing, .. } = self.config;
         let mut conf = self.state.members.conf();
         self.state.flushed_conf.clone_from(&conf);
-        let alone = self.config.changes.force_new_cluster;
-        if alone {
+        let force_new_cluster = self.config.changes.force_new_cluster;
+        if force_new_cluster {
             conf = ConfState { voters: vec![me.0], ..ConfState::default() };
         }
         match RaftNode::new(me.0, conf, start, seed, timing, self.admission()) {
             Ok(mut raft) => {
-                raft.set_alone(alone);
+                raft.set_force_new_cluster(force_new_cluster);
                 self.raft = Some(raft);
             }
             Err(error) => return self.halt(error.to_string()),

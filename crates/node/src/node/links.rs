@@ -214,8 +214,9 @@ impl Node {
         match (route, body) {
             (Route::Names { from, .. }, body) => self.handle_named_frame(link, from, body),
             (Route::Members { cluster, from, from_boot, to, to_boot, counter }, body) => {
-                let me = self.me() == Some((*cluster, *to)) && self.identity.boot() == *to_boot;
-                if me && self.peers.receive(link, (*from, *from_boot), *counter) {
+                let is_for_me =
+                    self.me() == Some((*cluster, *to)) && self.identity.boot() == *to_boot;
+                if is_for_me && self.peers.receive(link, (*from, *from_boot), *counter) {
                     self.handle_member_frame(link, *from, body);
                 }
             }
@@ -358,7 +359,10 @@ impl Node {
             initial: &self.config.initial,
             urls: self.config.urls.get(&self.config.name).unwrap_or(Urls::none()),
             known_urls: &self.config.urls,
-            leads: self.raft.as_ref().is_some_and(|raft| raft.is_leader() && raft.may_read()),
+            leads: self
+                .raft
+                .as_ref()
+                .is_some_and(|raft| raft.is_leader() && raft.has_committed_in_term()),
             joins: self.config.changes.joins,
             invitation: self.config.changes.invitation,
             is_permanent: self.config.changes.is_permanent,
@@ -412,13 +416,13 @@ impl Node {
     /// Records the list of members. raft starts once it is durable.
     pub(super) fn form(&mut self, list: Formation) {
         self.peers.set_key(list.cluster_key());
-        let decided = list.members.first().is_some_and(|first| first.name == self.config.name);
+        let is_first = list.members.first().is_some_and(|first| first.name == self.config.name);
         let record = self.identity.form(list);
         self.outbox.record_identity(vec![record], OnDurable::Formed);
         // Avoid a split vote in the first election: the first listed member campaigns at once, and
         // the others wait.
         let timing = self.config.timing;
-        let wait = if decided { 0 } else { timing.campaign_delay(&mut self.rng, 300, 600) };
+        let wait = if is_first { 0 } else { timing.campaign_delay(&mut self.rng, 300, 600) };
         self.clock.campaign_at = Some(self.clock.now + wait);
     }
 
@@ -460,7 +464,7 @@ impl Node {
     pub(super) fn campaign_if_due(&mut self) {
         let now = self.clock.now;
         let refused = self.is_refused();
-        if self.raft.as_ref().is_some_and(RaftNode::may_read) {
+        if self.raft.as_ref().is_some_and(RaftNode::has_committed_in_term) {
             self.clock.campaigns = 0;
         }
         let Some(raft) = self.raft.as_mut().filter(|raft| raft.leader() == 0) else {
@@ -486,7 +490,9 @@ impl Node {
         if new_term {
             self.clock.campaign_pause = pause(low, high);
         }
-        if let Some(at) = self.clock.campaign_at.as_mut().filter(|_| new_term || raft.is_voting()) {
+        if let Some(at) =
+            self.clock.campaign_at.as_mut().filter(|_| new_term || raft.has_unsynced_vote())
+        {
             // Another member is campaigning. Postpone this member's campaign until its vote is
             // durable and the candidate has had time to win.
             *at = (now + self.clock.campaign_pause).max(*at);

@@ -214,8 +214,8 @@ impl Node {
             Input::Tick => {}
             Input::LinkUp { link, kind } => self.link_up(link, kind),
             Input::LinkDown { link } => self.link_down(link),
-            Input::LinkFull { link } => self.hold_link(link, true),
-            Input::LinkWritable { link } => self.hold_link(link, false),
+            Input::LinkFull { link } => self.set_link_full(link, true),
+            Input::LinkWritable { link } => self.set_link_full(link, false),
             Input::Frame { link, bytes } => self.handle_frame(link, bytes),
             Input::Client { session, message } => {
                 self.handle_client_message(Origin::Host, session, message);
@@ -285,8 +285,8 @@ impl Node {
 
     /// Records whether the send queue of a link (a connection) is full. While it is, the watches
     /// and reads of the link's clients are paused.
-    fn hold_link(&mut self, link: LinkId, full: bool) {
-        for session in self.state.sessions.hold(link, full) {
+    fn set_link_full(&mut self, link: LinkId, full: bool) {
+        for session in self.state.sessions.set_link_full(link, full) {
             self.state.watchers.hold(session, full);
         }
         self.clock.watches_pending = true;
@@ -325,7 +325,7 @@ impl Node {
         let me = self.me();
         let nonce = self.identity.boot().nonce;
         let (Some(raft), Some((_, me))) = (&mut self.raft, me) else { return };
-        if !raft.may_read() {
+        if !raft.has_committed_in_term() {
             return;
         }
         let (term, timeout) = (raft.term(), self.config.timing.read_retry_ms());

@@ -155,7 +155,7 @@ impl Node {
         let Some(raft) = &mut self.raft else { return };
         let State { leases, store, proposals, users, followed, .. } = &mut self.state;
         let (now, grace) = (self.clock.now, self.config.timing.election_ms);
-        let term = (raft.is_leader() && raft.may_read()).then(|| raft.term());
+        let term = (raft.is_leader() && raft.has_committed_in_term()).then(|| raft.term());
         leases.lead(term, now, grace, store);
         if followed.is_following() {
             // Only the followed cluster revokes leases.
@@ -204,7 +204,7 @@ impl Node {
     /// Otherwise another member might already have cleared the alarm.
     fn refuses_puts(&self) -> bool {
         let is_up_to_date = |raft: &RaftNode| {
-            raft.is_leader() && raft.may_read() && raft.commit() <= self.state.applied
+            raft.is_leader() && raft.has_committed_in_term() && raft.commit() <= self.state.applied
         };
         self.state.alarms.has(AlarmType::NoSpace) && self.raft.as_ref().is_some_and(is_up_to_date)
     }

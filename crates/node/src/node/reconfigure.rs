@@ -27,7 +27,7 @@ use crate::membership::{Claim, ClusterMember, Members, StatusChange, is_relay_ur
 use crate::phase::Phase;
 use crate::raft_node::RaftNode;
 use crate::request_id::RequestId;
-use crate::voting::{VoteChange, guest_before};
+use crate::voting::{VoteChange, guest_to_demote};
 
 /// The time for which the leader must have been connected to a majority before a member is added or
 /// removed: etcd's `HealthInterval`.
@@ -321,8 +321,8 @@ impl Node {
 
     fn check_add(&self, learner: bool) -> Result<()> {
         let (started, voters) = (self.started_count(None), self.voter_count(None));
-        let alone = (started, voters) == (1, 1);
-        if !learner && !alone {
+        let is_only_voter = (started, voters) == (1, 1);
+        if !learner && !is_only_voter {
             self.check_started(started, voters + 1)?;
         }
         // The connected members must be a majority of the enlarged cluster, because the new member
@@ -348,7 +348,7 @@ impl Node {
                 return Err(Error::Unhealthy);
             }
         }
-        if let Some(guest) = guest_before(&self.state.members, self.rules(), id) {
+        if let Some(guest) = guest_to_demote(&self.state.members, self.rules(), id) {
             self.change_vote(VoteChange::Demote(guest));
             return Ok(false);
         }
@@ -397,7 +397,7 @@ impl Node {
         }
         let Some((_, me)) = self.me() else { return };
         let is_all_applied =
-            |raft: &RaftNode| raft.may_read() && self.state.applied >= raft.commit();
+            |raft: &RaftNode| raft.has_committed_in_term() && self.state.applied >= raft.commit();
         let is_up_to_date = self.raft.as_ref().is_some_and(is_all_applied);
         let other = self.state.members.iter().find(|member| member.id != me);
         match (other.map(|other| other.id.0), self.state.members.get(me)) {
@@ -411,7 +411,7 @@ impl Node {
             (None, _) if !is_up_to_date => {}
             (None, _) => {
                 self.config.changes.force_new_cluster = false;
-                self.raft.as_mut().into_iter().for_each(|raft| raft.set_alone(false));
+                self.raft.as_mut().into_iter().for_each(|raft| raft.set_force_new_cluster(false));
             }
         }
     }

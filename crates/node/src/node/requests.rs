@@ -77,7 +77,7 @@ impl Node {
                     self.outbox.push(lost(origin, session, error));
                     return self.end_session(origin, session);
                 }
-                if self.state.sessions.is_held(origin) {
+                if self.state.sessions.is_link_full(origin) {
                     self.state.watchers.hold(number, true);
                 }
                 self.handle_watch(number, request, credentials);
@@ -161,7 +161,7 @@ impl Node {
             return Err(Error::PermissionDenied);
         }
         let authorized = self.authorize(caller.session, credentials.as_ref(), &request);
-        let local = authorized.is_ok() && check::is_local(&request);
+        let is_local = authorized.is_ok() && check::is_local(&request);
         match authorized {
             Ok(auth) if !is_read(&request) => return self.serve(caller, request, auth),
             _ => {}
@@ -170,7 +170,7 @@ impl Node {
         let bytes = check::request_bytes(&request);
         let read =
             Read { caller, request: ReadRequest::Call(request), credentials, bytes, deadline };
-        match (local, self.state.sessions.origin(caller.session)) {
+        match (is_local, self.state.sessions.origin(caller.session)) {
             (true, Some(origin)) => self.state.reads.add_ready(origin, read),
             _ => self.state.reads.add(read),
         }
@@ -474,7 +474,7 @@ impl Node {
             sessions.origin(caller.session).is_none_or(|origin| sessions.accepts(origin))
         };
         let next = paged_reads.iter().position(accepts);
-        if let Some((caller, read)) = next.and_then(|at| paged_reads.remove(at))
+        if let Some((caller, read)) = next.and_then(|index| paged_reads.remove(index))
             && sessions.origin(caller.session).is_some()
         {
             let mut budget = Budget::new(self.config.limits.read_keys);
@@ -485,8 +485,8 @@ impl Node {
     /// Whether a paged read can continue, now or in the next turn.
     pub(super) fn can_resume_read(&self) -> bool {
         let State { paged_reads, sessions, .. } = &self.state;
-        let held = |origin| sessions.is_held(origin);
-        paged_reads.iter().any(|(caller, _)| !sessions.origin(caller.session).is_some_and(held))
+        let is_full = |origin| sessions.is_link_full(origin);
+        paged_reads.iter().any(|(caller, _)| !sessions.origin(caller.session).is_some_and(is_full))
     }
 
     fn status(&self) -> StatusResponse {

@@ -56,10 +56,10 @@ impl Node {
         from: RaftId,
         id: u64,
         (main, sub): (i64, u32),
-        anew: bool,
+        resend: bool,
     ) {
-        let at = Revision { main, sub };
-        if self.snapshots.handle_request(from, id, (at, anew), self.clock.now) {
+        let revision = Revision { main, sub };
+        if self.snapshots.handle_request(from, id, (revision, resend), self.clock.now) {
             for _ in 0..PIECES_PER_REQUEST {
                 self.send_piece(from);
             }
@@ -69,8 +69,8 @@ impl Node {
     /// Sends a follower the next piece, if there is one and not too many are in flight.
     fn send_piece(&mut self, to: RaftId) {
         let Some(base) = self.state.store.base().cloned() else { return };
-        let Some((id, at)) = self.snapshots.next_piece(to) else { return };
-        let mut piece = match piece::read_piece(&*base, at, self.config.limits.piece_bytes) {
+        let Some((id, start)) = self.snapshots.next_piece(to) else { return };
+        let mut piece = match piece::read_piece(&*base, start, self.config.limits.piece_bytes) {
             Ok(piece) => piece,
             Err(damage) => return self.halt(damage.0),
         };
@@ -80,17 +80,17 @@ impl Node {
         if !piece.rows.is_empty() && summary.leases.len() > MANY_LEASES {
             piece.next = piece.next.or(Some(Revision::first(summary.revision + 1)));
         }
-        let (encoded, last) = match piece.next {
+        let (encoded_summary, last_index) = match piece.next {
             Some(_) => (summary.without_leases().write(), None),
             None => (
                 summary.write(),
                 AppliedState::of(summary).ok().map(|applied_state| applied_state.applied.index),
             ),
         };
-        self.snapshots.sent_piece(to, piece.next, last);
-        let position = |at: Revision| (at.main, at.sub);
-        let (from, next) = (position(at), piece.next.map(position));
-        let (rows, summary) = (&piece.rows, &encoded);
+        self.snapshots.sent_piece(to, piece.next, last_index);
+        let as_pair = |start: Revision| (start.main, start.sub);
+        let (from, next) = (as_pair(start), piece.next.map(as_pair));
+        let (rows, summary) = (&piece.rows, &encoded_summary);
         self.send_to(to, &PeerBody::Piece { id, from, next, rows, summary });
     }
 
@@ -135,10 +135,10 @@ impl Node {
     }
 
     fn send_piece_request(&mut self, request: Option<PieceRequest>) {
-        let Some(PieceRequest { to, id, from: Revision { main, sub }, anew }) = request else {
+        let Some(PieceRequest { to, id, from: Revision { main, sub }, resend }) = request else {
             return;
         };
-        self.send_to(to, &PeerBody::Ask { id, from: (main, sub), anew });
+        self.send_to(to, &PeerBody::Ask { id, from: (main, sub), anew: resend });
     }
 
     pub(super) fn handle_piece(
@@ -162,15 +162,15 @@ impl Node {
         let Some((from, mut message)) = self.snapshots.arrived(summary) else { return };
         let end = Revision::first(summary.revision.saturating_add(1));
         let applied_state = AppliedState::of(summary).unwrap_or_default();
-        let (at, conf) = (applied_state.applied, self.members_in(applied_state).conf());
+        let (received, conf) = (applied_state.applied, self.members_in(applied_state).conf());
         let me = self.me().map_or(0, |(_, me)| me.0);
         let includes_me = conf.voters.contains(&me) || conf.learners.contains(&me);
         let metadata = message.mut_snapshot().mut_metadata();
         // The base may have grown during the transfer, so update raft's message to the position
         // actually received. If that is behind the offer (a new leader may have made it), or this
         // member is not in the configuration, request more rows instead.
-        if at.index >= metadata.index && includes_me {
-            (metadata.index, metadata.term) = (at.index, at.term);
+        if received.index >= metadata.index && includes_me {
+            (metadata.index, metadata.term) = (received.index, received.term);
             metadata.set_conf_state(conf);
             self.snapshots.keep(base);
             let Some(raft) = &mut self.raft else { return };
@@ -193,10 +193,10 @@ impl Node {
             return Err("raft has accepted a snapshot that was not received".into());
         };
         let applied_state = AppliedState::of(base.summary()).map_err(|error| error.to_string())?;
-        let at = applied_state.applied;
-        if at != position {
+        let received = applied_state.applied;
+        if received != position {
             return Err(format!(
-                "raft has accepted a snapshot at {position:?}, but the received one is at {at:?}"
+                "raft has accepted a snapshot at {position:?}, but the received one is at {received:?}"
             ));
         }
         self.apply_level(applied_state.level)?;

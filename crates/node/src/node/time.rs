@@ -40,7 +40,7 @@ impl Node {
             || state.store.needs_count()
             || self.can_resume_read()
             || state.sessions.is_due()
-            || state.reads.is_ready(|origin| !state.sessions.is_held(origin));
+            || state.reads.is_ready(|origin| !state.sessions.is_link_full(origin));
         pending && !self.is_over()
     }
 

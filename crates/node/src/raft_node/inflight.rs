@@ -24,10 +24,10 @@ impl RaftNode {
     pub(super) fn limit_inflight(&mut self, appended: &[Entry]) {
         let appended = appended.iter().map(|entry| entry.data.len()).max();
         self.largest_entry = self.largest_entry.max(appended.unwrap_or(0));
-        let most = inflight_messages(self.largest_entry);
-        if most < PEER_INFLIGHT_MESSAGES && self.is_leader() {
+        let limit = inflight_messages(self.largest_entry);
+        if limit < PEER_INFLIGHT_MESSAGES && self.is_leader() {
             for &member in &self.members {
-                self.raw.raft.adjust_max_inflight_msgs(member, most);
+                self.raw.raft.adjust_max_inflight_msgs(member, limit);
             }
         }
     }

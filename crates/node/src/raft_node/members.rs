@@ -7,8 +7,8 @@ use crate::admission::Admit;
 
 impl RaftNode {
     /// While set, [`Self::apply_conf`] does nothing, so this member stays the only voter.
-    pub(crate) fn set_alone(&mut self, alone: bool) {
-        self.alone = alone;
+    pub(crate) fn set_force_new_cluster(&mut self, force_new_cluster: bool) {
+        self.force_new_cluster = force_new_cluster;
     }
 
     pub(crate) fn members(&self) -> &[u64] {
@@ -26,7 +26,9 @@ impl RaftNode {
     /// Whether this leader may propose a change of members. raft silently drops a change while
     /// another is pending.
     pub(crate) fn may_change_members(&self) -> bool {
-        self.may_read() && !self.raw.raft.has_pending_conf() && self.admits(0, false) == Admit::Now
+        self.has_committed_in_term()
+            && !self.raw.raft.has_pending_conf()
+            && self.admits(0, false) == Admit::Now
     }
 
     /// Appends a command that changes the members to the log of this leader.
@@ -45,7 +47,7 @@ impl RaftNode {
 
     /// Applies the difference between raft's configuration and `conf`, one member at a time.
     pub(crate) fn apply_conf(&mut self, conf: &ConfState) -> Result<(), String> {
-        if self.alone {
+        if self.force_new_cluster {
             return Ok(());
         }
         let current = self.raw.raft.prs().conf().to_conf_state();

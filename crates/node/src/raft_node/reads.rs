@@ -16,7 +16,7 @@ impl RaftNode {
 
     /// Whether a leader is known and has committed an entry of its term. Before that, raft silently
     /// drops ReadIndex requests.
-    pub(crate) fn may_read(&self) -> bool {
+    pub(crate) fn has_committed_in_term(&self) -> bool {
         self.leader() != 0 && self.raw.raft.commit_to_current_term()
     }
 

@@ -44,7 +44,7 @@ impl RaftNode {
         let index = wanted.max(min_index).min(base.index).min(pinned.unwrap_or(u64::MAX));
         // Skip small truncations, because each one costs a disk sync.
         let is_small = index < log.anchor().index + limits.keep_entries / 8 + 1;
-        if is_small && log.weight().1 <= limits.keep_bytes {
+        if is_small && log.size().1 <= limits.keep_bytes {
             return None;
         }
         self.raw.mut_store().cut(index)

@@ -136,7 +136,7 @@ fn a_leader_whose_disk_hangs_stops_appending() {
             raft.turn();
         }
     }
-    let appended = raft.node.raw.store().weight().1;
+    let appended = raft.node.raw.store().size().1;
     assert!((UNSYNCED_BYTES - MIB..=UNSYNCED_BYTES).contains(&appended), "{appended}");
     assert_eq!(raft.node.admits(1, false), Admit::Later);
     raft.sync();
@@ -169,22 +169,22 @@ fn forwarded_writes_wait_unless_they_need_no_space() {
         raft.sync();
         raft.propose_forwarded();
     }
-    assert_eq!(raft.node.last_index() - before, 21, "none is lost");
+    assert_eq!(raft.node.last_index() - before, 21, "every write must be appended");
 }
 
 #[test]
 fn too_many_forwarded_writes_are_dropped() {
-    for (bytes, most) in [(MIB, LIMITS.forwarded_bytes() / MIB), (1, MAX_FORWARDED)] {
+    for (bytes, limit) in [(MIB, LIMITS.forwarded_bytes() / MIB), (1, MAX_FORWARDED)] {
         let mut raft = Raft::leading();
         let before = raft.node.last_index();
-        for _ in 0..most + 10 {
+        for _ in 0..limit + 10 {
             raft.forward(bytes, true);
         }
-        for _ in 0..most {
+        for _ in 0..limit {
             raft.propose_forwarded();
             raft.sync();
         }
-        assert_eq!(raft.node.last_index() - before, most as u64);
+        assert_eq!(raft.node.last_index() - before, limit as u64);
     }
 }
 
@@ -212,7 +212,7 @@ fn a_write_that_does_not_fit_delays_no_other() {
     raft.forward(MIB, true);
     raft.forward(MIB / 4, true);
     raft.propose_forwarded();
-    assert_eq!(raft.node.last_index() - before, 1, "the large one is lost");
+    assert_eq!(raft.node.last_index() - before, 1, "only the small write must be appended");
     raft.sync();
     raft.node.begin_admission_turn();
     assert_eq!(raft.node.admits(MIB, true), Admit::Never);
