@@ -82,7 +82,7 @@ pub(crate) enum FromWorker {
     Formed(ClusterId),
     /// Messages that the member has sent or received: sender and receiver (each as its name or
     /// `#<raft id>`), kind, and time.
-    RecordedMessage(Vec<(String, String, MessageKind, f64)>),
+    RecordedMessages(Vec<(String, String, MessageKind, f64)>),
     Left,
     Paused,
     Halted(String),
@@ -223,7 +223,7 @@ fn decode(data: &JsValue) -> Option<FromWorker> {
             body: js::get(data, "body").dyn_into::<Uint8Array>().ok()?.to_vec(),
         },
         "formed" => FromWorker::Formed(ClusterId(js::get(data, "cluster").try_into().ok()?)),
-        "seen" => FromWorker::RecordedMessage(
+        "seen" => FromWorker::RecordedMessages(
             serde_wasm_bindgen::from_value(js::get(data, "messages")).ok()?,
         ),
         "left" => FromWorker::Left,

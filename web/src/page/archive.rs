@@ -28,12 +28,12 @@ impl Page {
     }
 
     pub(super) fn is_archiving(self) -> bool {
-        !self.folder.with_untracked(String::is_empty)
+        !self.archive_folder.with_untracked(String::is_empty)
     }
 
     /// Loads the chosen folder from local storage, and updates the members of this page.
     pub(super) fn folder_changed(self) {
-        self.folder.set(storage::get_local(&self.folder_storage_key()).unwrap_or_default());
+        self.archive_folder.set(storage::get_local(&self.folder_storage_key()).unwrap_or_default());
         self.status_lines.set(Vec::new());
         for name in self.lifecycles.get_untracked().keys() {
             self.send_to_worker(name, &ToWorker::Archive(self.is_archiving()));

@@ -53,7 +53,7 @@ pub(crate) struct Branch {
 
 impl Branch {
     /// The branches that are saved in this browser.
-    pub(crate) fn kept() -> Vec<Record> {
+    pub(crate) fn saved() -> Vec<Record> {
         let lines = storage::get_local(STORAGE_KEY).unwrap_or_default();
         lines.lines().filter_map(Record::read).collect()
     }
@@ -61,9 +61,9 @@ impl Branch {
     /// Opens the branch that the page's URL names, or creates a new one.
     pub(crate) fn open(address: Address) -> Self {
         let name = parameter("branch");
-        let kept = Self::kept().into_iter().find(|record| record.name == name);
-        let is_saved = kept.is_some();
-        let record = kept.unwrap_or_else(|| Record {
+        let saved = Self::saved().into_iter().find(|record| record.name == name);
+        let is_saved = saved.is_some();
+        let record = saved.unwrap_or_else(|| Record {
             name: format!("branch-{:.8}", time::secret()),
             folder: parameter("folder"),
             ..Record::default()
@@ -255,7 +255,7 @@ impl Branch {
 
     /// Updates the list of saved branches.
     fn save_record(self) {
-        let (mut records, own) = (Self::kept(), self.record.get_untracked());
+        let (mut records, own) = (Self::saved(), self.record.get_untracked());
         records.retain(|record| record.name != own.name);
         records.extend(self.is_saved.get_untracked().then_some(own));
         storage::set_local(STORAGE_KEY, &records.iter().map(Record::line).collect::<String>());

@@ -83,20 +83,20 @@ impl Editor {
         let name = bytes::readable_key(&key).text;
         self.set_pending(format!("Read “{}”", text::short(&name)));
         spawn_local(async move {
-            let now = self.read(key.clone(), 0, serializable).await;
+            let latest = self.read(key.clone(), 0, serializable).await;
             let shown = match revision {
                 Some(revision) => self.read(key, revision, serializable).await,
-                None => now.clone(),
+                None => latest.clone(),
             };
             if self.is_superseded(action) {
                 return;
             }
-            match (now, shown) {
-                (Ok((now, newest)), Ok((shown, _))) => {
+            match (latest, shown) {
+                (Ok((latest, newest_revision)), Ok((shown, _))) => {
                     self.outcome.set(None);
                     self.set_draft(Draft::of(&shown));
-                    self.watch_key(&now.key, newest + 1);
-                    self.basis.set(Some(Basis::of(now)));
+                    self.watch_key(&latest.key, newest_revision + 1);
+                    self.basis.set(Some(Basis::of(latest)));
                 }
                 (Err(error), _) | (_, Err(error)) => {
                     let why = format!("Read “{}”: {}", text::short(&name), error.text());
@@ -250,14 +250,14 @@ impl Editor {
                 Ok(response) => {
                     let answered = self.page.answered(&response, answer.millis);
                     let Response::Txn(answer) = response else { return };
-                    let now = basis::after(&seen, value, &answer);
-                    self.watch_key(&now.key, answer.header.revision + 1);
+                    let latest = basis::after(&seen, value, &answer);
+                    self.watch_key(&latest.key, answer.header.revision + 1);
                     if answer.succeeded {
-                        self.basis.set(Some(Basis::of(now)));
+                        self.basis.set(Some(Basis::of(latest)));
                         self.outcome.set(Some(Outcome::Done(description, answered)));
                     } else {
                         let why = format!("{description}: not done, because the key has changed.");
-                        self.basis.set(Some(Basis { seen, now }));
+                        self.basis.set(Some(Basis { seen, latest }));
                         self.outcome.set(Some(Outcome::Failed { why, is_transient: false }));
                     }
                 }
@@ -277,9 +277,9 @@ impl Editor {
         self.clear_messages();
         if let Some(basis) = self.basis.get_untracked() {
             if !basis.is_gone() {
-                self.set_draft(Draft::of(&basis.now));
+                self.set_draft(Draft::of(&basis.latest));
             }
-            self.basis.set(Some(Basis::of(basis.now)));
+            self.basis.set(Some(Basis::of(basis.latest)));
         }
     }
 
@@ -287,7 +287,7 @@ impl Editor {
     pub(crate) fn overwrite(self) {
         self.basis.update(|basis| {
             if let Some(basis) = basis {
-                basis.seen = basis.now.clone();
+                basis.seen = basis.latest.clone();
             }
         });
         // Ignore the validation result: the put that hit the conflict has validated the fields.
@@ -302,16 +302,17 @@ impl Editor {
                 if self.is_superseded(action) {
                     return;
                 }
-                let Ok((now, revision)) = self.read(seen.key.clone(), 0, false).await else {
+                let Ok((latest, revision)) = self.read(seen.key.clone(), 0, false).await else {
                     continue;
                 };
                 if !self.is_superseded(action) {
-                    let outcome = outcome::resolve_put(&description, &seen, &value, &now, revision);
+                    let outcome =
+                        outcome::resolve_put(&description, &seen, &value, &latest, revision);
                     self.outcome.set(Some(outcome));
-                    self.watch_key(&now.key, revision + 1);
-                    let is_ours = now.value == value && now.version > 0;
-                    let seen = if is_ours { now.clone() } else { seen };
-                    self.basis.set(Some(Basis { seen, now }));
+                    self.watch_key(&latest.key, revision + 1);
+                    let is_ours = latest.value == value && latest.version > 0;
+                    let seen = if is_ours { latest.clone() } else { seen };
+                    self.basis.set(Some(Basis { seen, latest }));
                 }
                 return;
             }

@@ -18,44 +18,44 @@ pub(crate) struct History {
     /// The versions that were read, the newest first.
     pub(crate) versions: RwSignal<Vec<KeyValue>>,
     /// Why no older versions can be read; `None` if there may be more.
-    pub(crate) end: RwSignal<Option<String>>,
+    pub(crate) end_reason: RwSignal<Option<String>>,
     /// Incremented for each new key, so that answers about an earlier key are ignored.
     key_counter: StoredValue<u64>,
 }
 
 impl History {
     pub(crate) fn new(page: Page) -> Self {
-        let (versions, end) = (RwSignal::default(), RwSignal::default());
-        Self { page, versions, end, key_counter: StoredValue::default() }
+        let (versions, end_reason) = (RwSignal::default(), RwSignal::default());
+        Self { page, versions, end_reason, key_counter: StoredValue::default() }
     }
 
     /// Restarts the history with the newest version of a key.
-    pub(crate) fn begin(self, newest: KeyValue) {
+    pub(crate) fn reset(self, newest: KeyValue) {
         self.key_counter.update_value(|key_counter| *key_counter += 1);
         self.versions.set(vec![newest]);
-        self.end.set(None);
-        self.more();
+        self.end_reason.set(None);
+        self.read_older();
     }
 
     /// Reads older versions.
-    pub(crate) fn more(self) {
+    pub(crate) fn read_older(self) {
         let key_number = self.key_counter.get_value();
-        let Some(mut last) = self.versions.with_untracked(|all| all.last().cloned()) else {
+        let Some(mut oldest) = self.versions.with_untracked(|all| all.last().cloned()) else {
             return;
         };
         spawn_local(async move {
             for _ in 0..VERSIONS_PER_READ {
-                let previous = self.previous_version(&last).await;
+                let previous = self.previous_version(&oldest).await;
                 // Stop if the history was closed meanwhile, or now shows another key.
                 if self.key_counter.try_get_value() != Some(key_number) {
                     return;
                 }
                 match previous {
                     Ok(kv) => {
-                        last = kv.clone();
+                        oldest = kv.clone();
                         self.versions.update(|all| all.push(kv));
                     }
-                    Err(why) => return self.end.set(Some(why)),
+                    Err(why) => return self.end_reason.set(Some(why)),
                 }
             }
         });

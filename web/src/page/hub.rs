@@ -169,7 +169,7 @@ impl Page {
         // A new boot id means that the member has restarted, so drop its old report.
         let before = self.present.with_untracked(|all| all.get(&name).map(|p| p.boot));
         if before.is_some_and(|boot| boot != identity.boot) {
-            self.remote.update(|reports| drop(reports.remove(&name)));
+            self.remote_reports.update(|reports| drop(reports.remove(&name)));
         }
         self.present.update(|all| drop(all.insert(name, identity)));
         // Choose the route again, because requests can now reach this member.
@@ -181,13 +181,13 @@ impl Page {
             |p: &MemberIdentity| p.boot == identity.boot && p.incarnation == identity.incarnation;
         if self.present.with_untracked(|all| all.get(&identity.name).is_some_and(current)) {
             self.present.update(|all| drop(all.remove(&identity.name)));
-            self.remote.update(|reports| drop(reports.remove(&identity.name)));
+            self.remote_reports.update(|reports| drop(reports.remove(&identity.name)));
         }
     }
 
     fn handle_remote_report(self, report: MemberReport) {
         self.bind_if_free(report.cluster);
-        self.remote.update(|reports| drop(reports.insert(report.name.clone(), report)));
+        self.remote_reports.update(|reports| drop(reports.insert(report.name.clone(), report)));
         if self.source.runs_members() {
             self.start_absent_member();
         }
@@ -230,7 +230,7 @@ impl Page {
     /// Clears the state that came through the hub, because it is no longer updated.
     fn forget_remote(self) {
         self.present.update(litemap::LiteMap::clear);
-        self.remote.update(litemap::LiteMap::clear);
+        self.remote_reports.update(litemap::LiteMap::clear);
         self.rebind_answered(Err("the link to the hub was lost".into()));
     }
 }

@@ -65,9 +65,9 @@ impl Import {
         self.unfinished_file.set_value(chosen);
         let (mut batcher, mut done) = (Batcher::default(), 0);
         let put = async |pairs: Option<Vec<Pair>>| {
-            let last = pairs.is_none();
+            let is_last = pairs.is_none();
             batcher.push(pairs.unwrap_or_default());
-            while let Some(batch) = batcher.next(last) {
+            while let Some(batch) = batcher.next(is_last) {
                 self.put(&batch).await.map_err(|why| {
                     format!(
                         "{why} {done} of {total} keys imported. Choose the same file to resume."

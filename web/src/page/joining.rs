@@ -123,7 +123,7 @@ impl Page {
         let key = self.invitation(options).await?;
         self.release_member(&name);
         storage::remove_member(&self.address().cluster, &name).await?;
-        self.invited.update_value(|keys| drop(keys.insert(name.clone(), key)));
+        self.invitation_keys.update_value(|keys| drop(keys.insert(name.clone(), key)));
         self.acquire_member(name, false).await;
         Ok(())
     }

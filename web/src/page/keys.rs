@@ -191,8 +191,10 @@ impl Keys {
             table.set_scope(requested.clone());
         });
         let Ok(scope) = requested else { return self.unwatch() };
-        self.pending
-            .set(Some(PendingRequest { description: scope.read(), sent_ms: time::now_ms() }));
+        self.pending.set(Some(PendingRequest {
+            description: scope.describe_read(),
+            sent_ms: time::now_ms(),
+        }));
         let request = Request::Range(scope.range(FIRST_KEYS));
         let call = self.page.call(&request, TIMEOUTS, move |answer| {
             self.tasks.update_value(|tasks| tasks.call = None);
@@ -204,7 +206,7 @@ impl Keys {
                         self.show(scope, part, answered);
                     }
                 }
-                Err(error) => self.failed(&error),
+                Err(error) => self.handle_read_error(&error),
             }
         });
         self.tasks.update_value(|tasks| tasks.call = Some(call));
@@ -274,7 +276,7 @@ impl Keys {
     }
 
     /// Shows that a read has failed, and tries again if the error is temporary.
-    pub(super) fn failed(self, error: &Error) {
+    pub(super) fn handle_read_error(self, error: &Error) {
         self.table.update(|table| table.failed(error.text()));
         if self.table.with_untracked(|table| !table.has_read()) {
             self.unwatch();

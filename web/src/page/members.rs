@@ -52,7 +52,8 @@ impl Page {
         }
         let address = self.address();
         if let (Some(member), Some(key)) = (&address.member, &address.join) {
-            self.invited.update_value(|keys| drop(keys.insert(member.clone(), key.clone())));
+            self.invitation_keys
+                .update_value(|keys| drop(keys.insert(member.clone(), key.clone())));
         }
         if address.member.is_none() {
             self.acquire_joined_members();
@@ -130,16 +131,16 @@ impl Page {
     /// before the hub was reached, and turn out to belong to another cluster.
     pub(super) async fn reconcile_members(self) {
         self.list_directories().await;
-        if self.source == Source::UntrustedHub && self.key.with_value(String::is_empty) {
+        if self.source == Source::UntrustedHub && self.cluster_key.with_value(String::is_empty) {
             let name = format!("kvorum/{}/key", self.address().cluster);
-            self.key.set_value(storage::shared_by_tabs(&name, time::secret).await);
+            self.cluster_key.set_value(storage::shared_by_tabs(&name, time::secret).await);
         }
         let (binding, directories) =
             (self.binding.get_untracked(), self.directories.get_untracked());
         for name in self.members_in_phase(&Phase::Held) {
             let address = self.address();
             let is_requested = address.member.as_ref() == Some(&name) && address.joins(&name);
-            let invited = self.invited.with_value(|keys| keys.contains_key(&name));
+            let invited = self.invitation_keys.with_value(|keys| keys.contains_key(&name));
             let membership =
                 (address.member.as_ref() == Some(&name)).then(|| self.membership_of(&name));
             match plan::verdict(&name, &address.initial, binding, &directories, membership) {
@@ -160,7 +161,7 @@ impl Page {
 
     /// Whether the cluster has a member of this name already.
     fn membership_of(self, name: &str) -> Membership {
-        self.remote.with_untracked(|reports| plan::membership(name, reports.values()))
+        self.remote_reports.with_untracked(|reports| plan::membership(name, reports.values()))
     }
 
     /// Starts the member that the URL names, if the reports of other members show that it was
@@ -231,7 +232,7 @@ impl Page {
         }
         let address = self.address();
         let is_browser_only = !self.source.is_reached_by_others();
-        let invitation = self.invited.with_value(|keys| keys.get(name).cloned());
+        let invitation = self.invitation_keys.with_value(|keys| keys.get(name).cloned());
         let joins = invitation.is_some() || address.joins(name);
         let is_initial = address.initial.iter().any(|initial| initial == name);
         let start = ToWorker::Start(Start {
@@ -242,7 +243,7 @@ impl Page {
             invitation: invitation.unwrap_or_default(),
             // An initial member stays permanent, even if it rejoins by invitation as a replacement.
             permanent: is_initial,
-            key: self.key.get_value(),
+            key: self.cluster_key.get_value(),
             relay: if is_browser_only { String::new() } else { self.relay_url() },
             build: self.build(),
             backup: self.backup.get_value().filter(|_| !joins),
@@ -290,7 +291,7 @@ impl Page {
         match message {
             FromWorker::Report(report) => {
                 self.bind_if_free(report.cluster);
-                self.local.update(|reports| drop(reports.insert(name.into(), report)));
+                self.local_reports.update(|reports| drop(reports.insert(name.into(), report)));
                 self.apply_event(name, MemberEvent::Reported);
                 self.reroute();
             }
@@ -310,10 +311,10 @@ impl Page {
                 }
                 self.apply_event(name, MemberEvent::StorageReported(storage));
             }
-            FromWorker::RecordedMessage(messages) => self.handle_recorded_messages(name, messages),
+            FromWorker::RecordedMessages(messages) => self.handle_recorded_messages(name, messages),
             FromWorker::Left => self.apply_event(name, MemberEvent::Left),
             FromWorker::Paused => {
-                self.local.update(|reports| drop(reports.remove(name)));
+                self.local_reports.update(|reports| drop(reports.remove(name)));
                 self.apply_event(name, MemberEvent::Paused);
             }
             FromWorker::Halted(reason) => self.apply_event(name, MemberEvent::Halted(reason)),
@@ -381,7 +382,7 @@ impl Page {
             host.is_started = false;
             host.worker_id += 1;
         });
-        self.local.update(|reports| drop(reports.remove(name)));
+        self.local_reports.update(|reports| drop(reports.remove(name)));
     }
 
     /// Terminates a member's Worker, and releases its lock.
@@ -389,7 +390,7 @@ impl Page {
         let host = self.hosts.try_update_value(|hosts| hosts.remove(name)).flatten();
         drop(host);
         self.lifecycles.update(|lifecycles| drop(lifecycles.remove(name)));
-        self.local.update(|reports| drop(reports.remove(name)));
+        self.local_reports.update(|reports| drop(reports.remove(name)));
         self.reroute();
         self.broadcast(&TabMessage::Changed);
         spawn_local(self.refresh_locks());
@@ -493,7 +494,7 @@ impl Page {
     pub(super) fn release_all_members(self) -> LiteMap<String, Lifecycle> {
         let hosts = self.hosts.try_update_value(std::mem::take);
         drop(hosts);
-        self.local.update(LiteMap::clear);
+        self.local_reports.update(LiteMap::clear);
         let lifecycles = self.lifecycles.try_update(std::mem::take).unwrap_or_default();
         self.reroute();
         lifecycles
@@ -519,7 +520,7 @@ impl Page {
     /// The name and boot id (the id of the current run) of each member in this page. The hub uses
     /// them to tell these members from those that run elsewhere.
     pub(super) fn hosted_boots(self) -> Vec<(String, api::identity::Boot)> {
-        self.local.with_untracked(|reports| {
+        self.local_reports.with_untracked(|reports| {
             reports.iter().map(|(name, report)| (name.clone(), report.boot)).collect()
         })
     }

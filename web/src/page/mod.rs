@@ -115,9 +115,9 @@ pub(crate) struct Page {
     /// Members that are connected to the hub.
     present: RwSignal<LiteMap<String, MemberIdentity>>,
     /// Reports that came through the hub.
-    remote: RwSignal<LiteMap<String, MemberReport>>,
+    remote_reports: RwSignal<LiteMap<String, MemberReport>>,
     /// Reports of members of this page.
-    local: RwSignal<LiteMap<String, MemberReport>>,
+    local_reports: RwSignal<LiteMap<String, MemberReport>>,
     /// The lifecycles of the members of this page.
     lifecycles: RwSignal<LiteMap<String, Lifecycle>>,
     /// Members whose lock any page of this browser holds.
@@ -135,7 +135,7 @@ pub(crate) struct Page {
     /// The `errors` lines of the last Status response. They also describe the archive.
     status_lines: RwSignal<Vec<String>>,
     /// The name of the folder into which this browser's members archive; empty if there is none.
-    pub(crate) folder: RwSignal<String>,
+    pub(crate) archive_folder: RwSignal<String>,
     /// Whether members that start here are to keep their data in memory.
     force_memory: StoredValue<bool>,
     /// Incremented whenever requests go to another member or are made as another user, so that
@@ -161,12 +161,12 @@ pub(crate) struct Page {
     pending_locks: StoredValue<u32>,
     requests: StoredValue<requests::Requests, LocalStorage>,
     channel: StoredValue<Option<Channel>, LocalStorage>,
-    rebinding: StoredValue<Option<rebind::Resolver>, LocalStorage>,
+    pending_rebind: StoredValue<Option<rebind::Resolver>, LocalStorage>,
     /// The invitation keys with which this page's members join, by member name.
-    invited: StoredValue<LiteMap<String, String>>,
+    invitation_keys: StoredValue<LiteMap<String, String>>,
     /// The key that hides the cluster's messages from a public hub. All tabs of this browser share
     /// it.
-    key: StoredValue<String>,
+    cluster_key: StoredValue<String>,
     /// The backup that was read last. It is restored only after the user confirms.
     chosen_backup: StoredValue<Option<Backup>, LocalStorage>,
     /// The backup from which this page's members start, until their cluster has formed.
@@ -197,8 +197,8 @@ impl Page {
             link: RwSignal::default(),
             binding: RwSignal::default(),
             present: RwSignal::default(),
-            remote,
-            local,
+            remote_reports: remote,
+            local_reports: local,
             lifecycles,
             locked: RwSignal::default(),
             directories: RwSignal::default(),
@@ -207,7 +207,7 @@ impl Page {
             cannot_host: RwSignal::default(),
             alarms: RwSignal::default(),
             status_lines: RwSignal::default(),
-            folder: RwSignal::default(),
+            archive_folder: RwSignal::default(),
             force_memory: StoredValue::default(),
             reroutes: RwSignal::default(),
             is_reachable: RwSignal::default(),
@@ -222,9 +222,9 @@ impl Page {
             pending_locks: StoredValue::default(),
             requests: StoredValue::new_local(requests::Requests::default()),
             channel: StoredValue::new_local(None),
-            rebinding: StoredValue::new_local(None),
-            invited: StoredValue::default(),
-            key: StoredValue::default(),
+            pending_rebind: StoredValue::new_local(None),
+            invitation_keys: StoredValue::default(),
+            cluster_key: StoredValue::default(),
             chosen_backup: StoredValue::new_local(None),
             backup: StoredValue::new_local(None),
         };
@@ -258,9 +258,9 @@ impl Page {
     /// A member's newest report, if it runs.
     pub(crate) fn report(self, name: &str) -> Option<MemberReport> {
         if self.lifecycles.with(|lifecycles| lifecycles.contains_key(name)) {
-            return self.local.with(|reports| reports.get(name).cloned());
+            return self.local_reports.with(|reports| reports.get(name).cloned());
         }
-        self.remote.with(|reports| reports.get(name).cloned())
+        self.remote_reports.with(|reports| reports.get(name).cloned())
     }
 
     /// The state of a member that this page runs.
@@ -276,7 +276,7 @@ impl Page {
     /// The card that is shown for a member.
     pub(crate) fn card(self, name: &str) -> Card {
         if self.source == Source::Server {
-            return self.remote.with(|reports| native::card(name, reports.values().next()));
+            return self.remote_reports.with(|reports| native::card(name, reports.values().next()));
         }
         card::card(&Facts {
             lifecycle: self.lifecycle(name),
@@ -293,7 +293,7 @@ impl Page {
 
     /// Whether the leader reports a link to this member.
     fn is_linked_to_leader(self, name: &str) -> bool {
-        let (local, remote) = (self.local.read(), self.remote.read());
+        let (local, remote) = (self.local_reports.read(), self.remote_reports.read());
         let leaders = local.values().chain(remote.values()).filter(|r| r.role == Role::Leader);
         leaders
             .flat_map(|leader| &leader.peers)
@@ -323,7 +323,7 @@ impl Page {
 
     /// The non-voting members, from the report of any member that knows a leader.
     fn observers(self) -> Vec<String> {
-        let (local, remote) = (self.local.read(), self.remote.read());
+        let (local, remote) = (self.local_reports.read(), self.remote_reports.read());
         let found = local.values().chain(remote.values()).find(|report| report.leader.is_some());
         found.map_or_else(Vec::new, |report| report.observers.clone())
     }
@@ -376,7 +376,7 @@ impl Page {
 
     /// The cluster's id, once it has formed.
     pub(crate) fn cluster_id(self) -> Option<ClusterId> {
-        let (local, remote) = (self.local.get(), self.remote.get());
+        let (local, remote) = (self.local_reports.get(), self.remote_reports.get());
         card::cluster_id(self.binding.get(), local.values().chain(remote.values()))
     }
 
@@ -385,7 +385,7 @@ impl Page {
         let newest = |signal: RwSignal<LiteMap<String, MemberReport>>| {
             signal.with(|reports| reports.values().map(|r| r.revision).max())
         };
-        newest(self.local).max(newest(self.remote))
+        newest(self.local_reports).max(newest(self.remote_reports))
     }
 
     /// The name of the member with this raft id, as far as it is known.
@@ -402,7 +402,7 @@ impl Page {
                 found.map(|member| member.name.clone())
             })
         };
-        reported(self.local).or_else(|| reported(self.remote)).or_else(present)
+        reported(self.local_reports).or_else(|| reported(self.remote_reports)).or_else(present)
     }
 
     /// The raft id of a member, as far as it is known.
@@ -412,7 +412,7 @@ impl Page {
         };
         let present =
             || self.present.with_untracked(|present| present.get(name)?.formed.map(|f| f.1.0));
-        reported(self.local).or_else(|| reported(self.remote)).or_else(present)
+        reported(self.local_reports).or_else(|| reported(self.remote_reports)).or_else(present)
     }
 
     /// A member's name, or its raft id if the name is not known.

@@ -74,7 +74,7 @@ impl Page {
             Link::Alone => return Ok(()),
             _ => return Err("The hub is not reachable, and must confirm this.".into()),
         }
-        let answer = Promise::new(&mut |resolve, _| self.rebinding.set_value(Some(resolve)));
+        let answer = Promise::new(&mut |resolve, _| self.pending_rebind.set_value(Some(resolve)));
         self.send(&Frame::Rebind { hosted: self.hosted_boots() });
         let answer = JsFuture::from(answer).await.map_err(|e| js::error_text(&e))?;
         answer.as_string().map_or(Ok(()), Err)
@@ -82,7 +82,7 @@ impl Page {
 
     /// Completes a pending rebind request, when the hub has answered or the link was lost.
     pub(super) fn rebind_answered(self, result: Result<(), String>) {
-        let resolver = self.rebinding.try_update_value(Option::take).flatten();
+        let resolver = self.pending_rebind.try_update_value(Option::take).flatten();
         if let Some(resolver) = resolver {
             let why = result.err().map_or(JsValue::UNDEFINED, JsValue::from);
             // Calling `resolve` cannot throw.

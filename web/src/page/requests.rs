@@ -196,7 +196,7 @@ impl Page {
             || self.pending_locks.get_value() > 0 && self.present.with_untracked(LiteMap::is_empty);
         let is_opening = is_starting && !self.has_route();
         let hub_up = self.link.get_untracked() == Link::Up && !is_hub_unusable && !is_opening;
-        let chosen = self.local.with_untracked(|reports| {
+        let chosen = self.local_reports.with_untracked(|reports| {
             self.lifecycles.with_untracked(|lifecycles| {
                 let running = reports.values().filter(|report| {
                     let serves = lifecycles.get(&report.name).is_some_and(Lifecycle::is_serving);

@@ -36,10 +36,10 @@ impl Keys {
 
     /// Draws the changes, now or soon.
     fn draw(self) {
-        let wait = self.tasks.with_value(|tasks| tasks.draws.wait(now()));
+        let wait = self.tasks.with_value(|tasks| tasks.draws.remaining_ms(now()));
         if wait == 0 {
             self.tasks.update_value(|tasks| {
-                tasks.draws.done(now());
+                tasks.draws.record(now());
                 clear(&mut tasks.draw_timer);
             });
             self.table.notify();
@@ -77,7 +77,7 @@ impl Keys {
                 }
                 // The revision being listed was compacted, so restart at the newest revision.
                 Err(Error::Compacted) if scope.revision.is_none() => self.read_after(DEBOUNCE),
-                Err(error) => self.failed(&error),
+                Err(error) => self.handle_read_error(&error),
                 Ok(_) => {}
             }
         });

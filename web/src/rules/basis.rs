@@ -15,7 +15,7 @@ pub struct Basis {
     /// The last version that the user has seen.
     pub seen: KeyValue,
     /// The newest known version.
-    pub now: KeyValue,
+    pub latest: KeyValue,
 }
 
 /// Represents a key that does not exist at a revision.
@@ -26,35 +26,35 @@ pub fn absent(key: Bytes, revision: i64) -> KeyValue {
 impl Basis {
     /// The basis of a user who has seen the newest version, `kv`.
     pub fn of(kv: KeyValue) -> Self {
-        Self { seen: kv.clone(), now: kv }
+        Self { seen: kv.clone(), latest: kv }
     }
 
     /// Handles a change of the key. Returns true if the editor's fields should show the new value,
     /// because the user has not edited them.
     pub fn merge(&mut self, kv: KeyValue, fields: &Draft) -> bool {
-        if kv.mod_revision <= self.now.mod_revision {
+        if kv.mod_revision <= self.latest.mod_revision {
             return false;
         }
         let untouched = Draft::of(&self.seen).value == fields.value;
-        self.now = kv;
+        self.latest = kv;
         // Count the change as seen if the user has no edits, or if the key was absent and is absent
         // again. After a deletion the fields keep the old value, so that a put restores it.
         if untouched || self.is_gone() && self.seen.version == 0 {
-            self.seen = self.now.clone();
+            self.seen = self.latest.clone();
         }
         untouched && !self.is_gone()
     }
 
     /// Whether the key does not exist now.
     pub fn is_gone(&self) -> bool {
-        self.now.version == 0
+        self.latest.version == 0
     }
 
     /// The version that another client has written since the user saw the key, if it differs from
     /// the fields.
     pub fn theirs(&self, value: &[u8]) -> Option<&KeyValue> {
-        let changed = self.now.mod_revision > self.seen.mod_revision;
-        (changed && (self.is_gone() || self.now.value != value)).then_some(&self.now)
+        let changed = self.latest.mod_revision > self.seen.mod_revision;
+        (changed && (self.is_gone() || self.latest.value != value)).then_some(&self.latest)
     }
 }
 

@@ -19,21 +19,21 @@ pub struct Change {
     /// The pair that the cluster is expected to have, with its `mod_revision` there.
     pub base: Option<KeyValue>,
     /// The pair in the branch.
-    pub now: Option<KeyValue>,
+    pub current: Option<KeyValue>,
 }
 
 impl Change {
     fn differs(&self) -> bool {
         let content = |pair: &KeyValue| (pair.value.clone(), pair.lease);
-        self.base.as_ref().map(content) != self.now.as_ref().map(content)
+        self.base.as_ref().map(content) != self.current.as_ref().map(content)
     }
 
     /// The kind of change, in a word.
     pub fn kind(&self) -> &'static str {
-        match (&self.base, &self.now) {
+        match (&self.base, &self.current) {
             (None, _) => "new",
             (_, None) => "deleted",
-            (Some(base), Some(now)) if base.value == now.value => "other lease",
+            (Some(base), Some(current)) if base.value == current.value => "other lease",
             _ => "changed",
         }
     }
@@ -69,14 +69,15 @@ impl Changes {
         for events in events.chunk_by(|a, b| a.kv.mod_revision == b.kv.mod_revision) {
             for Event { kv, prev_kv, .. } in events {
                 let base = self.keys.get(&kv.key).map_or(prev_kv, |known| &known.base).clone();
-                let now = (kv.version > 0).then(|| kv.clone());
-                self.keys.insert(kv.key.clone(), Change { key: kv.key.clone(), base, now });
+                let current = (kv.version > 0).then(|| kv.clone());
+                self.keys.insert(kv.key.clone(), Change { key: kv.key.clone(), base, current });
                 self.revision = kv.mod_revision;
             }
             // The changes up to here were applied to the cluster, so they become the new base.
             if let Some(&(_, mod_revision)) = sent.iter().find(|sent| sent.0 == self.revision) {
                 for (_, change) in self.keys.iter_mut().filter(|(_, change)| change.differs()) {
-                    change.base = change.now.clone().map(|now| KeyValue { mod_revision, ..now });
+                    change.base =
+                        change.current.clone().map(|current| KeyValue { mod_revision, ..current });
                 }
             }
         }
@@ -94,7 +95,7 @@ impl Changes {
         for change in self.iter() {
             let (key, expected) = (change.key.clone(), mod_revision(change.base.as_ref()));
             txn.compare.push(Compare::new(key.clone(), CompareResult::Equal, expected));
-            txn.success.push(change.write(change.now.as_ref()));
+            txn.success.push(change.write(change.current.as_ref()));
             txn.failure.push(RangeRequest { key, keys_only: true, ..<_>::default() }.into());
         }
         txn

@@ -81,14 +81,14 @@ fn diff_lines(old: &[&str], new: &[&str]) -> Vec<Line> {
 /// Omits equal lines that are not near a difference.
 fn collapse(lines: Vec<Line>) -> Vec<Line> {
     let differs: Vec<bool> = lines.iter().map(|line| !matches!(line, Line::Same(_))).collect();
-    let near = |at: usize| {
-        let end = (at + CONTEXT_LINES + 1).min(differs.len());
-        differs[at.saturating_sub(CONTEXT_LINES)..end].contains(&true)
+    let near = |index: usize| {
+        let end = (index + CONTEXT_LINES + 1).min(differs.len());
+        differs[index.saturating_sub(CONTEXT_LINES)..end].contains(&true)
     };
     let mut folded = Vec::new();
-    for (at, line) in lines.into_iter().enumerate() {
+    for (index, line) in lines.into_iter().enumerate() {
         match folded.last_mut() {
-            _ if near(at) => folded.push(line),
+            _ if near(index) => folded.push(line),
             Some(Line::Collapsed(count)) => *count += 1,
             _ => folded.push(Line::Collapsed(1)),
         }

@@ -95,8 +95,8 @@ const TERMS: &[(&str, &str)] = &[
 
 /// The explanation of a term, if there is one.
 pub fn meaning(word: &str) -> Option<&'static str> {
-    let at = TERMS.binary_search_by(|(known, _)| (*known).cmp(word)).ok()?;
-    Some(TERMS[at].1)
+    let index = TERMS.binary_search_by(|(known, _)| (*known).cmp(word)).ok()?;
+    Some(TERMS[index].1)
 }
 
 #[cfg(test)]

@@ -130,7 +130,8 @@ impl KeyTable {
 
     /// Records a failed read. Rows of the same scope stay, because they are still correct.
     pub fn failed(&mut self, error: &str) {
-        let context = self.requested.as_ref().map(|scope| scope.read() + ": ").unwrap_or_default();
+        let context =
+            self.requested.as_ref().map(|scope| scope.describe_read() + ": ").unwrap_or_default();
         self.error = Some(context + error);
         if !self.matches_request() {
             self.shown = None;
@@ -252,7 +253,7 @@ impl KeyTable {
     pub fn caption(&self, connectivity: Connectivity) -> Option<Caption> {
         let Shown { scope, listing, answered } = self.shown.as_ref()?;
         let copy = scope.serializable.then(|| format!(" in member {}’s own copy", answered.by));
-        let keys = text::sentence(&scope.keys()) + &copy.unwrap_or_default();
+        let keys = text::sentence(&scope.describe_keys()) + &copy.unwrap_or_default();
         let newest = listing.newest_revision();
         let behind = |why| (Freshness::Behind, format!("{keys} as of revision {newest}. {why}"));
         let Connectivity { is_reachable, has_leader } = connectivity;

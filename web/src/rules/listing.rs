@@ -77,10 +77,9 @@ impl Search {
 
 impl Listing {
     /// Creates the listing from the first part of a range, which also has the total number of keys.
-    /// `at` is the requested revision.
-    pub fn first(page: RangeResponse, at: Option<i64>) -> Self {
+    pub fn first(page: RangeResponse, requested_revision: Option<i64>) -> Self {
         let open_folders = page.count <= OPEN_FOLDERS_UP_TO;
-        let revision = at.unwrap_or(page.header.revision);
+        let revision = requested_revision.unwrap_or(page.header.revision);
         let mut listing =
             Self { tree: Tree::new(open_folders), revision, newest: revision, ..Self::default() };
         let next = page.kvs.last().filter(|_| page.more).map(|kv| super::scope::key_after(&kv.key));

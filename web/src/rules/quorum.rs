@@ -61,7 +61,7 @@ mod tests {
         let report = Some(MemberReport::default());
         let runs = Facts { is_connected: true, report, ..gone.clone() };
         let all = std::iter::repeat_n(runs, running).chain(std::iter::repeat_n(gone, away));
-        all.enumerate().map(|(at, facts)| (at.to_string(), card(&facts))).collect()
+        all.enumerate().map(|(index, facts)| (index.to_string(), card(&facts))).collect()
     }
 
     #[test]

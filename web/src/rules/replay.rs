@@ -46,7 +46,7 @@ pub struct Recorder {
 
 impl Recorder {
     /// Records the current members. Returns true if one of them has become the leader.
-    pub fn members(&mut self, now: f64, members: &[Member]) -> bool {
+    pub fn record_members(&mut self, now: f64, members: &[Member]) -> bool {
         let mut elected = false;
         for new in members {
             let old = self.members.iter().find(|old| old.name == new.name);
@@ -62,7 +62,7 @@ impl Recorder {
     }
 
     /// Records a message.
-    pub fn sent(&mut self, recorded: &RecordedMessage) {
+    pub fn record_message(&mut self, recorded: &RecordedMessage) {
         self.events.push_back((recorded.at, Event::Sent(recorded.clone())));
         self.trim(recorded.at);
     }
@@ -116,7 +116,7 @@ pub struct Replay {
     /// The events, each with its time in milliseconds from the beginning.
     events: Vec<(f64, Event)>,
     /// The length of the replay.
-    pub ms: f64,
+    pub duration_ms: f64,
 }
 
 impl Replay {
@@ -125,7 +125,7 @@ impl Replay {
         // shown after that.
         let mut arrivals = LiteMap::<String, f64>::new();
         let mut events: Vec<(f64, Event)> = Vec::new();
-        let (mut replay_ms, mut last, mut entries) = (MARGIN_MS, recording[0].0, 0);
+        let (mut replay_ms, mut last, mut appends) = (MARGIN_MS, recording[0].0, 0);
         for (at, event) in recording {
             let member_name = match event {
                 Event::Sent(recorded) if is_shown(recorded.kind) => &recorded.from,
@@ -134,8 +134,8 @@ impl Replay {
             };
             // End the replay once the new leader has sent one append to each peer.
             if let Event::Sent(RecordedMessage { kind: Kind::Append, .. }) = event {
-                entries += 1;
-                if entries >= members.len() {
+                appends += 1;
+                if appends >= members.len() {
                     break;
                 }
             }
@@ -148,13 +148,15 @@ impl Replay {
             }
             events.push((replay_ms, event.clone()));
         }
-        Self { members, events, ms: replay_ms + FLIGHT_MS + MARGIN_MS }
+        Self { members, events, duration_ms: replay_ms + FLIGHT_MS + MARGIN_MS }
     }
 
     /// The cluster at this time of the replay, in milliseconds.
-    pub fn scene(&self, after: f64) -> Scene {
+    pub fn scene(&self, elapsed_ms: f64) -> Scene {
         let mut scene = Scene { members: self.members.clone(), ..Scene::default() };
-        for (id, (at, event)) in (0..).zip(&self.events).take_while(|(_, (at, _))| *at <= after) {
+        for (id, (at, event)) in
+            (0..).zip(&self.events).take_while(|(_, (at, _))| *at <= elapsed_ms)
+        {
             match event {
                 Event::Changed(change) => {
                     let member = scene.members.iter_mut().find(|m| m.name == change.1.name);
@@ -162,13 +164,15 @@ impl Replay {
                         *member = change.1.clone();
                     }
                 }
-                Event::Sent(recorded) if after < at + FLIGHT_MS => scene.messages.push(Message {
-                    id,
-                    from: recorded.from.clone(),
-                    to: recorded.to.clone(),
-                    kind: recorded.kind,
-                    progress: (after - at) / FLIGHT_MS,
-                }),
+                Event::Sent(recorded) if elapsed_ms < at + FLIGHT_MS => {
+                    scene.messages.push(Message {
+                        id,
+                        from: recorded.from.clone(),
+                        to: recorded.to.clone(),
+                        kind: recorded.kind,
+                        progress: (elapsed_ms - at) / FLIGHT_MS,
+                    })
+                }
                 Event::Sent(_) => {}
             }
         }
@@ -202,12 +206,12 @@ mod tests {
     fn an_election_is_replayed_step_by_step() {
         let mut recorder = Recorder::default();
         let before = [member("1", Role::Follower, 3), member("2", Role::Follower, 3)];
-        assert!(!recorder.members(0.0, &before));
-        recorder.sent(&sent("2", "1", Kind::Heartbeat, 1.0));
-        recorder.sent(&sent("1", "2", Kind::Vote, 5000.0));
-        recorder.sent(&sent("2", "1", Kind::VoteGranted, 5000.4));
+        assert!(!recorder.record_members(0.0, &before));
+        recorder.record_message(&sent("2", "1", Kind::Heartbeat, 1.0));
+        recorder.record_message(&sent("1", "2", Kind::Vote, 5000.0));
+        recorder.record_message(&sent("2", "1", Kind::VoteGranted, 5000.4));
         let after = [member("1", Role::Leader, 4), member("2", Role::Follower, 3)];
-        assert!(recorder.members(5001.0, &after));
+        assert!(recorder.record_members(5001.0, &after));
         let replay = recorder.election().unwrap();
         let kinds = |at| replay.scene(at).messages.iter().map(|m| m.kind).collect::<Vec<_>>();
         let roles = |at| replay.scene(at).members.iter().map(|m| m.role).collect::<Vec<_>>();
@@ -215,17 +219,17 @@ mod tests {
         assert_eq!(kinds(MARGIN_MS + FLIGHT_MS + 1.0), [Kind::VoteGranted]);
         assert_eq!(roles(MARGIN_MS + 2.0 * FLIGHT_MS - 1.0), [Role::Follower; 2]);
         assert_eq!(roles(MARGIN_MS + 2.0 * FLIGHT_MS + 1.0), [Role::Leader, Role::Follower]);
-        assert!(replay.ms > 2.0 * FLIGHT_MS && kinds(replay.ms).is_empty());
+        assert!(replay.duration_ms > 2.0 * FLIGHT_MS && kinds(replay.duration_ms).is_empty());
     }
 
     #[test]
     fn old_messages_are_removed() {
         let mut recorder = Recorder::default();
         for at in 0..2 * EVENTS_MAX {
-            recorder.sent(&sent("1", "2", Kind::Append, at as f64 / 10.0));
+            recorder.record_message(&sent("1", "2", Kind::Append, at as f64 / 10.0));
         }
         assert_eq!(recorder.events.len(), EVENTS_MAX);
-        recorder.sent(&sent("1", "2", Kind::Append, 1e6));
+        recorder.record_message(&sent("1", "2", Kind::Append, 1e6));
         assert_eq!(recorder.events.len(), 1);
         assert_eq!(recorder.election(), None);
     }

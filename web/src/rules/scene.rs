@@ -169,7 +169,7 @@ pub fn pairs(count: usize) -> Vec<(usize, usize)> {
 
 /// The coordinates of a member, on a circle around (0, 0) with radius 1. The first of `count`
 /// members is at the top, and others follow clockwise. Two members are side by side.
-pub fn position(index: usize, count: usize) -> (f64, f64) {
+pub fn coordinates(index: usize, count: usize) -> (f64, f64) {
     let turn = if count == 2 { -0.25 } else { 0.0 };
     let part = index as f64 / count.max(1) as f64 + turn;
     (sine(part), -sine(part + 0.25))
@@ -211,7 +211,7 @@ mod tests {
         // The sizes of the drawing: an ellipse, and the members on it.
         let (width, height, radius) = (170.0, 96.0, 27.0);
         for count in 2..=40 {
-            let at = |index| position(index, count);
+            let at = |index| coordinates(index, count);
             for (a, b) in pairs(count) {
                 let ((ax, ay), (bx, by)) = (at(a), at(b));
                 let apart = ((ax - bx) * width).hypot((ay - by) * height);
@@ -257,7 +257,7 @@ mod tests {
     #[test]
     fn members_are_arranged_in_a_circle() {
         let near = |(x, y): (f64, f64), (a, b): (f64, f64)| (x - a).abs() + (y - b).abs() < 0.01;
-        assert!(near(position(0, 3), (0.0, -1.0)) && near(position(1, 4), (1.0, 0.0)));
-        assert!(near(position(0, 2), (-1.0, 0.0)) && near(position(1, 2), (1.0, 0.0)));
+        assert!(near(coordinates(0, 3), (0.0, -1.0)) && near(coordinates(1, 4), (1.0, 0.0)));
+        assert!(near(coordinates(0, 2), (-1.0, 0.0)) && near(coordinates(1, 2), (1.0, 0.0)));
     }
 }

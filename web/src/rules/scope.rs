@@ -63,7 +63,7 @@ impl Scope {
     }
 
     /// Describes the keys.
-    pub fn keys(&self) -> String {
+    pub fn describe_keys(&self) -> String {
         if self.prefix.is_empty() {
             "all keys".into()
         } else {
@@ -72,9 +72,9 @@ impl Scope {
     }
 
     /// Describes the read.
-    pub fn read(&self) -> String {
+    pub fn describe_read(&self) -> String {
         let at = self.revision.map_or_else(String::new, |r| format!(" at revision {r}"));
-        format!("Read {}{at}", self.keys())
+        format!("Read {}{at}", self.describe_keys())
     }
 }
 
@@ -111,8 +111,8 @@ mod tests {
     #[test]
     fn a_scope_is_described() {
         let scope = Scope::parse("key/", "4", false).expect("the scope is valid");
-        assert_eq!(scope.read(), "Read keys that start with “key/” at revision 4");
-        assert_eq!(Scope::default().read(), "Read all keys");
+        assert_eq!(scope.describe_read(), "Read keys that start with “key/” at revision 4");
+        assert_eq!(Scope::default().describe_read(), "Read all keys");
         assert_eq!(Scope::default().start(), Bytes::from_static(&[0]));
     }
 }

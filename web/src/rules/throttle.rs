@@ -14,12 +14,12 @@ impl Throttle {
     }
 
     /// The milliseconds until the next action is allowed; 0 if it is allowed now.
-    pub fn wait(&self, now: u64) -> u64 {
+    pub fn remaining_ms(&self, now: u64) -> u64 {
         self.last.map_or(0, |last| (last + self.interval_ms).saturating_sub(now))
     }
 
     /// Records an action.
-    pub fn done(&mut self, now: u64) {
+    pub fn record(&mut self, now: u64) {
         self.last = Some(now);
     }
 }
@@ -31,8 +31,8 @@ mod tests {
     #[test]
     fn the_first_call_runs_at_once_and_the_next_after_a_pause() {
         let mut throttle = Throttle::new(100);
-        assert_eq!(throttle.wait(5), 0);
-        throttle.done(5);
-        assert_eq!([5, 65, 105, 900].map(|now| throttle.wait(now)), [100, 40, 0, 0]);
+        assert_eq!(throttle.remaining_ms(5), 0);
+        throttle.record(5);
+        assert_eq!([5, 65, 105, 900].map(|now| throttle.remaining_ms(now)), [100, 40, 0, 0]);
     }
 }

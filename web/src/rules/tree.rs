@@ -204,11 +204,11 @@ impl Folder {
         let chunk = before.saturating_sub(1);
         let entries = self.chunks.get(chunk).map_or(&[][..], |chunk| &chunk.entries);
         let found = entries.binary_search_by(|entry| (*entry.name).cmp(name));
-        found.map(|at| (chunk, at)).map_err(|at| (chunk, at))
+        found.map(|index| (chunk, index)).map_err(|index| (chunk, index))
     }
 
     fn entry(&self, name: &[u8]) -> Option<&Entry> {
-        self.find(name).ok().map(|(chunk, at)| &self.chunks[chunk].entries[at])
+        self.find(name).ok().map(|(chunk, index)| &self.chunks[chunk].entries[index])
     }
 
     /// The folder with this path. The empty path is this folder.
@@ -232,20 +232,20 @@ impl Folder {
 
     fn apply(&mut self, key: &[u8], update: Update, open_by_default: bool) {
         let (name, rest) = split(key);
-        let (chunk, at) = match (self.find(name), update) {
+        let (chunk, index) = match (self.find(name), update) {
             (Ok(position), _) => position,
             (Err(position), Update::Put(meta)) => {
                 self.insert(position, name, rest.is_some(), meta, open_by_default)
             }
             (Err(_), _) => return,
         };
-        let entry = &mut self.chunks[chunk].entries[at];
+        let entry = &mut self.chunks[chunk].entries[index];
         let (keys, rows) = (entry.keys(), entry.rows());
         match (&mut entry.node, rest, update) {
             (Node::Folder(folder), Some([]), Update::Open(open)) => folder.open = open,
             (Node::Folder(folder), Some(rest), _) => folder.apply(rest, update, open_by_default),
             (Node::Key(known), None, Update::Put(meta)) => *known = meta,
-            (Node::Key(_), None, Update::Remove) => return self.remove_at(chunk, at),
+            (Node::Key(_), None, Update::Remove) => return self.remove_at(chunk, index),
             _ => {}
         }
         let (keys_now, rows_now) = (entry.keys(), entry.rows());
@@ -253,14 +253,14 @@ impl Folder {
         self.rows = self.rows + rows_now - rows;
         self.chunks[chunk].rows = self.chunks[chunk].rows + rows_now - rows;
         if keys_now == 0 {
-            self.remove_at(chunk, at);
+            self.remove_at(chunk, index);
         }
     }
 
     /// Inserts an entry, and splits its chunk if that is full.
     fn insert(
         &mut self,
-        (mut chunk, mut at): (usize, usize),
+        (mut chunk, mut index): (usize, usize),
         name: &[u8],
         is_folder: bool,
         meta: Meta,
@@ -276,25 +276,25 @@ impl Folder {
         } else if self.chunks[chunk].entries.len() == CHUNK_ENTRIES {
             // When appending, start a new chunk instead of splitting in half. Keys usually arrive
             // in order, so this keeps chunks full.
-            let half = if at == CHUNK_ENTRIES { CHUNK_ENTRIES } else { CHUNK_ENTRIES / 2 };
+            let half = if index == CHUNK_ENTRIES { CHUNK_ENTRIES } else { CHUNK_ENTRIES / 2 };
             let entries = self.chunks[chunk].entries.split_off(half);
             let rows = entries.iter().map(Entry::rows).sum();
             self.chunks[chunk].rows -= rows;
             self.chunks.insert(chunk + 1, Chunk { rows, entries });
-            if at >= half {
-                (chunk, at) = (chunk + 1, at - half);
+            if index >= half {
+                (chunk, index) = (chunk + 1, index - half);
             }
         }
         self.keys += entry.keys();
         self.rows += 1;
         self.chunks[chunk].rows += 1;
-        self.chunks[chunk].entries.insert(at, entry);
-        (chunk, at)
+        self.chunks[chunk].entries.insert(index, entry);
+        (chunk, index)
     }
 
     /// Removes an entry.
-    fn remove_at(&mut self, chunk: usize, at: usize) {
-        let entry = self.chunks[chunk].entries.remove(at);
+    fn remove_at(&mut self, chunk: usize, index: usize) {
+        let entry = self.chunks[chunk].entries.remove(index);
         self.keys -= entry.keys();
         self.rows -= entry.rows();
         self.chunks[chunk].rows -= entry.rows();
@@ -305,11 +305,11 @@ impl Folder {
 
     fn position(&self, key: &[u8], is_key: bool) -> Option<usize> {
         let (name, rest) = split(key);
-        let (chunk, at) = self.find(name).ok()?;
+        let (chunk, index) = self.find(name).ok()?;
         let chunks: usize = self.chunks[..chunk].iter().map(|chunk| chunk.rows).sum();
         let entries = &self.chunks[chunk].entries;
-        let before = chunks + entries[..at].iter().map(Entry::rows).sum::<usize>();
-        match (&entries[at].node, rest) {
+        let before = chunks + entries[..index].iter().map(Entry::rows).sum::<usize>();
+        match (&entries[index].node, rest) {
             (Node::Folder(_), Some([])) if !is_key => Some(before),
             (Node::Key(_), None) => Some(before),
             (Node::Folder(folder), Some(rest)) if folder.open => {

@@ -47,7 +47,7 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
     let live = Live::open(page);
     let lessons = lessons(page, live);
     provide_context(Backups::new(page));
-    if terminal::is_alone() {
+    if terminal::is_standalone() {
         return view! {
             <main>
                 <h1 class="unseen">"Terminal"</h1>

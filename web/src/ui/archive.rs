@@ -50,7 +50,7 @@ pub(super) fn FolderRow() -> impl IntoView {
             progress.set(result.map_or_else(Progress::Failed, |()| Progress::Idle));
         });
     };
-    let location = move || match &*page.folder.get() {
+    let location = move || match &*page.archive_folder.get() {
         "" => "an empty folder of your choice".into(),
         name => format!("the folder “{name}”"),
     };
@@ -63,7 +63,7 @@ pub(super) fn FolderRow() -> impl IntoView {
                 <ProgressButton progress name="Allow again" start=move || change("allow")/>
             </Show>
             <ProgressButton progress name="Choose a folder" start=move || change("choose")/>
-            <Show when=move || !page.folder.with(String::is_empty)>
+            <Show when=move || !page.archive_folder.with(String::is_empty)>
                 <ProgressButton progress name="Stop archiving" start=move || change("forget")/>
             </Show>
             <ProgressLines progress/>

@@ -112,7 +112,7 @@ fn ChangesPanel(branch: Branch) -> impl IntoView {
 fn change_row(branch: Branch, change: Change) -> impl IntoView {
     let (name, key, kind) = (readable_key(&change.key).text, change.key.clone(), change.kind());
     let value = |pair: &Option<KeyValue>| pair.clone().unwrap_or_default().value;
-    let values = Some((value(&change.base), value(&change.now)));
+    let values = Some((value(&change.base), value(&change.current)));
     let conflict = move || {
         branch.conflicts.with(|keys| keys.contains(&key)).then_some("also changed in the cluster")
     };

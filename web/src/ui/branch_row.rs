@@ -20,7 +20,7 @@ pub(super) fn BranchRow() -> impl IntoView {
         let text = " From the archive it can also copy a time in UTC, or an age such as 10m.";
         page.status_line("archived").map(|_| text)
     };
-    let kept = Branch::kept().into_iter().map(|record| {
+    let saved = Branch::saved().into_iter().map(|record| {
         let address = format!("?branch={}", record.name);
         view! { <p class="whole">"Kept: " <a href=address>{record.describe()}</a></p> }
     });
@@ -33,7 +33,7 @@ pub(super) fn BranchRow() -> impl IntoView {
             <Field label="Folder " placeholder="all keys" value=folder/>
             <Field label="As of " placeholder="newest revision" value=at/>
             <button type="submit">"Try it here"</button>
-            {kept.collect_view()}
+            {saved.collect_view()}
         </form>
     }
 }

@@ -61,7 +61,7 @@ pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl Int
     };
     let height = move || {
         let count = names.with(Vec::len);
-        let low = (0..count).map(|position| scene::position(position, count).1).fold(0.0, f64::max);
+        let low = (0..count).map(|index| scene::coordinates(index, count).1).fold(0.0, f64::max);
         (CENTRE.1 + low * RADIUS.1 + MEMBER_RADIUS + LABEL_SPACE).max(SIZE.1)
     };
     let message_ids = move || scene.with(|s| s.messages.iter().map(|m| m.id).collect::<Vec<_>>());
@@ -91,8 +91,8 @@ pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl Int
 
 /// The position of a member.
 fn position(scene: &Scene, name: &str) -> (f64, f64) {
-    let position = scene.position_of(name).unwrap_or_default();
-    let (x, y) = scene::position(position, scene.members.len());
+    let index = scene.position_of(name).unwrap_or_default();
+    let (x, y) = scene::coordinates(index, scene.members.len());
     (CENTRE.0 + x * RADIUS.0, CENTRE.1 + y * RADIUS.1)
 }
 
@@ -120,8 +120,8 @@ fn Node(name: String, static_scene: Memo<Scene>, picked: RwSignal<Option<Part>>)
         static_scene
             .with(|s| s.members.iter().find(|m| m.name == *name).cloned().unwrap_or_default())
     });
-    let at = Memo::new(move |_| static_scene.with(|s| position(s, &stored_name.read_value())));
-    let is_high = move || at.get().1 < CENTRE.1;
+    let centre = Memo::new(move |_| static_scene.with(|s| position(s, &stored_name.read_value())));
+    let is_high = move || centre.get().1 < CENTRE.1;
     let caption_y = move || if is_high() { -MEMBER_RADIUS - 10.0 } else { MEMBER_RADIUS + 20.0 };
     let count = Memo::new(move |_| static_scene.with(|s| s.members.len()));
     let radius = move || MEMBER_RADIUS * scene::size(count.get());
@@ -143,7 +143,7 @@ fn Node(name: String, static_scene: Memo<Scene>, picked: RwSignal<Option<Part>>)
             aria-pressed=move || {
                 picked.with(|p| p.as_ref() == Some(&*part.read_value())).to_string()
             }
-            transform=move || format!("translate({} {})", at.get().0, at.get().1)
+            transform=move || format!("translate({} {})", centre.get().0, centre.get().1)
             on:click=move |_| pick(picked, &part.read_value())
             on:keydown=move |event| press(&event, picked, &part.read_value())
         >

@@ -164,7 +164,7 @@ fn Yaml() -> impl IntoView {
         spawn_local(async move {
             let value = editor.value.get_untracked();
             let read = reader::yaml(&value).await;
-            if editor.value.with_untracked(|now| *now != value) {
+            if editor.value.with_untracked(|current| *current != value) {
                 return;
             }
             match read {
@@ -293,7 +293,9 @@ fn Conflict() -> impl IntoView {
 fn Kubernetes() -> impl IntoView {
     let editor = expect_context::<Editor>();
     let object = Memo::new(move |_| {
-        editor.basis.with(|basis| basis.as_ref().and_then(|basis| kube::readable(&basis.now.value)))
+        editor
+            .basis
+            .with(|basis| basis.as_ref().and_then(|basis| kube::readable(&basis.latest.value)))
     });
     view! {
         <Show when=move || object.with(Option::is_some)>
@@ -307,7 +309,7 @@ fn Kubernetes() -> impl IntoView {
 fn Metadata() -> impl IntoView {
     let editor = expect_context::<Editor>();
     let facts = move || {
-        let current = editor.basis.get()?.now;
+        let current = editor.basis.get()?.latest;
         if current.version == 0 {
             return Some(view! { <p class="soft">"This key does not exist."</p> }.into_any());
         }

@@ -38,7 +38,7 @@ pub(super) fn controls(paragraphs: &[String]) {
 /// Highlights the controls with these names, and no others.
 fn highlight_only(names: &[String]) {
     let Ok(controls) = document().query_selector_all("button, label") else { return };
-    for control in (0..controls.length()).filter_map(|at| controls.get(at)) {
+    for control in (0..controls.length()).filter_map(|index| controls.get(index)) {
         let Ok(control) = control.dyn_into::<Element>() else { continue };
         let text = control.text_content().unwrap_or_default();
         let is_named = names.iter().any(|name| has_name(text.trim(), name));

@@ -13,13 +13,13 @@ pub(super) fn KeyHistory() -> impl IntoView {
     let editor = expect_context::<Editor>();
     let history = History::new(editor.page);
     let chosen = RwSignal::new(None::<KeyValue>);
-    let now = Memo::new(move |_| {
-        editor.basis.with(|basis| basis.as_ref().filter(|b| !b.is_gone()).map(|b| b.now.clone()))
+    let latest = Memo::new(move |_| {
+        editor.basis.with(|basis| basis.as_ref().filter(|b| !b.is_gone()).map(|b| b.latest.clone()))
     });
     Effect::new(move |_| {
         chosen.set(None);
-        if let Some(now) = now.get() {
-            history.begin(now);
+        if let Some(latest) = latest.get() {
+            history.reset(latest);
         }
     });
     let version = move |kv: KeyValue| {
@@ -38,7 +38,7 @@ pub(super) fn KeyHistory() -> impl IntoView {
             </li>
         }
     };
-    let lines = Signal::derive(move || Some((chosen.get()?.value, now.get()?.value)));
+    let lines = Signal::derive(move || Some((chosen.get()?.value, latest.get()?.value)));
     let restore = move |_| {
         if let Some(old) = chosen.get_untracked() {
             editor.set_draft(Draft::of(&old));
@@ -56,9 +56,9 @@ pub(super) fn KeyHistory() -> impl IntoView {
                 {version(kv)}
             </For>
         </ol>
-        <p class="soft">{move || history.end.get()}</p>
-        <Show when=move || history.end.with(Option::is_none)>
-            <button type="button" class="more" on:click=move |_| history.more()>
+        <p class="soft">{move || history.end_reason.get()}</p>
+        <Show when=move || history.end_reason.with(Option::is_none)>
+            <button type="button" class="more" on:click=move |_| history.read_older()>
                 "Older versions"
             </button>
         </Show>

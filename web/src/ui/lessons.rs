@@ -110,11 +110,11 @@ impl Lessons {
         }
         let unread = || Err("loading".to_owned());
         self.all.set(files.iter().map(|file| (file.clone(), unread())).collect());
-        for (at, file) in files.into_iter().enumerate() {
+        for (index, file) in files.into_iter().enumerate() {
             spawn_local(async move {
                 let text = browser::text::read(&format!("lessons/{file}")).await;
                 let lesson = text.and_then(|text| Lesson::parse(&text));
-                self.all.update(|all| all[at].1 = lesson);
+                self.all.update(|all| all[index].1 = lesson);
             });
         }
     }
@@ -221,7 +221,8 @@ fn LessonView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
             lessons.finish(open);
         }
     });
-    let step = |(at, step)| view! { <StepItem at step progress stored_lesson lessons/> };
+    let step =
+        |(step_index, step)| view! { <StepItem step_index step progress stored_lesson lessons/> };
     view! {
         <header>
             <h2 id="lesson-title" tabindex="-1">{title}</h2>
@@ -261,14 +262,14 @@ enum StepState {
 
 #[component]
 fn StepItem(
-    at: usize,
+    step_index: usize,
     step: Step,
     progress: RwSignal<LessonProgress>,
     stored_lesson: StoredValue<Lesson>,
     lessons: Lessons,
 ) -> impl IntoView {
     let step_state = Memo::new(move |_| {
-        progress.with(|progress| match at.cmp(&progress.current_step) {
+        progress.with(|progress| match step_index.cmp(&progress.current_step) {
             std::cmp::Ordering::Less => StepState::Done,
             std::cmp::Ordering::Greater => StepState::Later,
             _ if progress.waits_for_guess(&stored_lesson.read_value()) => StepState::Guessing,
@@ -286,12 +287,12 @@ fn StepItem(
         Memo::new(move |_| {
             let step = step.read_value();
             let fill = |text: &String| {
-                progress.with(|c| lessons.facts.with(|facts| c.fill(at, text, facts)))
+                progress.with(|c| lessons.facts.with(|facts| c.fill(step_index, text, facts)))
             };
             select(&step).iter().map(fill).collect::<Vec<_>>()
         })
     };
-    let tries = with_facts(|step| &step.tries);
+    let commands = with_facts(|step| &step.commands);
     let filled = move |select: fn(&Step) -> &Vec<String>| {
         let texts = with_facts(select);
         move || texts.get().iter().map(|text| view! { <p>{prose(text)}</p> }).collect_view()
@@ -301,18 +302,18 @@ fn StepItem(
         StepState::Later => ().into_any(),
         StepState::Guessing => {
             let guess = guess.clone().unwrap_or_default();
-            view! { <GuessPrompt at guess progress lessons/> }.into_any()
+            view! { <GuessPrompt step_index guess progress lessons/> }.into_any()
         }
         StepState::Current => {
             highlight::controls(&step.read_value().text);
             view! {
                 {filled(|step| &step.text)}
-                {move || view! { <Commands tries=tries.get()/> }}
+                {move || view! { <Commands commands=commands.get()/> }}
             }
             .into_any()
         }
         StepState::Done => view! {
-            {guess.as_ref().and_then(|guess| guessed(at, guess, progress))}
+            {guess.as_ref().and_then(|guess| guessed(step_index, guess, progress))}
             {filled(|step| &step.done)}
         }
         .into_any(),
@@ -328,14 +329,14 @@ fn StepItem(
 
 #[component]
 fn GuessPrompt(
-    at: usize,
+    step_index: usize,
     guess: Guess,
     progress: RwSignal<LessonProgress>,
     lessons: Lessons,
 ) -> impl IntoView {
     // Read the facts untracked, so that the question does not change while it is shown.
     let fill = |text: &str| {
-        untrack(|| progress.with(|c| lessons.facts.with(|facts| c.fill(at, text, facts))))
+        untrack(|| progress.with(|c| lessons.facts.with(|facts| c.fill(step_index, text, facts))))
     };
     let (question, answers) =
         (fill(&guess.question), guess.answers.iter().map(|choice| fill(choice)));
@@ -353,11 +354,11 @@ fn GuessPrompt(
 }
 
 fn guessed(
-    at: usize,
+    step_index: usize,
     guess: &Guess,
     progress: RwSignal<LessonProgress>,
 ) -> Option<impl IntoView + use<>> {
-    let guessed = progress.with_untracked(|progress| progress.guessed(at, guess))?;
+    let guessed = progress.with_untracked(|progress| progress.guessed(step_index, guess))?;
     let right = guessed.chosen == guessed.right;
     let text = match right {
         true => format!("You were right: {}.", guessed.right),
@@ -368,10 +369,12 @@ fn guessed(
 
 /// Commands that the user can run.
 #[component]
-fn Commands(tries: Vec<String>) -> impl IntoView {
+fn Commands(commands: Vec<String>) -> impl IntoView {
     let command = |line: String| view! { <Command command=line/> };
-    let any = !tries.is_empty();
-    any.then(|| view! { <ul class="commands">{tries.into_iter().map(command).collect_view()}</ul> })
+    let any = !commands.is_empty();
+    any.then(
+        || view! { <ul class="commands">{commands.into_iter().map(command).collect_view()}</ul> },
+    )
 }
 
 /// Draws a paragraph with its markup.

@@ -127,31 +127,31 @@ impl List {
     fn handle_key(self, event: &KeyboardEvent) {
         let table = self.keys.table;
         let rows = table.with_untracked(KeyTable::rows);
-        let at = self.cursor.with_untracked(|cursor| {
+        let index = self.cursor.with_untracked(|cursor| {
             let cursor = cursor.as_ref()?;
             table.with_untracked(|table| table.position(cursor))
         });
-        let line = |at: usize| {
-            let lines = table.with_untracked(|table| table.lines(at, 1));
+        let line = |index: usize| {
+            let lines = table.with_untracked(|table| table.lines(index, 1));
             lines.into_iter().next().map(|(_, line)| line)
         };
-        let current = at.and_then(line);
+        let current = index.and_then(line);
         let folder = current.as_ref().and_then(|line| match line.row.kind {
             RowKind::Folder { open, .. } => Some(open),
             RowKind::Key(_) => None,
         });
-        let target = match (event.key().as_str(), at, folder) {
-            ("ArrowDown", Some(at), _) => at + 1,
+        let target = match (event.key().as_str(), index, folder) {
+            ("ArrowDown", Some(index), _) => index + 1,
             ("ArrowDown", None, _) | ("Home", ..) => 0,
-            ("ArrowUp", at, _) => at.unwrap_or(0).saturating_sub(1),
-            ("PageDown", at, _) => at.unwrap_or(0) + 10,
-            ("PageUp", at, _) => at.unwrap_or(0).saturating_sub(10),
+            ("ArrowUp", index, _) => index.unwrap_or(0).saturating_sub(1),
+            ("PageDown", index, _) => index.unwrap_or(0) + 10,
+            ("PageUp", index, _) => index.unwrap_or(0).saturating_sub(10),
             ("End", ..) => rows,
             ("Enter" | " ", ..) | ("ArrowRight", _, Some(false)) | ("ArrowLeft", _, Some(true)) => {
                 event.prevent_default();
                 return current.iter().for_each(|line| self.choose(line));
             }
-            ("ArrowRight", Some(at), Some(true)) => at + 1,
+            ("ArrowRight", Some(index), Some(true)) => index + 1,
             // The cursor moves to the folder that contains the row.
             ("ArrowLeft", Some(_), _) => {
                 let parent =
@@ -168,10 +168,10 @@ impl List {
         }
     }
 
-    fn scroll_to_row(self, at: usize) {
+    fn scroll_to_row(self, index: usize) {
         let Some(node) = self.node.get_untracked() else { return };
         let px = |rows: usize| i32::try_from(rows * self.row_px).unwrap_or(i32::MAX);
-        let (top, end) = (px(at), px(at + 1));
+        let (top, end) = (px(index), px(index + 1));
         if top < node.scroll_top() {
             node.set_scroll_top(top);
         } else if end > node.scroll_top() + node.client_height() {

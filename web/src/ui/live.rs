@@ -72,7 +72,8 @@ impl Live {
     }
 
     fn changed(self, members: Vec<Member>) {
-        let elected = self.recorder.try_update_value(|r| r.members(time::epoch_ms(), &members));
+        let elected =
+            self.recorder.try_update_value(|r| r.record_members(time::epoch_ms(), &members));
         self.static_scene.update(|scene| scene.members = members);
         if elected == Some(true) {
             let offer = move || {
@@ -90,7 +91,7 @@ impl Live {
     }
 
     fn record(self, message: RecordedMessage) {
-        self.recorder.update_value(|recorder| recorder.sent(&message));
+        self.recorder.update_value(|recorder| recorder.record_message(&message));
         let drawn = self.flights.try_update_value(|flights| flights.add(time::epoch_ms(), message));
         if drawn == Some(true) {
             self.animate();
@@ -114,7 +115,7 @@ impl Live {
         if !in_flight.is_empty() || is_replaying {
             self.animate();
         }
-        let is_over = |(replay, started): &(Replay, f64)| now > started + replay.ms;
+        let is_over = |(replay, started): &(Replay, f64)| now > started + replay.duration_ms;
         if self.replay.with_untracked(|replay| replay.as_ref().is_some_and(is_over)) {
             self.replay.set(None);
         }

@@ -13,10 +13,10 @@ pub(super) type Tab = (&'static str, fn() -> AnyView);
 #[component]
 pub(super) fn Tabs(name: &'static str, tabs: &'static [Tab]) -> impl IntoView {
     let open_tab = RwSignal::new(None::<usize>);
-    let on_key = move |event: KeyboardEvent, at: usize| {
+    let on_key = move |event: KeyboardEvent, index: usize| {
         let to = match event.key().as_str() {
-            "ArrowRight" => (at + 1) % tabs.len(),
-            "ArrowLeft" => (at + tabs.len() - 1) % tabs.len(),
+            "ArrowRight" => (index + 1) % tabs.len(),
+            "ArrowLeft" => (index + tabs.len() - 1) % tabs.len(),
             "Home" => 0,
             "End" => tabs.len() - 1,
             _ => return,
@@ -25,35 +25,36 @@ pub(super) fn Tabs(name: &'static str, tabs: &'static [Tab]) -> impl IntoView {
         open_tab.set(Some(to));
         focus::move_to(&format!("#tab-{to}"));
     };
-    let tab = |(at, (name, _)): (usize, &Tab)| {
-        let click =
-            move |_| open_tab.update(|open| *open = Some(at).filter(|at| *open != Some(*at)));
+    let tab = |(index, (name, _)): (usize, &Tab)| {
+        let click = move |_| {
+            open_tab.update(|open| *open = Some(index).filter(|index| *open != Some(*index)))
+        };
         view! {
             <button
                 type="button"
                 role="tab"
-                id=format!("tab-{at}")
-                aria-controls=format!("part-{at}")
-                aria-selected=move || (open_tab.get() == Some(at)).to_string()
-                tabindex=move || if open_tab.get().unwrap_or(0) == at { "0" } else { "-1" }
+                id=format!("tab-{index}")
+                aria-controls=format!("part-{index}")
+                aria-selected=move || (open_tab.get() == Some(index)).to_string()
+                tabindex=move || if open_tab.get().unwrap_or(0) == index { "0" } else { "-1" }
                 on:click=click
-                on:keydown=move |event| on_key(event, at)
+                on:keydown=move |event| on_key(event, index)
             >
                 {*name}
             </button>
         }
     };
-    let panel = |(at, (_, content)): (usize, &'static Tab)| {
+    let panel = |(index, (_, content)): (usize, &'static Tab)| {
         let opened = Memo::new(move |before: Option<&bool>| {
-            before == Some(&true) || open_tab.get() == Some(at)
+            before == Some(&true) || open_tab.get() == Some(index)
         });
         view! {
             <div
                 role="tabpanel"
                 class="inside"
-                id=format!("part-{at}")
-                aria-labelledby=format!("tab-{at}")
-                hidden=move || open_tab.get() != Some(at)
+                id=format!("part-{index}")
+                aria-labelledby=format!("tab-{index}")
+                hidden=move || open_tab.get() != Some(index)
             >
                 {move || opened.get().then(content)}
             </div>

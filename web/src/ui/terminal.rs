@@ -14,7 +14,7 @@ const KEY: &str = "`";
 const SCRIPT: &str = "assets/terminal.js";
 
 /// Whether the page's address requests only the terminal.
-pub(super) fn is_alone() -> bool {
+pub(super) fn is_standalone() -> bool {
     visit::parameter("terminal").is_some()
 }
 
@@ -62,7 +62,7 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
         toggle();
     } else {
         let on_key = window_event_listener(ev::keydown, move |event| {
-            let is_inside = closest(&event, "kvorum-terminal");
+            let is_inside = is_target_within(&event, "kvorum-terminal");
             let is_escape = event.key() == "Escape" && open.get_untracked() && is_inside;
             if is_escape || event.key() == KEY && !is_shortcut_or_input(&event) {
                 event.prevent_default();
@@ -118,12 +118,15 @@ fn run_in_terminal(command: &str) {
     let _ = terminal.map(|terminal| terminal.set_attribute("run", command));
 }
 
-fn closest(event: &KeyboardEvent, selector: &str) -> bool {
+fn is_target_within(event: &KeyboardEvent, selector: &str) -> bool {
     let target = event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok());
     target.is_some_and(|target| target.closest(selector).is_ok_and(|found| found.is_some()))
 }
 
 /// Whether a key belongs to a shortcut or is input for a field.
 fn is_shortcut_or_input(event: &KeyboardEvent) -> bool {
-    event.ctrl_key() || event.meta_key() || event.alt_key() || closest(event, "input, textarea")
+    event.ctrl_key()
+        || event.meta_key()
+        || event.alt_key()
+        || is_target_within(event, "input, textarea")
 }

@@ -45,7 +45,7 @@ pub struct Step {
     /// Paragraphs.
     pub text: Vec<String>,
     /// Commands that the user can run from here, without the word `etcdctl`.
-    pub tries: Vec<String>,
+    pub commands: Vec<String>,
     /// A question before the task.
     pub guess: Option<Guess>,
     /// The conditions that complete the step.

@@ -63,7 +63,7 @@ impl Lesson {
         };
         match name {
             "until" => step.until.push(Condition::parse(value)?),
-            "try" => step.tries.push(value.into()),
+            "try" => step.commands.push(value.into()),
             "done" => step.done.push(value.into()),
             "keep" => {
                 let (kept, fact) =
