@@ -1,7 +1,7 @@
 //! Generates etcd's services from its protobuf definitions.
 //!
-//! The messages are those of `api`, so only the lines `package`, `service` and `rpc` are parsed. A
-//! real protobuf parser would add a minute to the first build.
+//! The message types are defined in the crate `api`, so only the `package`, `service` and `rpc`
+//! lines are parsed. Compiling a real protobuf parser would add a minute to the first build.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -17,7 +17,6 @@ const DEFINITIONS: [&str; 2] = ["proto/etcd", "proto/kvorum"];
 /// etcd sends these responses without a header, and some clients rely on that.
 const EMPTY_RESPONSES: [&str; 2] = ["DefragmentResponse", "MoveLeaderResponse"];
 
-/// The codec for messages.
 const CODEC: &str = "crate::codec::ProtobufCodec";
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -43,7 +42,6 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// A service in a definition.
 struct Service {
     /// The name on the wire, such as `KV`.
     route: String,

@@ -103,10 +103,10 @@ pub struct AuthenticateRequest {
     /// The user's password. It is never written to the raft log.
     #[prost(string, tag = "2")]
     pub password: String,
-    /// Only in log entries: the hash with which the member has compared the password.
+    /// Only in log entries: the stored hash against which the member has verified the password.
     #[prost(string, tag = "3")]
     pub hashed_password: String,
-    /// Only in log entries: the first part of the token that the member issues.
+    /// Only in log entries: the prefix of the token that the member will issue.
     #[prost(string, tag = "4")]
     pub simple_token: String,
 }

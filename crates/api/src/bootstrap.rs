@@ -20,10 +20,10 @@ use crate::identity::Formation;
 /// Identifies an attempt to have a member list accepted. Later attempts compare greater.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Message)]
 pub struct Ballot {
-    /// Counts the attempts.
+    /// The number of the attempt.
     #[prost(uint64, tag = "1")]
     pub round: u64,
-    /// The member that makes the attempt, so that no two members have the same ballot.
+    /// The name of the proposing member. It makes the ballots of different members distinct.
     #[prost(string, tag = "2")]
     pub proposer: String,
 }
@@ -64,7 +64,7 @@ impl Vote {
         *self != before
     }
 
-    /// Whether the list of this ballot was accepted.
+    /// Whether the acceptor has accepted the list that was proposed with this ballot.
     #[must_use]
     pub fn accepts(&self, ballot: &Ballot) -> bool {
         self.accepted.as_ref().is_some_and(|accepted| accepted.ballot == *ballot)
@@ -83,13 +83,13 @@ mod tests {
         assert!(vote.vote_on(&Proposal { ballot: ballot(2), list: None }));
         assert!(
             !vote.vote_on(&Proposal { ballot: ballot(1), list: list.clone() }),
-            "an older ballot is refused"
+            "an older ballot must be refused"
         );
         assert!(!vote.accepts(&ballot(1)));
         assert!(vote.vote_on(&Proposal { ballot: ballot(2), list: list.clone() }));
-        assert!(!vote.vote_on(&Proposal { ballot: ballot(2), list }), "already accepted");
+        assert!(!vote.vote_on(&Proposal { ballot: ballot(2), list }), "a repeat changed the vote");
         assert!(vote.accepts(&ballot(2)));
         assert!(vote.vote_on(&Proposal { ballot: ballot(3), list: None }));
-        assert!(vote.accepts(&ballot(2)), "a new promise keeps the accepted list");
+        assert!(vote.accepts(&ballot(2)), "a new promise must keep the accepted list");
     }
 }

@@ -1,5 +1,6 @@
-//! A small protobuf codec for messages whose fields borrow from the input buffer. Frames use it
-//! instead of prost's derive, so that forwarding a frame does not copy its body.
+//! A small protobuf codec for messages whose fields borrow from the input buffer. prost cannot do
+//! this: its `Message` has no lifetime, so decoding a `&[u8]` copies every bytes field. A relay
+//! would then copy the body of each frame (message between processes) just to read its address.
 
 use prost::Message;
 use prost::encoding::{WireType, decode_varint, encode_key, encode_varint, encoded_len_varint};
@@ -12,7 +13,7 @@ pub(crate) enum Value<'a> {
     Bytes(&'a [u8]),
 }
 
-/// A type that a field may have.
+/// A Rust type that can be encoded as a protobuf field.
 pub(crate) trait Field<'a>: Default {
     /// The length of the encoded field with this number, its key included.
     fn len(&self, number: u32) -> usize;
@@ -54,7 +55,7 @@ fn decode_field<'a>(
     *bytes = rest;
     match key & 7 {
         2 => visit(number, Value::Bytes(value)),
-        // Fixed-width fields are skipped: only a later build can have written them.
+        // Skip fixed-width fields: this codec writes none, so they come from a newer version.
         _ => Some(()),
     }
 }
@@ -152,7 +153,6 @@ impl<'a, T: Field<'a>> Field<'a> for Option<T> {
     }
 }
 
-/// A repeated field.
 impl<'a, T: Field<'a>> Field<'a> for Vec<T> {
     fn len(&self, number: u32) -> usize {
         self.iter().map(|value| value.len(number)).sum()
@@ -176,7 +176,7 @@ pub(crate) fn merge_message(message: &mut impl Message, value: Value<'_>) -> Opt
     message.merge(bytes).ok()
 }
 
-/// Implements [`Field`] for protobuf messages.
+/// Implements [`Field`] for prost messages, which are decoded by prost and so are copied.
 macro_rules! message_fields {
     ($($message:ty),* $(,)?) => {
         $(impl crate::borrowed::Field<'_> for $message {
@@ -232,7 +232,7 @@ macro_rules! borrowed_one_of {
         #[derive(Clone, Debug, Default, PartialEq, Eq)]
         #[allow(clippy::large_enum_variant, reason = "values are short-lived")]
         pub enum $name<$lt> {
-            /// A variant of a later build. Receivers ignore it.
+            /// A variant that only newer versions know. Receivers ignore it.
             #[default]
             Unknown,
             $($(#[$doc])* $tuple($value),)*

@@ -26,8 +26,8 @@ pub struct Member {
     /// Whether the member has no vote.
     #[prost(bool, tag = "5")]
     pub is_learner: bool,
-    /// Whether the member is a guest: it has joined by an invitation, and may leave at any time.
-    /// Not in etcd.
+    /// Whether the member is a guest: a browser tab or script that has joined by an invitation, and
+    /// may leave at any time. Not in etcd.
     #[prost(bool, tag = "100")]
     pub is_guest: bool,
 }
@@ -62,20 +62,21 @@ pub struct Invitation {
     #[prost(uint64, tag = "1")]
     pub id: u64,
     /// The secret key, of [`KEY_BYTES`](Self::KEY_BYTES) bytes. If it is empty in a request, the
-    /// cluster generates one. A private cluster appends its own key in the answer.
+    /// cluster generates one. A private cluster (one that encrypts its relayed traffic) appends its
+    /// encryption key in the answer.
     #[prost(bytes = "bytes", tag = "2")]
     pub key: Bytes,
     /// The number of members that can still join with this invitation; 0 counts as 1.
     #[prost(uint32, tag = "3")]
     pub uses: u32,
-    /// The lease with which the invitation expires; 0 if it never expires.
+    /// The lease whose expiry ends the invitation; 0 if the invitation never expires.
     #[prost(int64, tag = "4")]
     pub lease: i64,
-    /// Whether all members that join with this invitation, servers included, are learners.
+    /// Whether every member that joins with this invitation, even a server, becomes a learner.
     #[prost(bool, tag = "5")]
     pub is_learner: bool,
-    /// Whether guests that join with this invitation become voters. They lose their votes while the
-    /// other voters are too few to keep the cluster safe without them.
+    /// Whether guests that join with this invitation may vote. The leader lets a guest vote only
+    /// while the other voters would have a majority without it.
     #[prost(bool, tag = "6")]
     pub votes: bool,
 }
@@ -90,7 +91,7 @@ impl Invitation {
         key.iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// Parses the hex key of an invitation, and the key of a private cluster if one follows.
+    /// Parses the hex key of an invitation, which a private cluster's key may follow.
     #[must_use]
     pub fn read(text: &str) -> Option<(u128, Option<u128>)> {
         let parse = |hex: &str| {
@@ -129,7 +130,7 @@ pub struct MemberAddRequest {
     /// The invitation to create, instead of adding a known member. Not in etcd.
     #[prost(message, optional, tag = "100")]
     pub invitation: Option<Invitation>,
-    /// The limit on learners, from the flags of the member that received the request; 0 stands for
+    /// The `--max-learners` of the member that received the request; 0 stands for
     /// [`LEARNERS`](crate::limits::LEARNERS). Not in etcd, and ignored if a client sets it.
     #[prost(uint32, tag = "101")]
     pub max_learners: u32,

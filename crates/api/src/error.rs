@@ -83,7 +83,7 @@ macro_rules! catalogue {
             /// Data of this member is corrupt or unreadable; the text says which data. Other
             /// members may be healthy.
             Damaged(String),
-            /// Any other error, such as one of a newer member.
+            /// Any other error, such as one that only a newer version of Kvorum knows.
             Other(Code, String),
         }
 
@@ -144,7 +144,7 @@ catalogue! {
     DuplicateKey => InvalidArgument, "etcdserver: duplicate key given in txn request";
     /// A sort order or target that does not exist.
     InvalidSortOption => InvalidArgument, "etcdserver: invalid sort option";
-    /// A revision below the compacted one.
+    /// A revision below the compact revision.
     Compacted => OutOfRange, "etcdserver: mvcc: required revision has been compacted";
     /// A revision that does not exist yet.
     FutureRev => OutOfRange, "etcdserver: mvcc: required revision is a future revision";
@@ -180,7 +180,7 @@ catalogue! {
         "auth: authentication failed, password was given for no password user";
     /// A password that is longer than bcrypt can hash.
     PasswordTooLong => Unknown, "bcrypt: password length exceeds 72 bytes";
-    /// A request to grant a permission, without the permission.
+    /// A request to grant a permission whose `perm` field is missing.
     PermissionNotGiven => InvalidArgument, "etcdserver: permission not given";
     /// The user may not do this.
     PermissionDenied => PermissionDenied, "etcdserver: permission denied";
@@ -193,7 +193,7 @@ catalogue! {
     AuthNotEnabled => FailedPrecondition, "etcdserver: authentication is not enabled";
     /// A token that was never issued, or has expired.
     InvalidAuthToken => Unauthenticated, "etcdserver: invalid auth token";
-    /// A change after which nobody could change permissions any more, or an invalid range.
+    /// A change that would remove root's access, or a permission with an invalid key range.
     InvalidAuthMgmt => InvalidArgument, "etcdserver: invalid auth management";
     /// Users, roles or permissions have changed since the request was accepted.
     AuthOldRevision => InvalidArgument, "etcdserver: revision of auth store is old";
@@ -221,7 +221,7 @@ catalogue! {
     /// The learner to promote is too far behind the leader.
     LearnerNotReady => FailedPrecondition,
         "etcdserver: can only promote a learner member which is in sync with leader";
-    /// More than [`LEARNERS`](crate::limits::LEARNERS).
+    /// The cluster would have more learners than `--max-learners` allows.
     TooManyLearners => FailedPrecondition, "etcdserver: too many learner members in cluster";
     /// A request that a learner refuses.
     NotSupportedForLearner => FailedPrecondition, "etcdserver: rpc not supported for learner";
@@ -274,7 +274,6 @@ impl Default for Error {
     }
 }
 
-/// An error on the wire.
 #[derive(Clone, PartialEq, Message)]
 struct Wire {
     #[prost(uint32, tag = "1")]

@@ -1,7 +1,8 @@
-//! The messages by which a replica applies the history of the cluster that it follows.
+//! The messages by which a read replica applies the history of the cluster that it follows.
 //!
-//! etcd has no such messages. No client can send a [`FollowRequest`]: the replica's sidecar builds
-//! these from a backup of the followed cluster, and from the events of a watch on it.
+//! etcd has no such messages. No client can send a [`FollowRequest`]: the replica's sidecar (a task
+//! beside the member) builds them from a backup of the followed cluster, and from the events of a
+//! watch on it.
 
 use prost::Message;
 
@@ -21,7 +22,7 @@ pub struct FollowRequest {
     /// none of that revision.
     #[prost(bool, tag = "3")]
     pub more: bool,
-    /// The followed cluster's revision after these changes; 0 means that of the last row.
+    /// The followed cluster's revision after these changes; 0 stands for the last row's revision.
     #[prost(int64, tag = "4")]
     pub revision: i64,
     /// The followed cluster's compact revision; 0 if it has not changed.
@@ -42,7 +43,7 @@ pub struct FollowRequest {
     /// Whether the history has a gap that later requests fill. Until then no reads are served.
     #[prost(bool, tag = "10")]
     pub incomplete: bool,
-    /// How many changes of the first row's revision were in earlier requests.
+    /// If the first row continues a revision: how many of its changes earlier requests have sent.
     #[prost(uint32, tag = "11")]
     pub before: u32,
 }
@@ -65,7 +66,7 @@ pub struct FinishResponse {
     /// The standard header, with the last revision of the followed cluster.
     #[prost(message, required, tag = "1")]
     pub header: ResponseHeader,
-    /// The id of the cluster that was followed. It no longer accepts writes.
+    /// The id of the formerly followed cluster, which from now on accepts no writes.
     #[prost(uint64, tag = "2")]
     pub cluster: u64,
 }

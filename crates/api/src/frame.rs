@@ -1,4 +1,5 @@
-//! Frames: all messages between processes travel in them, in the same format on every link.
+//! Frames: the messages between members, relays and consoles (clients such as the page). They have
+//! the same format on every link (connection).
 //!
 //! ```text
 //!  byte 0        1 ..
@@ -16,10 +17,10 @@
 //!         ──Server────►       ───Server───► console          large ones in Pieces
 //! ```
 //!
-//! The relay routes by `Route` and `session`. It reads bodies only to detect the end of a session.
-//! Bodies: [`PeerBody`] in [`Frame::Peer`], [`ClientMessage`](crate::session::ClientMessage) in
-//! [`Frame::Client`], [`ServerMessage`](crate::session::ServerMessage) in [`Frame::Server`], each
-//! in protobuf.
+//! The relay routes by `Route` and by `session` (one client's dialogue with one member). It decodes
+//! a body only to detect the end of a session. Bodies: [`PeerBody`] in [`Frame::Peer`],
+//! [`ClientMessage`](crate::session::ClientMessage) in [`Frame::Client`],
+//! [`ServerMessage`](crate::session::ServerMessage) in [`Frame::Server`], each in protobuf.
 //!
 //! A later build may add fields and kinds of frames, which this build ignores.
 
@@ -49,7 +50,7 @@ borrowed_one_of! {
         Present(MemberIdentity) = 3,
         /// A member has disconnected from the relay, and has not reconnected.
         Gone(MemberIdentity) = 4,
-        /// A member's report about itself, for the consoles of its cluster.
+        /// A member's status, for the consoles of its cluster.
         Report(MemberReport) = 5,
         {
             /// From one member to another.
@@ -84,11 +85,11 @@ borrowed_one_of! {
                 last: bool = 3,
             } = 10,
             /// A console asks the relay to release the cluster's name, so that a new cluster can
-            /// use it. The relay disconnects the `hosted` members, whose connections must prove
-            /// that they belong to the console's page. It refuses if any other member of the
-            /// cluster is connected. The relay of a server always refuses.
+            /// use it. The relay disconnects the `hosted` members, and refuses if any other member
+            /// of the cluster is connected. A relay that is built into a server always refuses.
             Rebind {
-                /// The old cluster's members that run in the console's page.
+                /// The names and boots (runs) of the old cluster's members in the console's page.
+                /// Their connections must prove that they belong to that page.
                 hosted: Vec<(String, Boot)> = 1,
             } = 11,
             /// The answer to `Rebind`.
@@ -103,8 +104,8 @@ borrowed_one_of! {
                 /// The reason, as text.
                 reason: String = 2,
             } = 12,
-            /// Like `Peer`, between members of a private cluster: body and route are authenticated,
-            /// and the body is encrypted.
+            /// Like `Peer`, but body and route are authenticated, and the body is encrypted. A
+            /// cluster that uses such frames is called *private*.
             Sealed {
                 /// The sender and the receiver.
                 route: Route = 1,
@@ -121,7 +122,7 @@ pub struct Register {
     /// The cluster's name.
     #[prost(string, tag = "1")]
     pub cluster: String,
-    /// The build of the page that registers; empty for anything that is not a page.
+    /// The build id of the registering page; empty if the client is not a page.
     #[prost(string, tag = "2")]
     pub build: String,
     /// The kind of client.
@@ -200,7 +201,7 @@ impl From<MemberIdentityWire> for MemberIdentity {
     fn from(
         MemberIdentityWire { name, incarnation, boot, cluster, raft }: MemberIdentityWire,
     ) -> Self {
-        // This runs after each decoded field, so it must keep one id while the other is missing.
+        // The decoder converts after each field, so keep one id even if the other has not come yet.
         let formed = match (cluster, raft) {
             (None, None) => None,
             (cluster, raft) => Some((cluster.unwrap_or_default(), raft.unwrap_or_default())),
@@ -214,13 +215,13 @@ message_through!(MemberIdentity, MemberIdentityWire);
 /// The relay has registered the client.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct Attached {
-    /// The cluster that owns the name in `Register::cluster`, if one has formed.
+    /// The id of the cluster to which the requested name is bound, if that cluster has formed.
     #[prost(message, optional, tag = "1")]
     pub bound: Option<ClusterId>,
 }
 
 /// The sender and the receiver of a frame. Only handshakes are routed by name, because a member
-/// does not know a peer's ids before the first hello.
+/// does not know a peer's ids before the handshake.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Route {
     /// By name.
@@ -248,7 +249,7 @@ pub enum Route {
     },
 }
 
-/// A route on the wire. `Names` uses the names, and `Members` all other fields.
+/// A route on the wire. `Route::Names` sets only the two names, `Route::Members` only the rest.
 #[derive(Clone, PartialEq, Message)]
 struct RouteWire {
     #[prost(string, tag = "1")]
@@ -311,7 +312,6 @@ message_through!(Route, RouteWire);
 
 message_fields!(Register, Attached, Boot, Incarnation, MemberReport, MemberIdentity, Route,);
 
-/// A member that runs in a page.
 #[derive(Clone, PartialEq, Message)]
 struct Hosted {
     #[prost(string, tag = "1")]
@@ -363,7 +363,7 @@ pub enum CloseCode {
     Full = 4009,
     /// The relay cannot persist which cluster owns the name.
     Unsaved = 4010,
-    /// The relay belongs to a server whose cluster has no invitations.
+    /// The relay is built into a server, and the server's cluster has no open invitation.
     Uninvited = 4011,
 }
 
@@ -469,7 +469,7 @@ mod tests {
 
     #[test]
     fn unknown_fields_and_frames_are_ignored() {
-        // A frame of a client with an unknown field 15, and a frame of an unknown kind 99.
+        // A `Client` frame with an unknown field 15, then a frame of the unknown kind 99.
         let client = b"\x05\x42\x08\x08\x07\x12\x02ab\x78\x01";
         assert_eq!(Frame::decode(client), Ok(Frame::Client { session: 7, body: b"ab" }));
         assert_eq!(Frame::decode(b"\x05\x9a\x06\x01x"), Ok(Frame::Unknown));

@@ -1,4 +1,4 @@
-//! Paged reads of a store's history, as rows in revision order. Backups are made from these rows.
+//! Paged reads of a store's history, as rows (stored changes) in revision order, for backups.
 //!
 //! etcd has no such messages. A `Snapshot` request is served by reading one part after another, so
 //! that only one part is in memory.
@@ -18,16 +18,16 @@ pub struct HistoryPartRequest {
     /// The revision at which the part begins.
     #[prost(int64, tag = "2")]
     pub main: i64,
-    /// The sub revision at which the part begins. A transaction makes several changes at `main`.
+    /// The sub revision at which the part begins: the number of a change within revision `main`.
     #[prost(uint32, tag = "3")]
     pub sub: u32,
-    /// Whether a replica answers even while its history has a gap. Only the sidecar that fills the
-    /// gap sets this.
+    /// Whether a replica answers even while its history has a gap. Only the replica's own task that
+    /// fills the gap sets this.
     #[prost(bool, tag = "4")]
     pub incomplete: bool,
-    /// A token for the member's boot and its number of purges when the read began; 0 in the first
-    /// request. If it changes, the read fails: a purge could remove a tombstone, and the deleted
-    /// key would survive in the earlier parts.
+    /// An opaque token from the previous answer; 0 in the first request. It changes when the member
+    /// restarts or purges compacted rows, and the read then fails: a purge could remove a tombstone
+    /// that was not read yet, so that its key would look alive.
     #[prost(uint64, tag = "5")]
     pub purges: u64,
 }
@@ -75,7 +75,7 @@ pub struct ArchiveRangeResponse {
     /// The standard header, with the revision that was read.
     #[prost(message, required, tag = "1")]
     pub header: ResponseHeader,
-    /// The pairs, in the order of their keys.
+    /// The key-value pairs, in the order of their keys.
     #[prost(message, repeated, tag = "2")]
     pub kvs: Vec<KeyValue>,
     /// Whether more keys follow.
@@ -106,7 +106,7 @@ pub struct HistoryRow {
     /// The revision, as etcd encodes it in the key of a row.
     #[prost(bytes = "bytes", tag = "1")]
     pub key: Bytes,
-    /// The pair, as etcd encodes it in the value of a row.
+    /// The key-value pair, as etcd encodes it in the value of a row.
     #[prost(bytes = "bytes", tag = "2")]
     pub value: Bytes,
 }

@@ -23,7 +23,6 @@ use crate::through::message_through;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Incarnation(pub u128);
 
-/// An incarnation on the wire.
 #[derive(Clone, Copy, PartialEq, Message)]
 struct WireIncarnation {
     #[prost(fixed64, tag = "1")]
@@ -61,8 +60,8 @@ pub struct Boot {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message, Serialize, Deserialize)]
 pub struct ClusterId(#[prost(fixed64, tag = "1")] pub u64);
 
-/// The id of a member in raft and in etcd's API: a hash of cluster, name and incarnation, or of the
-/// request that added the member. Never 0.
+/// The id of a member in raft and in etcd's API; never 0. It is a hash of the cluster id and either
+/// the member's incarnation or the request that added the member.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message, Serialize, Deserialize)]
 pub struct RaftId(#[prost(fixed64, tag = "1")] pub u64);
 
@@ -79,7 +78,7 @@ impl std::fmt::Display for RaftId {
     }
 }
 
-/// One initial member in the list by which a cluster forms.
+/// An initial member, as listed in a [`Formation`].
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Message, Serialize, Deserialize)]
 pub struct InitialMember {
     /// The member's name.
@@ -98,19 +97,18 @@ pub struct InitialMember {
 /// hash of token, names and incarnations.
 #[derive(Clone, PartialEq, Eq, Message, Serialize, Deserialize)]
 pub struct Formation {
-    /// The token with which the members were started. It distinguishes clusters with the same
-    /// names.
+    /// The `--initial-cluster-token`. It distinguishes clusters whose members have the same names.
     #[prost(string, tag = "1")]
     pub token: String,
     /// The initial members that form the cluster. Invariant: sorted by name, each name once.
     #[prost(message, repeated, tag = "2")]
     pub members: Vec<InitialMember>,
-    /// The cluster's initial level (like etcd's cluster version). All members support it.
+    /// The cluster's initial feature level (like etcd's cluster version). All members support it.
     #[prost(uint32, tag = "3")]
     #[serde(default)]
     pub level: u32,
-    /// The key of a private cluster, of 16 bytes, or empty. Members of a private cluster encrypt
-    /// their frames through relays, and serve no clients through relays.
+    /// The 16-byte key of a private cluster; otherwise empty. Members of a private cluster encrypt
+    /// the messages that they send through relays, and serve no clients through relays.
     #[prost(bytes = "vec", tag = "4")]
     #[serde(default)]
     pub key: Vec<u8>,
@@ -156,7 +154,7 @@ impl Formation {
 }
 
 impl ClusterId {
-    /// The raft id of a member that was added later, derived from the id of the adding request.
+    /// The raft id for a member that `member add` creates, derived from the id of that request.
     pub fn added_member(self, request: (RaftId, u64, u64)) -> RaftId {
         let mut hash = Sha256::new();
         hash.update(b"kvorum member 2");

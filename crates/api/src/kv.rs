@@ -1,10 +1,9 @@
 //! Keys, values and transactions. Messages, fields and numbers are etcd's (`etcdserverpb`,
 //! `mvccpb`).
 //!
-//! Enumerations are numbers in these structs, as on the wire, because a newer client may send a
-//! number that this build does not know. The method with the name of the field returns the variant.
-//! It returns the first variant for an unknown number, but requests with unknown numbers are
-//! refused before that.
+//! Enum fields are `i32`, as on the wire, because a newer client may send a number that this build
+//! does not know. prost generates a getter for each, such as `sort_order()`, which maps an unknown
+//! number to the first variant. Requests with unknown numbers are refused before any getter runs.
 
 use bytes::Bytes;
 use prost::{Enumeration, Message, Oneof};
@@ -23,7 +22,7 @@ pub struct KeyValue {
     /// Revision of this version. Invariant: `create_revision <= mod_revision`.
     #[prost(int64, tag = "3")]
     pub mod_revision: i64,
-    /// Counts the versions since the creation, from 1. A deletion has 0.
+    /// The number of writes since the key was created, from 1. A deletion has 0.
     #[prost(int64, tag = "4")]
     pub version: i64,
     /// The value.
@@ -138,7 +137,7 @@ pub struct RangeResponse {
     /// Whether there are more pairs than `limit` allows.
     #[prost(bool, tag = "3")]
     pub more: bool,
-    /// The number of keys in the range at that revision. Limit and bounds do not change it.
+    /// The number of keys in the range, regardless of `limit` and the revision filters.
     #[prost(int64, tag = "4")]
     pub count: i64,
 }

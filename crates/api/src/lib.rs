@@ -11,11 +11,11 @@
 //! * [`session`]: the messages between a client and the member that serves it.
 //! * [`identity`]: the identity of a member across restarts, and wiped or copied directories.
 //! * [`bootstrap`]: how the initial members agree on the list of members.
-//! * [`frame`]: the frames that carry all of this between processes.
+//! * [`frame`]: the envelopes in which all these messages travel between processes.
 //! * [`report`]: the status report of a member.
 //! * [`history`]: paged reads of the history and the archive.
 //! * [`follow`]: the changes that a replica copies from the cluster that it follows.
-//! * [`sidecar`]: the messages between a node and its sidecar.
+//! * [`sidecar`]: the messages between a member and its task for following and archiving.
 //! * [`limits`]: limits on sizes and counts.
 
 pub mod auth;

@@ -1,120 +1,121 @@
-//! Limits for requests, answers, connections and clusters. Each is tested at its boundary.
+//! Limits on requests, answers, connections and clusters. Each is a maximum, unless stated
+//! otherwise. A *link* is a connection between Kvorum's processes, and a *frame* is one message on
+//! it. A *console* is a client, such as the page, that reaches members through a relay.
 
-/// The largest request, measured as in etcd: 1.5 MiB, unless `--max-request-bytes` changes it.
+/// The default for `--max-request-bytes`: the size of a request in protobuf, as etcd measures it.
 pub const REQUEST_BYTES: usize = 1536 * 1024;
 
-/// The maximum for `--max-request-bytes`. Frames, batches and windows are large enough for it.
+/// The highest value of `--max-request-bytes`. A request of this size still fits into a frame.
 pub const REQUEST_BYTES_MAX: usize = 10 * 1024 * 1024;
 
-/// The bytes that a gRPC message may have beyond [`REQUEST_BYTES`] before the transport refuses it.
+/// The bytes by which a gRPC message may exceed the request limit before the transport refuses it.
 pub const REQUEST_OVERHEAD_BYTES: usize = 512 * 1024;
 
-/// The most operations in a transaction, without those of nested ones, unless `--max-txn-ops`
-/// changes it.
+/// The default for `--max-txn-ops`: the number of operations in a transaction. A nested transaction
+/// may use only as many as its parents have left.
 pub const TXN_OPS: usize = 128;
 
-/// The maximum for `--max-txn-ops`. At this size the duplicate key check takes milliseconds.
+/// The highest value of `--max-txn-ops`. Checking this many for duplicate keys takes milliseconds.
 pub const TXN_OPS_MAX: usize = 10_000;
 
-/// The deepest nesting of transactions. Protobuf decoders allow about 50 levels, and the log must
-/// not contain anything that they cannot decode.
+/// The nesting depth of transactions. Protobuf decoders fail at about 50 nested transactions, and
+/// every request in the log must be decodable.
 pub const TXN_DEPTH: usize = 32;
 
-/// The largest frame. It fits the largest request with its overhead, plus raft messages of twice
-/// [`RAFT_BATCH_BYTES`].
+/// The size of a frame. One frame must hold the largest request with its overhead, plus twice
+/// [`RAFT_BATCH_BYTES`] of other raft messages.
 pub const FRAME_BYTES: usize = 16 * 1024 * 1024;
 
-/// Bytes of log entries in one raft append message. A larger entry is sent whole.
+/// The bytes of log entries in one raft append message. A single larger entry is not split.
 pub const RAFT_BATCH_BYTES: usize = 1024 * 1024;
 
-/// The most append messages in flight to one peer.
+/// The number of append messages in flight to one peer.
 pub const PEER_INFLIGHT_MESSAGES: usize = 64;
 
-/// The approximate size of a piece of a snapshot. A larger row is sent whole.
+/// The approximate size of the chunks in which a snapshot is sent. A larger key-value is not split.
 pub const SNAPSHOT_PIECE_BYTES: usize = 512 * 1024;
 
-/// The longest TTL of a lease, as in etcd.
+/// The TTL of a lease, as in etcd.
 pub const LEASE_SECONDS: i64 = 9_000_000_000;
 
-/// The most leases of a cluster. A lease takes up to 13 bytes, and the list of all leases must fit
-/// into one frame of a snapshot.
+/// The number of leases in a cluster. A snapshot sends all leases in one frame, at up to 13 bytes
+/// each.
 pub const LEASES: usize = 1_000_000;
 
-/// The most bytes of users, roles and permissions of a cluster. A store keeps them in one record,
-/// which a snapshot sends in one frame.
+/// The total size of users, roles and permissions. A snapshot sends them all in one frame.
 pub const USERS_BYTES: usize = 512 * 1024;
 
-/// The most pending requests with a password on one member. Hashing takes about 100 ms each.
+/// The number of requests that wait for a member to hash their passwords, at about 100 ms each.
 pub const PASSWORDS_IN_FLIGHT: usize = 100;
 
-/// The most writes on one member that are proposed but not yet applied.
+/// The number of writes that one member has proposed but not yet applied.
 pub const PROPOSALS_IN_FLIGHT: usize = 5000;
 
-/// The most pending linearizable reads on one member.
+/// The number of pending linearizable reads on one member.
 pub const READS_IN_FLIGHT: usize = 20_000;
 
-/// The most watches of one console's session.
+/// The number of watches that a console may open in one session (its dialogue with one member).
 pub const WATCHES_PER_SESSION: usize = 10_000;
 
-/// The most watches of one member. This many take a few gigabytes of memory.
+/// The number of watches on one member. This many take a few gigabytes of memory.
 pub const WATCHES: usize = 10_000_000;
 
-/// The most sessions of consoles behind relays on one member. The sessions of clients that are
-/// connected to the member itself are limited only by its memory and file handles.
+/// The number of console sessions that one member serves through relays. Directly connected clients
+/// are limited only by the member's memory and file handles.
 pub const SESSIONS: usize = 10_000;
 
-/// The most events in one response of a watch that reads history.
+/// The number of events in one response to a watch that is catching up with history.
 pub const WATCH_BATCH_EVENTS: usize = 1000;
 
-/// The largest answer to a client over a link. Larger results must be read in parts.
+/// The size of an answer to a console. A larger result must be read with several requests.
 pub const ANSWER_BYTES: usize = 32 * 1024 * 1024;
 
-/// The size of the parts in which an answer is sent over a link.
+/// The size of the chunks into which a large answer is split.
 pub const PIECE_BYTES: usize = 1024 * 1024;
 
-/// The most bytes queued on a link; a few of the largest answers fit. Above this limit the other
-/// end counts as too slow, and the link is closed.
+/// The bytes queued for sending on a link: room for a few of the largest answers. Above this limit
+/// the receiver counts as too slow, and the link is closed.
 pub const LINK_QUEUE_BYTES: usize = 128 * 1024 * 1024;
 
-/// The most connections of a relay.
+/// The number of connections to one relay.
 pub const RELAY_CONNECTIONS: usize = 4096;
 
-/// The most sessions of one console connection at a relay.
+/// The number of sessions that a console may open over one relay connection.
 pub const CONSOLE_SESSIONS: usize = 4096;
 
-/// The most characters in a cluster's name.
+/// The length of a cluster's name.
 pub const NAME_CHARS: usize = 64;
 
-/// The most characters in a member's name, as for host names. etcd has no limit.
+/// The length of a member's name, the same as for a host name. etcd has no limit.
 pub const MEMBER_NAME_CHARS: usize = 255;
 
-/// The most members of a cluster, including learners.
+/// The number of members in a cluster, including learners.
 pub const MEMBERS: usize = 40;
 
-/// The most voters, including members that will become voters.
+/// The number of voters, including added members that will vote once they have started.
 pub const VOTERS: usize = 9;
 
-/// With this many voters, members that join by invitation get no vote, because each further vote
-/// makes writes slower.
+/// Once a cluster has this many voters, servers that join by invitation become learners, because
+/// each further voter slows writes down.
 pub const INVITED_VOTERS: usize = 5;
 
-/// The most learners of a cluster, unless `--max-learners` changes it.
+/// The default for `--max-learners`: the number of learners in a cluster.
 pub const LEARNERS: usize = 1;
 
-/// The most invitations of a cluster that can still be used.
+/// The number of open invitations in a cluster.
 pub const INVITATIONS: usize = 32;
 
-/// The most removed members whose ids a cluster remembers.
+/// The number of removed members whose ids a cluster remembers.
 pub const REMOVED_MEMBERS: usize = 1024;
 
-/// The most URLs of a member.
+/// The number of URLs of one member.
 pub const MEMBER_URLS: usize = 16;
 
-/// The most boots whose nonces a data directory keeps.
+/// The number of boots (runs of a member) whose random nonces a data directory remembers.
 pub const BOOTS_KEPT: usize = 1024;
 
-/// The limits that a member applies to its own clients. Requests that other members have accepted
-/// are checked only against [`Self::MAX`], because all members must apply the same log.
+/// The limits that a member applies to its own clients. A request that another member has accepted
+/// is checked only against [`Self::MAX`], so that members with different flags still agree on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestLimits {
     /// Bytes of one request (`--max-request-bytes`), up to [`REQUEST_BYTES_MAX`].

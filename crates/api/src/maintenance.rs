@@ -59,7 +59,7 @@ pub struct AlarmRequest {
     /// The action: an [`AlarmAction`].
     #[prost(enumeration = "AlarmAction", tag = "1")]
     pub action: i32,
-    /// The member; to show alarms, 0 stands for all members.
+    /// The member's raft id. With the action `Get`, 0 stands for all members.
     #[prost(uint64, tag = "2")]
     pub member_id: u64,
     /// The kind of alarm.
@@ -115,7 +115,7 @@ pub struct StatusResponse {
     /// Whether the member has no vote.
     #[prost(bool, tag = "10")]
     pub is_learner: bool,
-    /// The etcd minor version whose data format the store has.
+    /// The version of etcd's storage format that this member reports.
     #[prost(string, tag = "11")]
     pub storage_version: String,
     /// The quota of the store, in bytes; 0 means no limit.

@@ -1,8 +1,8 @@
 //! A macro for protobuf messages that consist of one `oneof`.
 
-/// Defines an enum that is encoded as a protobuf message with one `oneof` in it. etcd has a message
-/// around each `oneof` (`RequestOp { oneof request { … } }`); here both are one type, with the same
-/// encoding.
+/// Defines an enum that is encoded as a protobuf message with one `oneof` in it. etcd wraps each
+/// `oneof` in a message (`RequestOp { oneof request { … } }`); the enum stands for both the wrapper
+/// and the `oneof`, and has the same encoding.
 macro_rules! one_of {
     ($(#[$enum_doc:meta])* $name:ident {
         $($(#[$doc:meta])* $variant:ident($message:ty) = $tag:literal,)*

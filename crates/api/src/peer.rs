@@ -1,4 +1,5 @@
-//! The messages between members, inside of [`Frame::Peer`](crate::frame::Frame::Peer).
+//! The messages between members, inside of [`Frame::Peer`](crate::frame::Frame::Peer). A *boot* is
+//! one run of a member on its data directory; it has a counter and a random nonce.
 
 use prost::Message;
 
@@ -19,7 +20,7 @@ borrowed_one_of! {
     ///  leader                                   follower
     ///  ├──Offer{id, raft's message}──────────────►│  repeated until the follower asks
     ///  │◄─Ask{id, from: 0.0, anew}────────────────┤  repeated if no piece arrives
-    ///  ├──Piece{id, from 0.0, next 7.0, rows}────►│  written to a new generation
+    ///  ├──Piece{id, from 0.0, next 7.0, rows}────►│  written to a new store file
     ///  │◄─Ask{id, from: 7.0}──────────────────────┤  has all rows before 7.0
     ///  ├──Piece{id, from 7.0, next 9.0, rows}────►│  several pieces are in flight
     ///  ├──Piece{id, from 9.0, rows}──────────────►│  the last: checked, then passed to raft
@@ -57,7 +58,7 @@ borrowed_one_of! {
             } = 5,
             /// Offers a snapshot of the store, whose pieces the receiver can request.
             Offer {
-                /// The id of the offer: the leader's term, which is unique to its boot.
+                /// The id of the offer: the leader's term, since a term has only one leader.
                 id: u64 = 1,
                 /// raft's snapshot message, without data.
                 message: &'a [u8] = 2,
@@ -82,7 +83,7 @@ borrowed_one_of! {
                 next: Option<(i64, u32)> = 3,
                 /// The rows, in the store's encoding.
                 rows: &'a [u8] = 4,
-                /// The summary of the store from which the rows were read.
+                /// The metadata (`mvcc::base::Summary`) of the store from which the rows were read.
                 summary: &'a [u8] = 5,
             } = 8,
             /// A forwarded write was dropped, because there is no space for it. It is not in any
@@ -98,7 +99,7 @@ borrowed_one_of! {
             /// Reports that the sender's log is low on space, or has enough again. It is repeated
             /// while space is low. A leader accepts no write for which a member has no space.
             FreeSpace {
-                /// The number of bytes that are guaranteed to fit.
+                /// The number of bytes that the sender's log can still take for certain.
                 bytes: u64 = 1,
             } = 10,
             /// Requests that only the leader can answer, although they need no log entry. The
@@ -113,11 +114,11 @@ borrowed_one_of! {
                 /// The answer, encoded as an [`Answer`](crate::session::Answer).
                 answer: &'a [u8] = 1,
             } = 12,
-            /// The receiver's directory was admitted to the cluster.
+            /// The cluster has admitted the receiver, with its current data directory, as a member.
             Admitted {
                 /// The member's raft id.
                 member: u64 = 1,
-                /// The list by which the cluster has formed.
+                /// The cluster's initial members.
                 formation: Formation = 2,
             } = 13,
             /// A forwarded command was refused. It is not in any log, and never will be.
@@ -157,7 +158,7 @@ pair_field!(i64, u32, WireRevision { main, sub });
 ///  ├───────────────────────────────────────►│
 ///  │      Hello{challenge b, answer a+proof}│
 ///  │◄───────────────────────────────────────┤
-///  │ A has verified B, and syncs this       │
+///  │ A has verified B, and saves B's boot   │
 ///  │ Hello{answer b+proof, accepted}        │
 ///  ├───────────────────────────────────────►│ B has verified A
 ///  │                       Hello{accepted}  │
@@ -174,7 +175,7 @@ pub struct Hello {
     /// The sender.
     #[prost(message, required, tag = "3")]
     pub me: MemberIdentity,
-    /// The receiver's boot, if known. The name alone would also match a copy of its directory.
+    /// The receiver's boot, if known, so that a copy of the receiver's directory does not answer.
     #[prost(message, optional, tag = "4")]
     pub to: Option<Boot>,
     /// The URLs at which clients reach the sender, for the list of members; empty in a tab.
@@ -186,8 +187,8 @@ pub struct Hello {
     /// The challenge that the receiver is to answer.
     #[prost(fixed64, tag = "7")]
     pub challenge: u64,
-    /// The counter of the receiver's highest boot that the sender knows, or 0. The receiver proves
-    /// its identity with the nonce of that boot.
+    /// The counter of the receiver's latest boot that the sender has seen, or 0. The receiver
+    /// proves its identity by answering with the nonce of that boot.
     #[prost(uint64, tag = "8")]
     pub seen_counter: u64,
     /// The answer to the receiver's last challenge.
@@ -196,10 +197,10 @@ pub struct Hello {
     /// The receiver's boot that the sender has accepted.
     #[prost(message, optional, tag = "10")]
     pub accepted: Option<Boot>,
-    /// Whether the sender has seen that the receiver accepted it. If so, no reply is needed.
+    /// Whether the sender knows that the receiver has accepted it. If so, no reply is needed.
     #[prost(bool, tag = "11")]
     pub sure: bool,
-    /// The level of the sender's build: which logs and stores it can read.
+    /// The feature level of the sender's build, which says what logs and stores it can read.
     #[prost(uint32, tag = "12")]
     pub level: u32,
     /// The URLs at which peers reach the sender. They identify a member that was added, but has not
@@ -210,21 +211,21 @@ pub struct Hello {
     #[prost(bool, tag = "14")]
     pub joins: bool,
     /// The [proof](crate::cluster::Invitation::proof) of an invitation's key, for the receiver's
-    /// challenge; empty without an invitation. Until the challenge arrives, any non-empty value
-    /// announces an invitation.
+    /// challenge; empty without an invitation. Before the sender has received a challenge, it sends
+    /// any non-empty value to announce that it has an invitation.
     #[prost(bytes = "vec", tag = "15")]
     pub invitation: Vec<u8>,
-    /// Whether a sender that joins by invitation is a permanent member, as a server is, or a guest,
-    /// which may leave at any time.
+    /// Whether a sender that joins by invitation is permanent, like a server. If not, it is a
+    /// guest, like a browser tab, and may leave at any time.
     #[prost(bool, tag = "16")]
     pub is_permanent: bool,
-    /// The sender's display name for clients, if its host has set one.
+    /// The name under which clients see the sender, if one is configured.
     #[prost(string, tag = "17")]
     pub shown_name: String,
 }
 
-/// The response to a challenge. It proves that the hello is recent, and that the sender's directory
-/// has gone through the boot that the receiver saw last.
+/// The response to a challenge. It proves that the hello is not a replay, and that the sender's
+/// directory is not a copy from before the boot that the receiver saw last.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct Answer {
     /// The challenge that is answered.

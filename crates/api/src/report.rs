@@ -1,4 +1,4 @@
-//! The report of a member about itself, for its page and for the consoles of its cluster.
+//! The status that a member reports to its own page, and to the clients of its relay.
 
 use prost::Message;
 use serde::{Deserialize, Serialize};
@@ -27,14 +27,14 @@ pub enum Role {
     Halted(String),
 }
 
-/// The state of the link to a peer.
+/// The state of the connection to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LinkState {
     /// The peer is not connected.
     Down,
     /// The handshake is under way.
     Greeting,
-    /// The link is in use.
+    /// The handshake is complete.
     Up,
 }
 
@@ -43,11 +43,11 @@ pub enum LinkState {
 pub struct PeerReport {
     /// The peer's name.
     pub name: String,
-    /// The link to the peer.
+    /// The state of the connection to the peer.
     pub link: LinkState,
 }
 
-/// The report of a member about itself.
+/// The status of a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberReport {
     /// The member's name.
@@ -56,7 +56,7 @@ pub struct MemberReport {
     pub cluster: Option<ClusterId>,
     /// The member's raft id, once its cluster has formed.
     pub raft: Option<RaftId>,
-    /// The current run.
+    /// The member's current boot (run).
     pub boot: Boot,
     /// The member's role.
     pub role: Role,
@@ -74,7 +74,7 @@ pub struct MemberReport {
     pub synced: u64,
     /// The store's revision.
     pub revision: i64,
-    /// The cluster's level, which determines the operations and fields that its log may contain.
+    /// The cluster's feature level: it determines which operations and fields the log may contain.
     pub level: u32,
     /// Every other member.
     pub peers: Vec<PeerReport>,

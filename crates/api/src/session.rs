@@ -12,7 +12,8 @@
 //!    │◄───────────────────────────────────┤
 //! ```
 //!
-//! A session ends with [`ClientMessage::End`], with its link, or with [`ServerMessage::Lost`].
+//! This dialogue is a *session*. It ends with [`ClientMessage::End`], with [`ServerMessage::Lost`],
+//! or when its connection closes.
 
 use bytes::{Buf, BufMut, Bytes};
 use prost::encoding::{self, DecodeContext, WireType};
@@ -230,7 +231,7 @@ calls! {
 }
 
 impl Request {
-    /// Whether the request goes through the log. All others are answered without it.
+    /// Whether the request is proposed to the raft log.
     #[must_use]
     pub fn is_change(&self) -> bool {
         matches!(
@@ -270,7 +271,7 @@ impl Request {
         )
     }
 
-    /// Whether the request is a read, or is just as safe to retry.
+    /// Whether the request is safe to retry: it is a read, or repeating it does no harm.
     #[must_use]
     pub fn is_read(&self) -> bool {
         match self {
@@ -312,7 +313,7 @@ fn only_reads(txn: &TxnRequest) -> bool {
 /// memory, and a slow reader blocks no other request.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct RangePartRequest {
-    /// The range, in the order of keys and without bounds on revisions.
+    /// The range to read. It must be sorted by key, and have no revision filters.
     #[prost(message, required, tag = "1")]
     pub range: RangeRequest,
 }
@@ -382,12 +383,12 @@ impl Call {
     }
 }
 
-/// A request about watches: etcd's own message, with one more field.
+/// A request about watches: etcd's `WatchRequest`, extended by a field for credentials.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WatchCall {
     /// The request.
     pub request: WatchRequest,
-    /// The credentials of the user, if one has logged in. etcd has no field of this number.
+    /// The credentials of the user, if one has logged in. Its tag is unused in etcd.
     pub credentials: Option<Credentials>,
 }
 
@@ -442,12 +443,12 @@ pub struct Credentials {
     /// The token that the user got when it logged in.
     #[prost(string, tag = "1")]
     pub token: String,
-    /// The user's name, if the member's host has authenticated the user, for example by a
-    /// certificate. It is ignored unless the host has set it.
+    /// The user's name, if the server itself has authenticated the user, for example by a
+    /// certificate. A value that a client sends is ignored.
     #[prost(string, tag = "2")]
     pub user: String,
-    /// Whether the call comes from the member's own process. Even a replica then answers it
-    /// locally. It is ignored unless the host has set it.
+    /// Whether the call comes from the member's own process. A replica then answers locally instead
+    /// of forwarding the call to the followed cluster. A value that a client sends is ignored.
     #[prost(bool, tag = "3")]
     pub is_own: bool,
 }
@@ -459,7 +460,7 @@ impl Credentials {
         Self { token, ..Self::default() }
     }
 
-    /// Credentials of a user that the host has authenticated.
+    /// Credentials of a user that the server itself has authenticated.
     #[must_use]
     pub fn user(user: String) -> Self {
         Self { user, ..Self::default() }
@@ -484,7 +485,8 @@ one_of! {
         Response(Answer) = 1,
         /// A response of a watch.
         Watch(WatchResponse) = 2,
-        /// The session's member is gone. Pending requests may or may not have taken effect.
+        /// The session is lost, for example because its member is gone. Pending requests may or may
+        /// not have taken effect.
         Lost(Error) = 3,
     }
 }

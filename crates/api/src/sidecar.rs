@@ -1,22 +1,22 @@
-//! The messages between a node and its sidecar.
+//! The messages between a node (a running member) and its sidecar.
 //!
-//! The sidecar runs in the node's process, and does the work that needs other systems: it follows
-//! another cluster, and writes the archive. Hosts pass these messages on without reading them.
-//! Both ends have the same build, and no message is stored.
+//! The sidecar is a task in the node's process that talks to other systems: it follows another
+//! cluster, and writes the archive. Both ends are the same build and no message is stored, so the
+//! format may change freely.
 
 use prost::Message;
 
 use crate::one_of::one_of;
 use crate::session::{Answer, Call, ClientMessage};
 
-/// The token of a cluster that was restored from an archive may begin with this text and the id of
-/// the archived cluster, in 16 hexadecimal digits.
+/// The prefix of a cluster token that marks the cluster as restored from an archive. The id of the
+/// archived cluster follows, in 16 hexadecimal digits.
 pub const RESTORED_FROM: &str = "from archive ";
 
 one_of! {
     /// A message from a node to its sidecar.
     ToSidecar {
-        /// The member's state has changed. This precedes all answers that depend on the change.
+        /// The member's state has changed. It is sent before any answer that depends on the change.
         State(MemberState) = 1,
         /// The answer to a call of the sidecar.
         Answer(Answer) = 2,
@@ -52,7 +52,8 @@ pub struct SidecarTasks {
     /// Whether the sidecar follows another cluster, and routes the requests of clients.
     #[prost(bool, tag = "1")]
     pub follows: bool,
-    /// Whether the sidecar writes an archive. The node then purges only archived history.
+    /// Whether the sidecar writes an archive. The node then deletes compacted history only once it
+    /// is archived.
     #[prost(bool, tag = "2")]
     pub archives: bool,
 }
@@ -69,14 +70,14 @@ pub struct MemberState {
     /// Whether the cluster is following another cluster; `None` if it never has.
     #[prost(bool, optional, tag = "3")]
     pub follows: Option<bool>,
-    /// The revision of the followed cluster that the member has reached. It is 0 while a part of
-    /// the history is missing, and if the cluster follows none.
+    /// The last revision of the followed cluster that the member has applied. It is 0 while the
+    /// history has a gap, and if no cluster is followed.
     #[prost(int64, tag = "4")]
     pub reached: i64,
     /// Changes up to this revision may be missing in the member's history.
     #[prost(int64, tag = "5")]
     pub purged: i64,
-    /// The cluster that the token names after [`RESTORED_FROM`]; 0 if it names none.
+    /// The id of the archived cluster that this one was restored from ([`RESTORED_FROM`]), or 0.
     #[prost(uint64, tag = "6")]
     pub restored_from: u64,
     /// Whether authentication is enabled in the replicated state.
@@ -118,7 +119,7 @@ pub struct SessionAnswer {
 }
 
 impl SessionAnswer {
-    /// The call id for an answer that rejects a watch, because watch requests have no call id.
+    /// The call id that stands in when a watch is rejected: watch requests have no call id.
     pub const WATCH: u64 = u64::MAX;
 }
 

@@ -1,5 +1,5 @@
-//! Encodes messages as protobuf, each into a buffer of the right size. A growing buffer would copy
-//! a large answer several times.
+//! A protobuf codec that reserves the full size of a message before encoding it. tonic's own codec
+//! lets the buffer grow, which copies a large answer several times.
 
 use std::marker::PhantomData;
 
@@ -37,7 +37,6 @@ where
     }
 }
 
-/// An encoder for `T`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SizedEncoder<T>(PhantomData<T>);
 

@@ -58,7 +58,7 @@ impl ConfChangeV2 {
         }
     }
 
-    /// Whether this change leaves joint consensus: it does if it is empty except for a context.
+    /// Whether this change leaves joint consensus, which raft encodes as an empty change.
     #[must_use]
     pub fn leave_joint(&self) -> bool {
         self.transition() == ConfChangeTransition::Auto && self.changes.is_empty()

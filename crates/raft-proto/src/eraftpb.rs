@@ -48,11 +48,11 @@ pub enum MessageType {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, prost::Enumeration)]
 #[repr(i32)]
 pub enum ConfChangeTransition {
-    /// Joint consensus only if the change needs it, left automatically.
+    /// Use joint consensus only if the change needs it, and leave it automatically.
     Auto = 0,
-    /// Joint consensus, left automatically.
+    /// Always use joint consensus, and leave it automatically.
     Implicit = 1,
-    /// Joint consensus until an empty [`ConfChangeV2`] ends it.
+    /// Always use joint consensus, and stay in it until an empty [`ConfChangeV2`] is applied.
     Explicit = 2,
 }
 
@@ -82,7 +82,7 @@ pub struct Entry {
     pub data: Bytes,
     #[prost(bytes = "bytes", tag = "6")]
     pub context: Bytes,
-    /// Unused; `raft` keeps it for old logs.
+    /// Unused; `raft` keeps this field for compatibility with old logs.
     #[prost(bool, tag = "5")]
     pub sync_log: bool,
 }
@@ -233,7 +233,7 @@ macro_rules! accessors {
         pub fn $name(&self) -> $type { self.$field }
         accessors!(@ $($rest)*);
     };
-    // An enumeration. prost generates a getter with the field's name.
+    // An enum field, stored as `i32`: call prost's getter, which converts it.
     (@ kind $name:ident = $field:ident: $type:ty; $($rest:tt)*) => {
         #[doc = concat!("The field `", stringify!($field), "`.")]
         #[must_use]
