@@ -1,4 +1,5 @@
-//! The base of a store: the older part of its history, which the host keeps on disk.
+//! The base of a store: the older part of its history, which is kept on disk. It holds one *row*
+//! for each change, and an index of the versions of each key.
 //!
 //! ```text
 //!   writes ──► recent (memory) ──freeze──► flushing (memory) ──a job of the host──► base
@@ -8,7 +9,7 @@
 //!   revision    40 .. 52                    21 .. 39                            2 .. 20
 //! ```
 //!
-//! A [`Base`] is immutable: each job (see [`base_writer`](crate::base_writer)) makes a new one.
+//! A [`Base`] is immutable: each [job](crate::job), such as a flush, produces a new one.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ pub(crate) const FRESH_REVISION: i64 = 1;
 /// The compact revision of a store that was never compacted.
 pub(crate) const NEVER_COMPACTED: i64 = -1;
 
-/// The revisions of a base, and the state that is saved with them.
+/// The metadata of a base: its revisions, and the state that is saved along with them.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Summary {
     /// The last revision whose changes are in the base.
@@ -41,7 +42,7 @@ pub struct Summary {
     /// Bytes of all rows, as etcd encodes them.
     #[prost(uint64, tag = "4")]
     pub bytes: u64,
-    /// Opaque state of the node, such as its applied index, which is saved with the base.
+    /// The caller's state, such as its applied raft index. It is opaque to the store.
     #[prost(bytes = "bytes", tag = "5")]
     pub applied_state: Bytes,
     /// The leases that existed at `revision`.
@@ -67,7 +68,7 @@ impl Summary {
         }
     }
 
-    /// A copy without leases and counts. A snapshot sends these only with its last piece.
+    /// A copy without leases and counts. They are large, so a snapshot sends them only at its end.
     #[must_use]
     pub fn without_leases(&self) -> Self {
         let (leases, counts) = (LeaseList::default(), Bytes::new());
@@ -93,8 +94,8 @@ impl Summary {
     }
 }
 
-/// The progress in purging compacted versions. One compaction is purged completely before the next,
-/// because a purge keeps the tombstones at exactly its compact revision.
+/// The progress in purging (physically deleting) compacted versions. A purge is finished before
+/// that of a later compaction begins, because each keeps the tombstones at exactly its own target.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct Purge {
     /// The compact revision of the current purge, or of the last one.
@@ -111,7 +112,7 @@ pub type Items<'a, T> = Box<dyn Iterator<Item = Result<T, Damage>> + 'a>;
 /// The older part of a store's history, as of the last finished job. Readers keep this state while
 /// the next job changes the files.
 pub trait Base: Debug + Send + Sync {
-    /// The revisions of the base, and the state that is saved with them.
+    /// The metadata of the base.
     fn summary(&self) -> &Summary;
 
     /// Bytes that the base takes on disk.
@@ -121,7 +122,8 @@ pub trait Base: Debug + Send + Sync {
     fn version(&self, key: &[u8], at: Revision) -> Result<Option<KeyVersion>, Damage>;
 
     /// The keys of a range, in order, each with its newest version at or before `at`. A key without
-    /// such a version is returned too, with `None`, so that a caller's budget counts it.
+    /// such a version is returned with `None`, so that the caller can count the work of skipping
+    /// it.
     fn versions_in(&self, range: &KeyRange, at: Revision)
     -> Items<'_, (Bytes, Option<KeyVersion>)>;
 

@@ -1,8 +1,8 @@
-//! Jobs on a base: flush a frozen layer into it, purge versions that compactions made unreachable,
-//! fill a new base.
+//! Writes to a base (the part of the store on disk): flushes a frozen layer of in-memory changes,
+//! purges (deletes) versions that compactions made unreachable, or fills a new base.
 //!
-//! A host implements [`BaseWriter`] for its storage; the changes of one writer become visible all
-//! at once. Every job works in steps of bounded size, so that it can share a thread with requests.
+//! The storage engine implements [`BaseWriter`]; the changes of one writer become visible all at
+//! once. Every job works in steps of bounded size, so that it can share a thread with requests.
 //!
 //! ```text
 //!  FrozenLayer ──► Flush::step  (rows, then versions by key)      ──► Summary
@@ -98,17 +98,16 @@ impl FrozenLayer {
 }
 
 /// The approximate limit on the bytes of rows that one step writes.
-pub(crate) const SLICE_BYTES: usize = 1024 * 1024;
+pub(crate) const STEP_BYTES: usize = 1024 * 1024;
 
 /// A flush in progress. Each step writes a part of the layer.
 #[derive(Clone, Debug)]
 pub struct Flush {
     layer: FrozenLayer,
-    /// The number of rows written so far.
-    rows: usize,
+    rows_written: usize,
     /// The next version to write: a key, and the position in its list of versions; `None` after the
     /// last. Versions are written in the order of keys, so that the index is written sequentially.
-    version: Option<(Bytes, usize)>,
+    next_version: Option<(Bytes, usize)>,
     buffer: Vec<u8>,
 }
 
@@ -116,8 +115,8 @@ impl Flush {
     /// Begins to flush a layer.
     #[must_use]
     pub fn new(layer: FrozenLayer) -> Self {
-        let version = layer.changes.keys().next().map(|(key, _)| (key.clone(), 0));
-        Self { layer, rows: 0, version, buffer: Vec::new() }
+        let next_version = layer.changes.keys().next().map(|(key, _)| (key.clone(), 0));
+        Self { layer, rows_written: 0, next_version, buffer: Vec::new() }
     }
 
     /// The layer that is being flushed.
@@ -129,42 +128,42 @@ impl Flush {
     /// Whether all rows and versions are written.
     #[must_use]
     pub fn is_done(&self) -> bool {
-        self.version.is_none()
+        self.next_version.is_none()
     }
 
     /// Writes up to `limit` rows and versions.
     pub fn step(&mut self, writer: &mut impl BaseWriter, limit: usize) -> Result<()> {
         let rows = self.layer.changes.rows(Revision::first(0));
         let (mut remaining, mut bytes) = (limit, 0);
-        while let Some((at, row)) = rows.get(self.rows).filter(|_| remaining > 0) {
+        while let Some((at, row)) = rows.get(self.rows_written).filter(|_| remaining > 0) {
             self.buffer.clear();
             encode::row_value(row, &mut self.buffer);
             writer.insert_row(*at, &self.buffer)?;
             attach(writer, *at, row)?;
-            (self.rows, remaining, bytes) =
-                (self.rows + 1, remaining - 1, bytes + self.buffer.len());
-            if bytes >= SLICE_BYTES {
+            (self.rows_written, remaining, bytes) =
+                (self.rows_written + 1, remaining - 1, bytes + self.buffer.len());
+            if bytes >= STEP_BYTES {
                 return Ok(());
             }
         }
-        let Some((first, mut from)) = self.version.clone() else { return Ok(()) };
+        let Some((first, mut from)) = self.next_version.clone() else { return Ok(()) };
         for (key, versions) in self.layer.changes.keys_from(first) {
-            for (at, version) in versions.iter().enumerate().skip(std::mem::take(&mut from)) {
+            for (index, version) in versions.iter().enumerate().skip(std::mem::take(&mut from)) {
                 if remaining == 0 {
-                    self.version = Some((key.clone(), at));
+                    self.next_version = Some((key.clone(), index));
                     return Ok(());
                 }
                 writer.insert_version(key, *version)?;
                 remaining -= 1;
             }
         }
-        self.version = None;
+        self.next_version = None;
         Ok(())
     }
 }
 
-/// Visits up to `limit` changes since the last compaction, removes the versions that no read and no
-/// watch can reach any more, and updates the summary.
+/// Visits up to `limit` changes made since the last compaction, removes the versions that no read
+/// and no watch can reach any more, and updates the summary.
 ///
 /// Of a key's versions up to the compact revision only the newest is kept. If that is a tombstone,
 /// it is removed too, unless it is exactly at the compact revision, where a watch may start. Each
@@ -181,7 +180,7 @@ pub fn purge(writer: &mut impl BaseWriter, summary: &mut Summary, limit: usize) 
     let Purge { target, next } = summary.purge;
     let (target, mut next) = match next {
         Some(next) => (target, next),
-        // Deletions exactly at the last compact revision still have to be removed.
+        // Start at the previous target, not after it: that purge has kept its tombstones there.
         None => (summary.compact_revision, Revision::first(target.max(0))),
     };
     let end = target.min(summary.revision);

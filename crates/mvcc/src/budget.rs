@@ -1,10 +1,10 @@
-//! A budget, which limits the work of one turn.
+//! Limits the work of one turn: the time for which a request runs before it yields to others.
 
 /// The estimated bytes of key-value pairs that one turn may read.
 const BYTES: usize = 1024 * 1024;
 
-/// The work that one turn may still do. Large work pauses when the budget is spent, and continues
-/// in a later turn, so that it does not block other work.
+/// The work that one turn may still do. A large request pauses when the budget is spent, and
+/// continues in a later turn.
 #[derive(Debug)]
 pub struct Budget {
     keys: usize,
@@ -12,13 +12,12 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// A budget of `keys` keys, at least one, and a megabyte of pairs.
+    /// A budget of `keys` key lookups (at least one), and a megabyte of keys and values.
     #[must_use]
     pub fn new(keys: usize) -> Self {
         Self { keys: keys.max(1), bytes: BYTES }
     }
 
-    /// A budget without limits.
     pub(crate) fn unlimited() -> Self {
         Self { keys: usize::MAX, bytes: usize::MAX }
     }

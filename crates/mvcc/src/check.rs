@@ -16,8 +16,7 @@ use api::{Bytes, Error, Message, Result, limits};
 use crate::overlap;
 use crate::range::has_revision_filters;
 
-/// The size of a request in protobuf, which is how etcd measures it. etcd's log entries have a few
-/// bytes more.
+/// The size of a request in protobuf. etcd measures the whole log entry, which is a few bytes more.
 pub fn request_bytes(request: &Request) -> usize {
     request.encoded_len()
 }
@@ -61,8 +60,8 @@ pub fn is_beyond_defaults(request: &Request) -> bool {
     has_many_ops || request_bytes(request) > bytes
 }
 
-/// The number of operations, as `--max-txn-ops` counts them: on each level of nesting, the length
-/// of the longest of `compare`, `success` and `failure`.
+/// The number of operations, as `--max-txn-ops` counts them: the longest of `compare`, `success`
+/// and `failure`, plus the count of the largest nested transaction.
 fn count_ops(txn: &TxnRequest) -> usize {
     let longest = txn.compare.len().max(txn.success.len()).max(txn.failure.len());
     let nested = ops(txn).map(|op| match op {
@@ -88,7 +87,7 @@ pub fn range(request: &RangeRequest) -> Result<()> {
     }
 }
 
-/// Checks a read in parts. The errors have the texts of etcd's `RangeStream`.
+/// Checks a paged read for `RangeStream`. The error texts are etcd's.
 fn range_part(request: &RangeRequest) -> Result<()> {
     range(request)?;
     let refuse =
@@ -122,13 +121,13 @@ pub fn delete_range(request: &DeleteRangeRequest) -> Result<()> {
 /// Checks a transaction and its nested transactions. It may have up to `max_ops` operations.
 pub fn txn(request: &TxnRequest, max_ops: usize) -> Result<()> {
     txn_ops(request, max_ops, limits::TXN_DEPTH)?;
-    // This comes last, because it needs a bounded number of operations.
+    // Check for duplicate keys last: the cost is bounded only once the size has been checked.
     overlap::check(&request.success)?;
     overlap::check(&request.failure)
 }
 
-/// Whether a transaction only reads, so that it needs no log entry. With a nested transaction it
-/// never counts as read-only.
+/// Whether a transaction only reads, so that it needs no log entry. A transaction that contains a
+/// nested one never counts as read-only.
 pub fn is_read_only(request: &TxnRequest) -> bool {
     ops(request).all(|op| matches!(op, RequestOp::Range(_)))
 }
@@ -147,7 +146,7 @@ pub fn is_local(request: &Request) -> bool {
         | Request::UserList(_)
         | Request::RoleGet(_)
         | Request::RoleList(_) => false,
-        // Other requests ask about this member itself.
+        // The remaining reads are answered from this member's own state.
         _ => true,
     }
 }
@@ -210,7 +209,6 @@ fn alarm(request: &AlarmRequest) -> Result<()> {
     }
 }
 
-/// The error for an unknown enumeration value.
 fn unknown_value(subject: &str, number: i32) -> Error {
     Error::Invalid(format!("kvorum: {subject} that is unknown to this version: {number}"))
 }

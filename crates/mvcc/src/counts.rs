@@ -1,18 +1,17 @@
-//! Counts of the keys in each part of the key space, so that a request to count need not visit all
-//! keys.
+//! Key counts per bucket of the key space, so that a range request can count without a full scan.
 //!
 //! The key space is divided into buckets of at most a few hundred keys, and each has its count. A
-//! request to count adds up the buckets that lie completely in its range. It visits only the keys
-//! at the ends of the range, and buckets where a key was created or deleted after the requested
-//! revision. Updates of keys do not change counts.
+//! count adds up the buckets that lie completely in its range. It visits only the keys at the ends
+//! of the range, and buckets where a key was created or deleted after the requested revision.
+//! Updates of keys do not change counts.
 //!
 //! ```text
 //!  buckets     \0 ─────── 200 ───────► f ──── 212 ────► pods/7 ──── 180 ───► …
 //!  count of              c..z:   ▓▓▓▓▓▓ + 212 + 180 + … ▓▓     ▓ visited
 //! ```
 //!
-//! A store saves the counts with its base, for the next start. A base from an older build or a
-//! backup has none, and the store then counts its keys in small steps in the background.
+//! The counts are saved with the base (the part of the store on disk). A base from an older build
+//! or a backup has none, and the store then counts its keys in small steps in the background.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -26,26 +25,26 @@ use crate::store::Store;
 /// The number of keys above which a bucket is split in two.
 const KEYS_MAX: u64 = 256;
 
-/// The size above which counts are not saved: the summary of the base contains them, and has to fit
-/// in one frame. Only very long keys with long common prefixes need so much.
+/// The size above which counts are not saved, because a snapshot must send them in one message.
+/// Only very long keys with long common prefixes need so much.
 const SAVED_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// The lowest key. The first bucket begins here, and so do requests for all keys.
-const FIRST: Bytes = Bytes::from_static(&[0]);
+const LOWEST_KEY: Bytes = Bytes::from_static(&[0]);
 
 /// A range of keys, from its start key up to that of the next bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Bucket {
     /// The number of keys; `None` until they are counted.
     keys: Option<u64>,
-    /// `keys` is valid from this revision on. No key was created or deleted here after it.
-    changed: i64,
+    /// The revision from which `keys` is valid: no key was created or deleted here after it.
+    valid_from: i64,
 }
 
 /// The number of keys in each bucket.
 #[derive(Clone, Debug)]
 pub(crate) struct Counts {
-    /// The buckets by their start keys. Invariant: the first bucket starts at [`FIRST`].
+    /// The buckets by their start keys. Invariant: the first bucket starts at [`LOWEST_KEY`].
     buckets: BTreeMap<Bytes, Bucket>,
     /// The start keys of buckets that have to be counted or split.
     pending: Vec<Bytes>,
@@ -53,14 +52,12 @@ pub(crate) struct Counts {
     max_keys: u64,
 }
 
-/// The counts in the form in which a base saves them.
 #[derive(Clone, PartialEq, Message)]
 struct SavedCounts {
     #[prost(message, repeated, tag = "1")]
     buckets: Vec<SavedBucket>,
 }
 
-/// A bucket in the form in which a base saves it.
 #[derive(Clone, PartialEq, Message)]
 struct SavedBucket {
     #[prost(bytes = "bytes", tag = "1")]
@@ -68,31 +65,34 @@ struct SavedBucket {
     #[prost(uint64, tag = "2")]
     keys: u64,
     #[prost(int64, tag = "3")]
-    changed: i64,
+    valid_from: i64,
 }
 
 impl Counts {
-    /// Counts of an empty store.
     pub(crate) fn empty() -> Self {
-        let bucket = Bucket { keys: Some(0), changed: 0 };
-        Self { buckets: BTreeMap::from([(FIRST, bucket)]), pending: Vec::new(), max_keys: KEYS_MAX }
+        let bucket = Bucket { keys: Some(0), valid_from: 0 };
+        Self {
+            buckets: BTreeMap::from([(LOWEST_KEY, bucket)]),
+            pending: Vec::new(),
+            max_keys: KEYS_MAX,
+        }
     }
 
     /// Decodes the counts that a base has saved. If it has none, all keys have to be counted.
     pub(crate) fn decode(bytes: &Bytes) -> Self {
         let saved = SavedCounts::decode(bytes.clone()).unwrap_or_default().buckets.into_iter();
         let buckets: BTreeMap<Bytes, Bucket> = saved
-            .map(|SavedBucket { first, keys, changed }| {
-                (first, Bucket { keys: Some(keys), changed })
+            .map(|SavedBucket { first, keys, valid_from }| {
+                (first, Bucket { keys: Some(keys), valid_from })
             })
             .collect();
-        if buckets.contains_key(&FIRST) {
+        if buckets.contains_key(&LOWEST_KEY) {
             return Self { buckets, ..Self::empty() };
         }
-        let unknown = Bucket { keys: None, changed: 0 };
+        let unknown = Bucket { keys: None, valid_from: 0 };
         Self {
-            buckets: BTreeMap::from([(FIRST, unknown)]),
-            pending: vec![FIRST],
+            buckets: BTreeMap::from([(LOWEST_KEY, unknown)]),
+            pending: vec![LOWEST_KEY],
             max_keys: KEYS_MAX,
         }
     }
@@ -100,8 +100,8 @@ impl Counts {
     /// Encodes the counts for a base to save; empty while some keys are not counted.
     pub(crate) fn encode(&self) -> Bytes {
         let saved = self.buckets.iter().map(|(first, bucket)| {
-            let (first, changed) = (first.clone(), bucket.changed);
-            bucket.keys.map(|keys| SavedBucket { first, keys, changed })
+            let (first, valid_from) = (first.clone(), bucket.valid_from);
+            bucket.keys.map(|keys| SavedBucket { first, keys, valid_from })
         });
         let Some(buckets) = saved.collect() else { return Bytes::new() };
         let bytes = SavedCounts { buckets }.encode_to_vec();
@@ -116,7 +116,7 @@ impl Counts {
         };
         let Some(keys) = &mut bucket.keys else { return };
         *keys = if created { *keys + 1 } else { keys.saturating_sub(1) };
-        bucket.changed = bucket.changed.max(at);
+        bucket.valid_from = bucket.valid_from.max(at);
         if created && *keys == self.max_keys + 1 {
             self.pending.push(first.clone());
         } else if !created && *keys < self.max_keys / 8 {
@@ -137,7 +137,7 @@ impl Counts {
         {
             *bucket = Bucket {
                 keys: Some(keys + other_keys),
-                changed: bucket.changed.max(other.changed),
+                valid_from: bucket.valid_from.max(other.valid_from),
             };
             self.buckets.remove(&next);
         }
@@ -160,7 +160,7 @@ impl Counts {
         while let Some((first, bucket)) = buckets.next() {
             let next = buckets.peek().map(|(next, _)| *next);
             let is_inside = end.is_none_or(|end| next.is_some_and(|next| next <= end));
-            match bucket.keys.filter(|_| is_inside && bucket.changed <= at) {
+            match bucket.keys.filter(|_| is_inside && bucket.valid_from <= at) {
                 Some(keys) => sum += keys,
                 None => return (sum, Some(first.clone())),
             }
@@ -190,7 +190,7 @@ impl Store {
             count += i64::try_from(sum).unwrap_or(i64::MAX);
             let Some(from) = rest else { return Ok((count, None)) };
             let next = self.counts.next_start(&from).filter(|next| range.contains(next)).cloned();
-            range = range.from(from.clone());
+            range = range.starting_at(from.clone());
             let visited = match &next {
                 Some(next) => KeyRange::Range(from, next.clone()),
                 None => range.clone(),
@@ -198,13 +198,13 @@ impl Store {
             for item in self.keys(&visited, at) {
                 let (key, version) = item?;
                 if budget.is_spent() {
-                    return Ok((count, Some(range.from(key))));
+                    return Ok((count, Some(range.starting_at(key))));
                 }
                 budget.spend(0);
                 count += i64::from(version.is_some());
             }
             let Some(next) = next else { return Ok((count, None)) };
-            range = range.from(next);
+            range = range.starting_at(next);
         }
     }
 
@@ -217,12 +217,13 @@ impl Store {
     /// Whether a bucket has to be counted or split. Always false while a write is in progress.
     #[must_use]
     pub fn needs_count(&self) -> bool {
-        self.written == 0 && !self.counts.pending.is_empty()
+        self.uncommitted == 0 && !self.counts.pending.is_empty()
     }
 
     /// Counts or splits the next pending bucket, as far as the budget allows.
     pub fn count_step(&mut self, budget: &mut Budget) -> Result<()> {
-        let Some(first) = (self.written == 0).then(|| self.counts.pending.pop()).flatten() else {
+        let Some(first) = (self.uncommitted == 0).then(|| self.counts.pending.pop()).flatten()
+        else {
             return Ok(());
         };
         let Some(bucket) = self.counts.buckets.get(&first).copied() else { return Ok(()) };
@@ -248,17 +249,17 @@ impl Store {
         }
         // If the keys were not counted before, some may have been deleted at any older revision, so
         // the new count is correct only from now on.
-        let changed = bucket.keys.map_or(self.revision, |_| bucket.changed);
+        let valid_from = bucket.keys.map_or(self.revision, |_| bucket.valid_from);
         let Counts { buckets, pending, .. } = &mut self.counts;
-        buckets.insert(first.clone(), Bucket { keys: Some(keys), changed });
+        buckets.insert(first.clone(), Bucket { keys: Some(keys), valid_from });
         if let Some(rest) = rest {
             let remaining = bucket.keys.map(|total| total.saturating_sub(keys));
             if remaining.is_none_or(|remaining| remaining > max_keys) {
                 pending.push(rest.clone());
             }
-            buckets.insert(rest, Bucket { keys: remaining, changed: bucket.changed });
+            buckets.insert(rest, Bucket { keys: remaining, valid_from: bucket.valid_from });
         }
-        // The bucket may be small, because the budget was small or its keys were deleted.
+        // A small budget or many deletions may have left this bucket small: try to merge it.
         let previous = buckets.range::<Bytes, _>(..&first).next_back();
         if let Some(previous) = previous.map(|(start, _)| start.clone()) {
             self.counts.merge_with_next(&previous);
@@ -298,7 +299,7 @@ mod tests {
             let ranges = ends.iter().map(move |to| KeyRange::Range(key(*from), key(*to)));
             ranges.chain([KeyRange::From(key(*from)), KeyRange::Key(key(*from))])
         });
-        for range in ranges.chain([KeyRange::From(FIRST)]) {
+        for range in ranges.chain([KeyRange::From(LOWEST_KEY)]) {
             let live_keys = store.keys(&range, at).filter(|item| matches!(item, Ok((_, Some(_)))));
             let (mut total, mut remaining) = (0, Some(range.clone()));
             while let Some(range) = remaining {
@@ -332,7 +333,7 @@ mod tests {
             let largest = store.counts.buckets.values().filter_map(|bucket| bucket.keys).max();
             assert!(largest.is_some_and(|keys| keys <= KEYS_MAX), "{largest:?}");
         }
-        assert!(store.counts.buckets.len() < 20, "small buckets are merged");
+        assert!(store.counts.buckets.len() < 20, "small buckets were not merged");
     }
 
     #[test]

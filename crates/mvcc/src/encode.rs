@@ -1,4 +1,4 @@
-//! The encoding of rows. It is etcd's, so that sizes and hashes can be compared with etcd's.
+//! The encoding of rows (stored changes). It is etcd's, so that sizes and hashes match etcd's.
 //!
 //! ```text
 //!  row key    8 bytes main, big endian │ '_' │ 8 bytes sub, big endian │ 't' if a deletion
@@ -14,7 +14,7 @@ use crate::key_version::{KeyVersion, Revision, is_tombstone};
 /// Bytes of a row's key, without the 't' of a deletion.
 const ROW_KEY_BYTES: usize = 17;
 
-/// Bytes of a row, key and value.
+/// The encoded size of a row, key and value together.
 pub(crate) fn row_bytes(row: &KeyValue) -> u64 {
     let value = match is_tombstone(row) {
         true => tombstone(row).encoded_len(),
@@ -23,7 +23,7 @@ pub(crate) fn row_bytes(row: &KeyValue) -> u64 {
     (ROW_KEY_BYTES + usize::from(is_tombstone(row)) + value) as u64
 }
 
-/// Bytes of a row whose value has `len` bytes, its key included.
+/// Like [`row_bytes`], for a row whose value is already encoded in `len` bytes.
 pub(crate) fn stored_bytes(len: usize, version: KeyVersion) -> u64 {
     (ROW_KEY_BYTES + usize::from(!version.is_live()) + len) as u64
 }
@@ -101,7 +101,7 @@ mod tests {
             assert_eq!(encoded(at, &row).len() as u64, row_bytes(&row));
             assert_eq!(stored_bytes(value.len(), KeyVersion::of(at, &row)), row_bytes(&row));
             assert_eq!(read_row(at, value.clone().into()), Ok(row.clone()));
-            // A truncated row must not decode.
+            // A truncated row must not decode to the original.
             value.pop();
             assert_ne!(read_row(at, value.into()).ok(), Some(row));
         }

@@ -24,24 +24,24 @@ impl Store {
         let rows = rows.map_err(|damage| Error::Invalid(format!("kvorum: {}", damage.0)))?;
         let applied_rows = rows.partition_point(|(at, _)| at.main <= self.revision);
         let next = rows.get(applied_rows).map(|(at, _)| at.main);
-        // A request may also contain only leases or a compaction.
+        // A request with only leases or a compaction must leave an incomplete revision as it is.
         let advances = next.is_some() || part.revision > self.revision;
         if advances {
             let continues = applied_rows == 0 && next == Some(self.revision + 1);
             self.truncate_pending(if continues { part.before } else { 0 })?;
         }
         for (at, row) in rows.into_iter().skip(applied_rows) {
-            if at.main > self.current() {
-                (self.revision, self.written) = (at.main - 1, 0);
+            if at.main > self.write_revision() {
+                (self.revision, self.uncommitted) = (at.main - 1, 0);
             }
             self.apply_change(KeyVersion::of(at, &row), row)?;
         }
         if advances && !part.more {
-            (self.revision, self.written) = (self.current().max(part.revision), 0);
+            (self.revision, self.uncommitted) = (self.write_revision().max(part.revision), 0);
         }
-        let compacted = part.compact_revision.min(self.revision);
-        if compacted > self.compact_revision.max(0) {
-            self.compact(compacted)?;
+        let compact_revision = part.compact_revision.min(self.revision);
+        if compact_revision > self.compact_revision.max(0) {
+            self.compact(compact_revision)?;
         }
         self.leases.extend(part.granted.iter().map(|lease| (lease.id, lease.ttl)));
         for id in &part.ended {
@@ -50,7 +50,8 @@ impl Store {
         Ok(())
     }
 
-    /// Adds a change. After a compacted gap, a key may first appear with any version.
+    /// Adds a change. Compacted history may lack a key's creation, so a lookup, not the version
+    /// number, decides whether the key count changes.
     fn apply_change(&mut self, new: KeyVersion, row: KeyValue) -> Result<()> {
         let exists = self.current_version(&row.key)?.is_some();
         if exists != new.is_live() {
@@ -60,16 +61,16 @@ impl Store {
         Ok(())
     }
 
-    /// Rolls the incomplete revision back to its first `count` changes. A sender that was restarted
-    /// sends the later changes again.
+    /// Rolls the incomplete revision back to its first `count` changes, because a sender that has
+    /// restarted sends the later changes again.
     fn truncate_pending(&mut self, count: u32) -> Result<()> {
-        if self.written < count {
+        if self.uncommitted < count {
             let text = "kvorum: earlier changes of this revision are missing here";
             return Err(Error::Unavailable(text.into()));
         }
-        while self.written > count {
+        while self.uncommitted > count {
             let Some(row) = self.recent.pop() else { break };
-            self.written -= 1;
+            self.uncommitted -= 1;
             let exists = self.current_version(&row.key)?.is_some();
             if exists == is_tombstone(&row) {
                 self.counts.change(&row.key, exists, row.mod_revision);
@@ -139,19 +140,19 @@ mod tests {
             let mut store = Store::new();
             for from in (0..rows.len()).step_by(size) {
                 let end = (from + size).min(rows.len());
-                let main = |at: usize| read_key(&rows[at].key).unwrap().main;
+                let main = |index: usize| read_key(&rows[index].key).unwrap().main;
                 let more = end < rows.len() && main(end) == main(end - 1);
                 let in_revision = |index: &usize| main(*index) == main(from);
                 let before = (0..from).rev().take_while(in_revision).count() as u32;
-                // After a crash a replica may get changes again, or only a part of a revision.
-                // A request without rows in between changes nothing.
+                // Send each part twice, as after a crash: first as an incomplete revision, and then
+                // in its final form. An empty request in between must change nothing.
                 let first = FollowRequest { before, ..part(&rows[from..end], true) };
                 store.follow(&first).unwrap();
                 store.follow(&FollowRequest::default()).unwrap();
                 store.follow(&FollowRequest { more, ..first.clone() }).unwrap();
                 let after_gap = FollowRequest { before: before + 99, ..first };
                 if more && main(from) == main(end - 1) {
-                    store.clone().follow(&after_gap).expect_err("earlier changes are missing");
+                    store.clone().follow(&after_gap).expect_err("a gap must be refused");
                 }
                 let visible = if more { main(end - 1) - 1 } else { main(end - 1) };
                 assert_eq!(store.revision(), visible);
@@ -172,7 +173,7 @@ mod tests {
         let (mut source, mut store) = (source(), Store::new());
         store.follow(&part(&rows(&source)[..7], false)).unwrap();
         source.compact(source.revision()).unwrap();
-        // Only the newest version of each key is left.
+        // Keep only the newest version of each key, as a compacted source would.
         let remaining: Vec<_> = rows(&source)
             .into_iter()
             .filter(|row| {
@@ -201,7 +202,7 @@ mod tests {
         assert_eq!((store.lease(7), store.revision()), (Some(60), 9));
         let damaged = HistoryRow { key: "short".into(), value: Bytes::new() };
         let ended = FollowRequest { ended: vec![7], ..part(&[damaged], false) };
-        store.follow(&ended).expect_err("the row is invalid");
+        store.follow(&ended).expect_err("an invalid row must be refused");
         assert_eq!(store.lease(7), Some(60));
         store.follow(&FollowRequest { rows: Vec::new(), ..ended }).unwrap();
         assert_eq!(store.lease(7), None);

@@ -1,4 +1,4 @@
-//! A hash of all rows, by which members can check that they hold the same data.
+//! A hash of all rows (stored changes), by which members can check that they hold the same data.
 
 use api::kv::KeyValue;
 use api::{Bytes, Error, Result};
@@ -20,7 +20,7 @@ pub struct Hash {
     pub compact_revision: i64,
 }
 
-/// A hash that is computed over many turns. Writes in between do not change its result.
+/// A hash that is computed in many steps. Writes in between do not change its result.
 #[derive(Clone, Debug)]
 pub struct HashCursor {
     /// The revision that the caller asked for; 0 for the newest.
@@ -28,8 +28,8 @@ pub struct HashCursor {
     /// The hash of the rows before `next`.
     hash: Hash,
     next: Revision,
-    /// Of the versions up to the compact revision, only those visible at this revision are hashed.
-    /// `None` until it is determined.
+    /// A version at or below the compact revision is hashed only if it is visible at this revision.
+    /// `None` until [`Self::find_visible_at`] has finished.
     visible_at: Option<i64>,
     /// The keys that the search for `visible_at` has not visited yet.
     unvisited: KeyRange,
@@ -92,7 +92,7 @@ impl HashCursor {
             for item in store.keys(&unvisited, revision) {
                 let (key, version) = item?;
                 if budget.is_spent() {
-                    self.unvisited = unvisited.from(key);
+                    self.unvisited = unvisited.starting_at(key);
                     return Ok(None);
                 }
                 budget.spend(0);
@@ -119,12 +119,12 @@ impl Store {
     }
 
     /// Whether to hash a version at or below the compact revision: only if it is visible at
-    /// revision `visible_at`. Members purge the other versions at different times, so the hash must
-    /// not depend on them. A tombstone at the compact revision is kept for watches, but never
+    /// revision `visible_at`. Members delete the other versions at different times, so the hash
+    /// must not depend on them. A tombstone at the compact revision is kept for watches, but never
     /// hashed.
     ///
-    /// etcd uses the state at the hashed revision. If that is empty, etcd hashes all versions that
-    /// it still holds, which after its purge are the state at the compact revision.
+    /// `visible_at` imitates etcd, which uses the state at the hashed revision. If no key exists
+    /// there, etcd hashes all versions that it still holds: the state at the compact revision.
     fn is_hashed(&self, version: KeyVersion, row: &KeyValue, visible_at: i64) -> Result<bool> {
         if is_tombstone(row) {
             return Ok(false);

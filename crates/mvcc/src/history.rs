@@ -1,4 +1,4 @@
-//! Reads the history as rows in etcd's encoding, for backups, and helps to restore such rows.
+//! Reads the history as rows (one per change, in etcd's encoding) for backups, and restores it.
 
 use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, HistoryRow};
 use api::kv::KeyValue;
@@ -12,7 +12,7 @@ use crate::lease_list::LeaseList;
 pub use crate::piece::piece;
 use crate::store::Store;
 
-/// Reads one part of the history over several turns.
+/// Reads one part of the history, of about a megabyte, in several steps.
 #[derive(Clone, Debug)]
 pub struct HistoryCursor {
     next: Revision,
@@ -82,15 +82,15 @@ pub fn history_row(at: Revision, row: &KeyValue) -> HistoryRow {
 
 /// Decodes the revision from the key of a row. Fails if the key is malformed.
 pub fn read_key(key: &[u8]) -> Result<Revision, Damage> {
-    let number = |at| Some(i64::from_be_bytes(*key.get(at..)?.first_chunk()?));
+    let number = |offset| Some(i64::from_be_bytes(*key.get(offset..)?.first_chunk()?));
     let revision = || Some((number(0)?, u32::try_from(number(9)?).ok()?));
     let (main, sub) = revision().ok_or_else(|| Damage("a row has no revision".into()))?;
     Ok(Revision { main, sub })
 }
 
-/// The summary of a restored store whose newest change is at `revision`; `bytes` and
-/// `applied_state` are left empty. The last compaction is purged again, because the backup may
-/// still contain compacted versions.
+/// The metadata of a restored store whose newest change is at `revision`; `bytes` and
+/// `applied_state` are left empty. The last compaction is marked as not purged, because the backup
+/// may still contain compacted versions.
 pub fn summary(revision: i64, compact_revision: i64, leases: Vec<(i64, i64)>) -> Summary {
     let empty = Summary::empty();
     Summary {

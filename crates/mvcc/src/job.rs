@@ -1,4 +1,4 @@
-//! The jobs that change a store's base. The host runs them alongside reads and writes.
+//! The jobs that change a store's base (its part on disk). They run alongside reads and writes.
 //!
 //! One job runs at a time. A *generation* is a base in a file of its own. The next generation is
 //! filled while the current one is in use, and then replaces it. In this way a member receives a
@@ -19,10 +19,10 @@ use crate::base_writer::FrozenLayer;
 /// The number of a store's first generation.
 pub const FIRST_GENERATION: u64 = 1;
 
-/// A job for the host's store worker.
+/// A job for the worker that owns the store's files.
 #[derive(Clone, Debug)]
 pub enum Job {
-    /// Flush a frozen layer to the current generation. If there is none, it is created first.
+    /// Write frozen in-memory changes to the current generation, which is created if necessary.
     Flush {
         /// The number of the current generation.
         generation: u64,
@@ -38,13 +38,13 @@ pub enum Job {
         /// The source of the generation's data.
         from: Source,
     },
-    /// Add a piece of a peer's snapshot to the next generation.
+    /// Add a chunk of a peer's snapshot to the next generation.
     Fill(Bytes),
     /// Copy a part of the current generation to the next one.
     Copy,
     /// Check the next generation, which now has all its data, and make it durable.
     Finish {
-        /// The summary of a peer's snapshot; `None` for a copy of the current generation.
+        /// The metadata of a peer's snapshot; `None` for a copy of the current generation.
         summary: Option<Summary>,
     },
     /// Make the next generation the current one, and remove the old one.
@@ -67,7 +67,7 @@ pub enum Source {
 pub enum Done {
     /// The current generation, after a flush or a purge. It is durable.
     Base(SharedBase),
-    /// The next generation was created, or a piece of the snapshot was added to it.
+    /// The next generation was created, or a chunk of the snapshot was added to it.
     Ready,
     /// A part of the current generation was copied.
     Copied {
@@ -78,15 +78,15 @@ pub enum Done {
     Finished(SharedBase),
     /// The snapshot is invalid, for this reason. The next generation is removed.
     Refused(String),
-    /// The next generation has replaced the current one, or is removed.
+    /// A `Switch` or an `Abandon` is complete.
     Settled,
     /// The disk is full. The current generation is unchanged, and the job can be tried again later.
-    /// A next generation that the job was to fill is removed.
+    /// If the job was writing the next generation, that generation is removed.
     NoSpace {
         /// The I/O error, as text.
         why: String,
-        /// The current generation, after it has released its reserve of disk space. That space is
-        /// free only once no reader holds the older state.
+        /// A new view of the current generation, if the worker has released the space that it
+        /// reserves there for a full disk. The space is free only once all older views are dropped.
         base: Option<SharedBase>,
     },
 }

@@ -33,7 +33,7 @@ impl KeyRange {
     }
 
     /// The rest of this range from `key` on. `key` must be in the range.
-    pub(crate) fn from(&self, key: Bytes) -> Self {
+    pub(crate) fn starting_at(&self, key: Bytes) -> Self {
         match self {
             Self::Key(_) => Self::Key(key),
             Self::Range(_, end) => Self::Range(key, end.clone()),
@@ -56,14 +56,14 @@ impl KeyRange {
         }
     }
 
-    /// The bounds for `BTreeMap::range`. They are never reversed, which would make it panic.
+    /// The bounds for `BTreeMap::range`. They are never reversed, because `range` would panic.
     pub fn bounds(&self) -> (Bound<&[u8]>, Bound<&[u8]>) {
         match self {
             Self::Key(key) => (Bound::Included(key), Bound::Included(key)),
             Self::Range(start, end) if start < end => {
                 (Bound::Included(start), Bound::Excluded(end))
             }
-            // Start included and end excluded at one point is the empty range.
+            // The range is reversed or empty: return empty bounds that are not reversed.
             Self::Range(start, _) => (Bound::Included(start), Bound::Excluded(start)),
             Self::From(start) => (Bound::Included(start), Bound::Unbounded),
         }

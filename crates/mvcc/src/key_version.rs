@@ -40,12 +40,11 @@ pub struct KeyVersion {
 }
 
 impl KeyVersion {
-    /// The version of a deletion.
     pub(crate) fn tombstone(at: Revision) -> Self {
         Self { at, create: 0, version: 0 }
     }
 
-    /// The version that a row holds.
+    /// The index entry for the stored change `row` at revision `at`.
     #[must_use]
     pub fn of(at: Revision, row: &KeyValue) -> Self {
         Self { at, create: row.create_revision, version: row.version }

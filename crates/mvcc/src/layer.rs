@@ -1,4 +1,4 @@
-//! Changes in memory: the newest part of history, with its own index.
+//! Changes in memory: the newest part of history, as one *row* per change, with an index by key.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -26,7 +26,7 @@ pub(crate) struct Layer {
     /// The changes in the order of their revisions. Invariant: each row has its version in `keys`,
     /// and each version has its row.
     rows: Vec<(Revision, KeyValue)>,
-    /// The lease and the key of each row that has a lease. A rollback does not remove entries.
+    /// The lease and the key of each row that has a lease. Entries may be stale after `pop`.
     attached: BTreeSet<(i64, Bytes)>,
     /// Invariant: the sum of `encode::row_bytes` over `rows`.
     bytes: u64,
@@ -39,7 +39,6 @@ impl Layer {
         self.rows.is_empty()
     }
 
-    /// The number of rows.
     pub(crate) fn len(&self) -> usize {
         self.rows.len()
     }
@@ -57,7 +56,7 @@ impl Layer {
         debug_assert!(self.rows.last().is_none_or(|(last, _)| *last < version.at));
         self.bytes += encode::row_bytes(&row);
         self.memory += memory_of(&row);
-        // The key is cloned only when it is new: one allocation serves all its versions.
+        // Look the key up first, so that it is cloned only when it is new.
         match self.keys.get_mut(&row.key) {
             Some(versions) => versions.push(version),
             None => drop(self.keys.insert(row.key.clone(), vec![version])),

@@ -4,12 +4,12 @@
 //! has expired, and proposes to revoke it. That deletes the keys of the lease at one revision.
 //!
 //! ```text
-//!  leases     7 → 60 s   9 → 5 s            all in memory, and in the summary of each base
-//!  attached   7 a @4   7 b @5   9 a @2      lease, key, revision: an index per layer and base
+//!  leases     7 → 60 s   9 → 5 s            all in memory, and saved with each flush
+//!  attached   7 a @4   7 b @5   9 a @2      lease, key, revision: an index, in memory and on disk
 //! ```
 //!
-//! A key belongs to the lease of its newest version. The index may have stale entries, so that it
-//! needs no update when a key gets another lease.
+//! A key belongs to the lease of its newest version. The `attached` index is not updated when a key
+//! gets another lease, so readers must skip its stale entries.
 
 use api::lease::{LeaseGrantRequest, LeaseGrantResponse};
 use api::{Bytes, Error, Result, limits};
@@ -74,7 +74,7 @@ impl Store {
     }
 }
 
-/// Reads the keys of a lease over several turns.
+/// Reads the keys of a lease in several steps.
 #[derive(Clone, Debug)]
 pub struct LeaseKeysCursor {
     lease: i64,

@@ -1,10 +1,10 @@
-//! The list of leases that a base saves.
+//! The list of leases, as it is saved on disk and sent in snapshots.
 
 use std::collections::BTreeMap;
 
 use api::Message;
 
-/// All leases, in the form in which a base saves them.
+/// All leases, as two parallel lists.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct LeaseList {
     /// The ids of the leases, in order.
@@ -48,7 +48,7 @@ mod tests {
 
     use super::*;
 
-    /// A snapshot sends the leases in the same frame as the users and the members.
+    /// A snapshot sends the leases, users and members together in one frame (network message).
     #[test]
     fn the_longest_list_fits_into_a_frame() {
         let last = i64::MAX - LEASES as i64;

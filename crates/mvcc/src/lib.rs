@@ -57,7 +57,7 @@
 //! watchers.changed(&store)?;
 //!
 //! let step = watchers.step(&store)?;
-//! let [(1, created), (1, changed)] = &step.messages[..] else { panic!("two for session 1") };
+//! let [(1, created), (1, changed)] = &step.messages[..] else { panic!("expected 2 messages") };
 //! assert!(created.created);
 //! assert_eq!(changed.events[0].kv.value, "value1");
 //! # Ok::<(), api::Error>(())

@@ -1,5 +1,5 @@
-//! Merged reads over the three parts of the history. From oldest to newest these are the base, the
-//! frozen layer (`flushing`) and the active layer (`recent`).
+//! Merged reads over the three parts of the history. From oldest to newest these are the `base` on
+//! disk, and two layers in memory: `flushing`, which is being written to the base, and `recent`.
 //!
 //! The newest version of a key is in the newest part that contains the key.
 
@@ -45,7 +45,7 @@ impl Store {
     }
 
     /// The keys of a range, in order, each with its version at revision `main`. A key that does not
-    /// exist at that revision is returned too, with `None`, so that a caller's budget counts it.
+    /// exist at that revision is returned with `None`, so that the caller can count the work.
     pub(crate) fn keys(
         &self,
         range: &KeyRange,
@@ -83,7 +83,7 @@ impl Store {
         from: Revision,
         to: i64,
     ) -> impl Iterator<Item = Result<(Revision, KeyValue)>> {
-        // The base holds nothing above its own revision.
+        // Skip the base if all its rows are older than `from`.
         let overlapping = self.base.iter().filter(move |base| from.main <= base.summary().revision);
         let base = overlapping.flat_map(move |base| base.rows(from)).map(|item| {
             let (at, bytes) = item?;

@@ -106,7 +106,7 @@ impl Model {
         let (min_mod, max_mod) = (request.min_mod_revision, request.max_mod_revision);
         let (min_create, max_create) = (request.min_create_revision, request.max_create_revision);
         let bounded = [min_mod, max_mod, min_create, max_create].iter().any(|bound| *bound != 0);
-        // As in etcd, a sort target without a direction only applies to the first keys.
+        // As in etcd, a sort target without a direction sorts only the first `limit + 1` keys.
         if request.sort_order() == SortOrder::None && !bounded && request.limit > 0 {
             kvs.truncate(request.limit as usize + 1);
         }

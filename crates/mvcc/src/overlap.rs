@@ -30,8 +30,8 @@ struct Writes<'a> {
 
 fn writes(ops: &[RequestOp]) -> Result<Writes<'_>> {
     let mut all = Writes::default();
-    // Deletions are collected first, because a nested put is also checked against later deletions.
-    // Sorting them makes each insertion an append.
+    // Collect the deletions first, because a nested put also conflicts with deletions that follow
+    // it. Sort them, so that each insertion only appends to the list.
     let deletions = ops.iter().filter_map(|op| match op {
         RequestOp::DeleteRange(delete) => Some(delete),
         _ => None,
@@ -99,15 +99,14 @@ impl<'a> End<'a> {
 
     /// The later of two ends.
     fn max(self, other: Self) -> Self {
-        let is_later = match other {
-            // Ends are compared by the first key that they exclude.
+        let is_self_later = match other {
             End::Single(only) => self.is_after(only),
             End::Before(end) => match self {
                 End::Before(own_end) => own_end >= end,
                 End::Single(only) => only >= end,
             },
         };
-        if is_later { self } else { other }
+        if is_self_later { self } else { other }
     }
 }
 
@@ -116,8 +115,8 @@ impl<'a> Deletes<'a> {
         match range_end {
             [] => self.merge(key, End::Single(key)),
             end if key < end => self.merge(key, End::Before(end)),
-            // An empty range. A range to the end of all keys counts as empty, too, because etcd
-            // compares its end `\0` as a key.
+            // Ignore an empty range. That includes "to the end of all keys", because etcd compares
+            // the end marker `\0` as an ordinary key.
             _ => {}
         }
     }

@@ -1,4 +1,5 @@
-//! Pieces of a base, for snapshots to peers that are too far behind, and for backups.
+//! Splits a base (the part of the store on disk) into pieces: lists of rows, one per change. Pieces
+//! make up backups, and the snapshots for peers that are too far behind.
 //!
 //! ```text
 //!  piece    message { repeated Row rows = 1; }
@@ -9,7 +10,7 @@
 use api::{Bytes, Message};
 
 use crate::base::{Base, Damage, FRESH_REVISION, Summary};
-use crate::base_writer::SLICE_BYTES;
+use crate::base_writer::STEP_BYTES;
 use crate::encode::read_row;
 use crate::key_version::Revision;
 
@@ -71,7 +72,7 @@ pub fn read_rows(
     let (mut rows, mut bytes) = (Vec::new(), 0);
     for item in base.rows(from) {
         let (at, row) = item?;
-        if rows.len() >= limit || bytes >= SLICE_BYTES {
+        if rows.len() >= limit || bytes >= STEP_BYTES {
             return Ok((rows.into_iter(), Some(at)));
         }
         bytes += row.len();

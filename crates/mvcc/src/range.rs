@@ -58,8 +58,8 @@ impl RangeCursor {
         Ok(Self { part_bytes: limits::PIECE_BYTES, ..Self::new(store, request)? })
     }
 
-    /// Begins to read with `current` as the newest revision. In a transaction that has written
-    /// something, this is one above the store's revision.
+    /// Begins to read with `current` as the newest revision. In a transaction that has already
+    /// written, `current` is one above the store's revision.
     pub(crate) fn at(store: &Store, request: RangeRequest, current: i64) -> Result<Self> {
         let at = match request.revision {
             ..=0 => current,
@@ -118,7 +118,6 @@ impl RangeCursor {
         Ok(self.range.is_none())
     }
 
-    /// Fetches pairs up to the limit. Later keys are only counted.
     fn fetch_more(&mut self, store: &Store, budget: &mut Budget) -> Result<()> {
         let Some(range) = self.range.take_if(|_| self.kvs.len() < self.fetch_limit) else {
             return Ok(());
@@ -126,12 +125,13 @@ impl RangeCursor {
         for item in store.keys(&range, self.at) {
             let (key, version) = item?;
             if budget.is_spent() || self.kvs.len() >= self.fetch_limit {
-                self.range = Some(range.from(key));
+                self.range = Some(range.starting_at(key));
                 return Ok(());
             }
             let mut bytes = 0;
             if let Some(version) = version {
-                // A full part ends here. The last part continues, to count keys beyond the limit.
+                // End the part once it is full, unless the limit is reached too: the last part has
+                // to go on and count the keys beyond the limit.
                 if self.bytes >= self.part_bytes && self.kvs.len() + 1 < self.fetch_limit {
                     self.next = key;
                     return Ok(());
@@ -169,8 +169,8 @@ impl RangeCursor {
     }
 }
 
-/// The number of pairs to fetch: one more than the limit, to know if there are more, or all of them
-/// if filters or a sort order choose among them.
+/// The number of pairs to fetch: `limit + 1`, which shows whether there are more. With filters or a
+/// sort order all pairs are needed, because the limit applies afterwards.
 ///
 /// As in etcd, a sort target without a direction applies only to the first `limit + 1` keys.
 fn rows_to_fetch(request: &RangeRequest) -> usize {

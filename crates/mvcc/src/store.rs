@@ -1,4 +1,5 @@
-//! The store: its history in memory and in the base, and its revisions.
+//! The store: its revisions and its history. New changes are in *layers* in memory, and are later
+//! flushed to the *base* on disk. A *row* is one stored change.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,11 +33,11 @@ pub struct Store {
     pub(crate) compact_revision: i64,
     /// The leases by their ids, with the seconds for which each was granted.
     pub(crate) leases: BTreeMap<i64, i64>,
-    /// The number of keys in each part of the key space, with the changes of the write in progress.
+    /// The number of keys in each part of the key space, including the write in progress.
     pub(crate) counts: Counts,
-    /// The number of changes of the write in progress. They are the last ones of `recent`, at the
-    /// next revision, and invisible to all readers.
-    pub(crate) written: u32,
+    /// The number of changes that the write in progress has made. They are at the end of `recent`,
+    /// have the next revision, and are invisible to all readers.
+    pub(crate) uncommitted: u32,
     /// The size of `recent` before the write in progress.
     size_before_write: LayerSize,
     changes: Changes,
@@ -78,7 +79,7 @@ impl Store {
             compact_revision: NEVER_COMPACTED,
             leases: BTreeMap::new(),
             counts: Counts::empty(),
-            written: 0,
+            uncommitted: 0,
             size_before_write: LayerSize::default(),
             changes: Changes::default(),
         }
@@ -122,7 +123,7 @@ impl Store {
     /// The size of the changes in memory that could be flushed next. Those of a write in progress
     /// do not count, because they may be rolled back.
     pub fn recent_size(&self) -> LayerSize {
-        match self.written {
+        match self.uncommitted {
             0 => LayerSize { rows: self.recent.len(), bytes: self.recent.memory() },
             _ => self.size_before_write,
         }
@@ -130,6 +131,7 @@ impl Store {
 
     /// Adds a change to the write in progress, and updates the key counts.
     pub(crate) fn change(&mut self, new: KeyVersion, row: KeyValue) {
+        // Only a creation (version 1) or a deletion (version 0) changes the number of keys.
         if new.version <= 1 {
             self.counts.change(&row.key, new.is_live(), new.at.main);
         }
@@ -138,22 +140,22 @@ impl Store {
 
     /// Adds a change to the write in progress, without updating the key counts.
     pub(crate) fn append(&mut self, new: KeyVersion, row: KeyValue) {
-        if self.written == 0 {
+        if self.uncommitted == 0 {
             self.size_before_write = self.recent_size();
         }
         match new.version {
             0 => self.changes.deletes += 1,
             _ => self.changes.puts += 1,
         }
-        self.written = self.written.checked_add(1).expect("memory holds fewer keys than 2^32");
+        self.uncommitted = self.uncommitted.checked_add(1).expect("fewer than 2^32 changes");
         self.recent.push(new, row);
     }
 
-    /// Freezes the newest changes, to be flushed to the base together with the node's opaque
+    /// Freezes the newest changes, to be flushed to the base together with the caller's opaque
     /// `applied_state`. They stay readable. Returns `None` while an earlier layer is still being
     /// flushed or a write is in progress.
     pub fn freeze(&mut self, applied_state: Bytes) -> Option<FrozenLayer> {
-        if self.flushing.is_some() || self.written > 0 {
+        if self.flushing.is_some() || self.uncommitted > 0 {
             return None;
         }
         let layer = FrozenLayer {
@@ -173,15 +175,16 @@ impl Store {
         self.flushing.as_ref()
     }
 
-    /// Replaces the base. If it includes the frozen layer, that is left for [`Self::free_flushed`].
+    /// Replaces the base. If the new base includes the frozen layer, that layer is retired, and
+    /// [`Self::free_flushed`] frees it later.
     pub fn replace_base(&mut self, base: SharedBase) {
         let flushed = self.flushing.take_if(|layer| layer.revision <= base.summary().revision);
-        // If a job still shares the layer, the job frees it.
+        // If the flush job still holds a reference to the layer, dropping that frees it instead.
         self.flushed.extend(flushed.and_then(|layer| Arc::into_inner(layer.changes)));
         self.base = Some(base);
     }
 
-    /// Frees the memory of up to `rows` flushed changes. Freeing takes time, so it is bounded.
+    /// Frees up to `rows` flushed changes. Dropping a whole layer at once would stall requests.
     pub fn free_flushed(&mut self, rows: usize) {
         let Some(layer) = self.flushed.last_mut() else { return };
         layer.free_flushed(rows.max(1));
@@ -211,7 +214,7 @@ impl Store {
         }
     }
 
-    /// The row of a change, unless it was purged.
+    /// The row of a change; `None` if it was removed after a compaction.
     pub(crate) fn find_row(&self, at: Revision) -> Result<Option<KeyValue>> {
         let flushing = || self.flushing.as_ref().and_then(|layer| layer.changes.row(at));
         if let Some(row) = self.recent.row(at).or_else(flushing) {
@@ -223,7 +226,6 @@ impl Store {
     }
 }
 
-/// A header that has only its revision.
 pub(crate) fn header(revision: i64) -> ResponseHeader {
     ResponseHeader { revision, ..ResponseHeader::default() }
 }

@@ -6,9 +6,9 @@
 //!  3 execute   in order; a read sees the earlier writes
 //! ```
 //!
-//! A condition or an operation may affect any number of keys, so the work is done in turns, each
-//! with a budget. [`Txn`] serves read-only and writing transactions: it does the reads itself, and
-//! returns each write to its caller.
+//! A condition or an operation may affect any number of keys, so the work is done in steps, each
+//! limited by a [`Budget`]. [`Txn`] serves read-only and writing transactions: it does the reads
+//! itself, and returns each write to its caller.
 
 use std::collections::VecDeque;
 
@@ -23,7 +23,6 @@ use crate::key_range::KeyRange;
 use crate::range::RangeCursor;
 use crate::store::{Store, header};
 
-/// A transaction in progress.
 #[derive(Clone, Debug)]
 pub(crate) struct Txn {
     /// The revision at which the conditions are checked.
@@ -98,7 +97,7 @@ impl Txn {
                     self.cursor = Some(cursor);
                     break;
                 }
-                // Even a read that finds no key takes time.
+                // Charge for the read itself, so that many empty reads also use up the budget.
                 budget.spend(0);
                 self.answer(ResponseOp::Range(cursor.finish()));
             }
@@ -138,7 +137,7 @@ impl Txn {
             || self.cursor.as_ref().is_some_and(|cursor| cursor.is_compacted(store))
     }
 
-    /// Checks one condition or operation. Returns it if it needs another turn.
+    /// Checks one condition or operation. Returns it if the budget ran out before it was done.
     fn plan(&mut self, store: &Store, todo: Todo, budget: &mut Budget) -> Result<Option<Todo>> {
         if budget.is_spent() {
             return Ok(Some(todo));
@@ -171,13 +170,13 @@ impl Txn {
             Todo::Check(RequestOp::Nothing) => return Err(Error::KeyNotFound),
             Todo::Close => Step::Close,
         };
-        // Each item costs time, and there may be many.
+        // Charge for each item, so that a transaction with many operations also yields.
         budget.spend(0);
         self.steps.push_back(step);
         Ok(None)
     }
 
-    /// Checks the revision of a read, as etcd does in a transaction: only 0 is always valid.
+    /// Checks the revision of a read. As in etcd, a negative one is not treated as "newest" here.
     fn check_range(&self, store: &Store, request: &RangeRequest) -> Result<()> {
         match request.revision {
             0 => Ok(()),
@@ -217,12 +216,12 @@ impl Conditions {
     /// Whether all conditions hold; `None` if the budget was spent before that is known.
     fn evaluate(&mut self, store: &Store, at: i64, budget: &mut Budget) -> Result<Option<bool>> {
         while let Some(compare) = self.txn.compare.get(self.next) {
-            let begin = || KeyRange::new(&compare.key, &compare.range_end);
-            let range = self.unchecked.take().unwrap_or_else(begin);
+            let whole_range = || KeyRange::new(&compare.key, &compare.range_end);
+            let range = self.unchecked.take().unwrap_or_else(whole_range);
             for item in store.keys(&range, at) {
                 let (key, version) = item?;
                 if budget.is_spent() {
-                    self.unchecked = Some(range.from(key));
+                    self.unchecked = Some(range.starting_at(key));
                     return Ok(None);
                 }
                 let kv = match (version, compare.target()) {
@@ -245,7 +244,7 @@ impl Conditions {
                 return Ok(Some(false));
             }
             self.next += 1;
-            // A condition that finds no key also costs time.
+            // Charge for the condition itself, in case its range is empty.
             budget.spend(0);
             if budget.is_spent() {
                 return Ok(None);
@@ -277,7 +276,7 @@ fn holds_for_missing_key(compare: &Compare) -> bool {
     compare.target() != CompareTarget::Value && holds_for(compare, &KeyValue::default())
 }
 
-/// A read-only transaction, answered over many turns like a [`RangeCursor`], at one revision.
+/// A read-only transaction, executed in many steps like a [`RangeCursor`], at one revision.
 #[derive(Clone, Debug)]
 pub struct TxnCursor {
     request: TxnRequest,

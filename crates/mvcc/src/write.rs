@@ -1,4 +1,4 @@
-//! Writes: all changes of one request get one new revision, and are made over one or several turns.
+//! Writes: all changes of one request get one new revision, and are made in one or several steps.
 //!
 //! ```text
 //!                    WriteTxn::step, step, …                    the last step
@@ -21,12 +21,12 @@ use crate::key_version::{KeyVersion, Revision, is_tombstone};
 use crate::store::{Store, header};
 use crate::txn::{Next, Txn};
 
-/// A write that may change any number of keys over several turns. Between turns the store can be
-/// read and its base replaced, but it accepts no other write. All changes become visible at once.
+/// A write that may change any number of keys in several steps. Between steps the store can be read
+/// and a flush can complete, but no other write may run. All changes become visible at once.
 #[derive(Debug)]
 pub struct WriteTxn {
     kind: Kind,
-    /// The error for which the changes are being rolled back.
+    /// The error that ended the write. It is returned once all changes are rolled back.
     failed: Option<Error>,
 }
 
@@ -77,7 +77,7 @@ impl WriteTxn {
             }
         }
         store.roll_back(budget);
-        match self.failed.take_if(|_| store.written == 0) {
+        match self.failed.take_if(|_| store.uncommitted == 0) {
             Some(error) => Err(error),
             None => Ok(None),
         }
@@ -101,7 +101,7 @@ impl WriteTxn {
                 txn.answer(ResponseOp::DeleteRange(response));
                 *deletion = None;
             }
-            match txn.advance(store, store.current(), budget)? {
+            match txn.advance(store, store.write_revision(), budget)? {
                 Next::Yield => return Ok(None),
                 Next::Put(put) => {
                     budget.spend(put.value.len());
@@ -109,7 +109,7 @@ impl WriteTxn {
                 }
                 Next::DeleteRange(delete) => *deletion = Some(Deletion::new(delete)),
                 Next::Done(response) => {
-                    let header = header(store.current());
+                    let header = header(store.write_revision());
                     return Ok(Some(Response::Txn(TxnResponse { header, ..response })));
                 }
             }
@@ -117,7 +117,6 @@ impl WriteTxn {
     }
 }
 
-/// A deletion in progress.
 #[derive(Debug)]
 struct Deletion {
     /// The keys that are still to be deleted.
@@ -145,7 +144,7 @@ impl Deletion {
         for item in store.keys(&self.range, i64::MAX) {
             let (key, version) = item?;
             if budget.is_spent() {
-                rest = Some(self.range.from(key));
+                rest = Some(self.range.starting_at(key));
                 break;
             }
             let old =
@@ -160,9 +159,9 @@ impl Deletion {
             self.range = rest;
             return Ok(None);
         }
-        // A deletion that finds no key also costs time.
+        // Charge for the deletion itself, in case its range is empty.
         budget.spend(0);
-        self.response.header = header(store.current());
+        self.response.header = header(store.write_revision());
         Ok(Some(std::mem::take(&mut self.response)))
     }
 }
@@ -170,7 +169,7 @@ impl Deletion {
 impl Store {
     /// Writes a key, at a new revision.
     pub fn put(&mut self, request: &PutRequest) -> Result<PutResponse> {
-        debug_assert_eq!(self.written, 0, "another write is in progress");
+        debug_assert_eq!(self.uncommitted, 0, "another write is in progress");
         self.check_lease(request.lease)?;
         let response = self.write(request)?;
         self.commit();
@@ -218,7 +217,7 @@ impl Store {
         }
         while !budget.is_spent() {
             let Some((key, is_attached)) = self.next_attached(lease, after, budget)? else {
-                return Ok(Some(LeaseRevokeResponse { header: header(self.current()) }));
+                return Ok(Some(LeaseRevokeResponse { header: header(self.write_revision()) }));
             };
             after.clone_from(&key);
             if is_attached {
@@ -236,8 +235,8 @@ impl Store {
     }
 
     /// The revision that the write in progress sees: the next revision, once it has changed a key.
-    pub(crate) fn current(&self) -> i64 {
-        self.revision + i64::from(self.written > 0)
+    pub(crate) fn write_revision(&self) -> i64 {
+        self.revision + i64::from(self.uncommitted > 0)
     }
 
     /// Puts a key, as a part of the write in progress. A refused put changes nothing.
@@ -272,29 +271,30 @@ impl Store {
         let version = KeyVersion { at, create: row.create_revision, version: row.version };
         self.change(version, row);
         Ok(PutResponse {
-            header: header(self.current()),
+            header: header(self.write_revision()),
             prev_kv: old_row.filter(|_| request.prev_kv),
         })
     }
 
     /// The revision of the next change.
     fn next_revision(&self) -> Revision {
-        Revision { main: self.revision + 1, sub: self.written }
+        Revision { main: self.revision + 1, sub: self.uncommitted }
     }
 
     /// Makes the changes visible, as the newest revision.
     fn commit(&mut self) {
-        self.revision = self.current();
-        self.written = 0;
+        self.revision = self.write_revision();
+        self.uncommitted = 0;
     }
 
     /// Rolls changes back, the newest first, as far as the budget allows.
     fn roll_back(&mut self, budget: &mut Budget) {
-        while self.written > 0 && !budget.is_spent() {
+        while self.uncommitted > 0 && !budget.is_spent() {
+            // Undo the effect of a creation (version 1) or a deletion (version 0) on the counts.
             if let Some(row) = self.recent.pop().filter(|row| row.version <= 1) {
                 self.counts.change(&row.key, is_tombstone(&row), row.mod_revision);
             }
-            self.written -= 1;
+            self.uncommitted -= 1;
             budget.spend(0);
         }
     }

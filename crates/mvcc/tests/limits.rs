@@ -50,8 +50,8 @@ fn leases_of_a_cluster_are_limited() {
     let mut store = Store::new();
     let mut grant = |id| store.grant(&LeaseGrantRequest { ttl: 60, id }).map(drop);
     let limit = limits::LEASES as i64;
-    (1..=limit).for_each(|id| grant(id).expect("within the limit"));
-    let error = grant(limit + 1).expect_err("beyond the limit");
+    (1..=limit).for_each(|id| grant(id).expect("grant a lease within the limit"));
+    let error = grant(limit + 1).expect_err("one more lease must be refused");
     assert!(error.text().contains("attach several keys to one lease"), "{error}");
 }
 
@@ -107,7 +107,7 @@ fn delete_keys(store: &mut Store, keys: i64) {
     assert_eq!(store.delete_range(&delete).unwrap().deleted, keys);
 }
 
-/// A change of very many keys is matched once with all watches, not once for each watch.
+/// A large deletion is scanned once for all watches, not once for each watch.
 #[test]
 fn a_large_change_costs_nothing_to_other_watches() {
     let (watches, keys) = (500, 1000);
@@ -130,7 +130,7 @@ fn a_large_change_costs_nothing_to_other_watches() {
         steps += 1;
     }
     assert_eq!(received, 1);
-    assert!(steps < 20, "{steps} steps for ten slices of keys");
+    assert!(steps < 20, "{steps} steps, expected about ten");
 }
 
 fn watch(watchers: &mut Watchers, store: &Store, session: u64, start_revision: i64) {
@@ -189,7 +189,7 @@ fn a_large_change_is_delivered_in_fragments() {
         for (_, response) in step.messages {
             received += response.events.len();
             fragments += 1;
-            assert_eq!(response.fragment, received < KEYS as usize, "more follows");
+            assert_eq!(response.fragment, received < KEYS as usize, "wrong `fragment` flag");
             assert!(response.events.len() < 40_000, "{} events", response.events.len());
         }
         if !step.more {
@@ -222,7 +222,7 @@ fn history_is_read_in_slices_of_bytes() {
     assert!(peak <= 1024 * 1024 + VALUE, "{peak} bytes in a step");
 }
 
-/// A scan that finds no key also has to pause.
+/// A transaction must yield even if none of its conditions or deletions finds a key.
 #[test]
 fn a_scan_without_matches_is_done_in_slices() {
     let absent = |n: usize| Bytes::from(format!("absent/{n}"));
@@ -244,7 +244,7 @@ fn a_scan_without_matches_is_done_in_slices() {
     }
 }
 
-/// Transactions may be nested as deeply as a log's decoder allows.
+/// A transaction at the maximum depth is accepted, and can still be decoded from the log.
 #[test]
 fn the_deepest_transaction_is_accepted() {
     let nest = |depth: usize| {

@@ -31,7 +31,7 @@ fn golden_scripts() {
         if output == *script {
             continue;
         }
-        // For a script that cannot be run, the output is one line with the error.
+        // Output without `---` is only an error message, and must not overwrite the script.
         if update && output.contains("---") {
             std::fs::write(directory().join(name).with_extension("txt"), &output).unwrap();
         } else {
@@ -45,6 +45,6 @@ fn golden_scripts() {
 fn difference(name: &str, script: &str, output: &str) -> String {
     let same = script.lines().zip(output.lines()).take_while(|(a, b)| a == b).count();
     let line = |text: &str| text.lines().nth(same).unwrap_or("(the end)").to_owned();
-    let at = same + 1;
-    format!("{name}.txt:{at}\n  script: {}\n  output: {}", line(script), line(output))
+    let line_number = same + 1;
+    format!("{name}.txt:{line_number}\n  script: {}\n  output: {}", line(script), line(output))
 }

@@ -19,7 +19,8 @@ impl Args {
         let args = command.args.iter().map(|arg| match arg {
             Argument::KeyValue(name, value) => (name.clone(), Some(value.clone())),
             Argument::Positional(word) => (word.clone(), None),
-            // The enum is non-exhaustive. Other arguments are refused as unknown.
+            // `Argument` is non-exhaustive. Keep other kinds as words, so that `finish` rejects
+            // them.
             other => (other.to_string(), None),
         });
         Self(args.collect())
@@ -48,7 +49,7 @@ impl Args {
         }
     }
 
-    /// The size of a slice; unlimited if the argument is missing.
+    /// The next word as the number of rows per step; unlimited if it is missing.
     pub(super) fn slice(&mut self) -> Result<usize> {
         self.next().map_or(Ok(usize::MAX), |size| Ok(size.parse()?))
     }

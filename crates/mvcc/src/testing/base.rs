@@ -1,4 +1,4 @@
-//! A base in memory, for tests.
+//! An in-memory stand-in for the base (the part of the store on disk), for tests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -32,7 +32,7 @@ impl Default for MemBase {
     }
 }
 
-/// The worker of a base in memory: it flushes frozen layers, and purges compacted versions.
+/// Runs the jobs on a [`MemBase`]: it flushes frozen changes, and deletes compacted versions.
 #[derive(Clone, Debug, Default)]
 pub struct MemWorker {
     base: MemBase,
@@ -45,26 +45,26 @@ impl MemWorker {
         self.layer = store.freeze(Bytes::new()).or(self.layer.take());
     }
 
-    /// Flushes the frozen layer, in slices of `slice` rows and versions.
+    /// Flushes the frozen changes, in steps of `slice` rows and versions.
     pub fn flush(&mut self, store: &mut Store, slice: usize) {
         if let Some(layer) = self.layer.take() {
             let summary = layer.summary(&self.base.summary);
             let mut flush = Flush::new(layer);
             while !flush.is_done() {
-                flush.step(&mut self.base, slice).expect("memory does not fail");
+                flush.step(&mut self.base, slice).expect("an in-memory base cannot fail");
             }
             self.base.summary = summary;
             store.replace_base(Arc::new(self.base.clone()));
         }
     }
 
-    /// Purges one slice of compacted versions. Returns false if there is nothing to purge.
+    /// Runs one purge step over `slice` changes. Returns false if there is nothing to purge.
     pub fn purge(&mut self, store: &mut Store, slice: usize) -> bool {
         let mut summary = self.base.summary.clone();
         if !summary.needs_purge() {
             return false;
         }
-        purge(&mut self.base, &mut summary, slice).expect("memory does not fail");
+        purge(&mut self.base, &mut summary, slice).expect("an in-memory base cannot fail");
         self.base.summary = summary;
         store.replace_base(Arc::new(self.base.clone()));
         true
@@ -76,7 +76,7 @@ impl MemWorker {
         self.freeze(store);
         self.flush(store, usize::MAX);
         while self.purge(store, usize::MAX) {}
-        assert_eq!(self.base.rows.len(), self.base.versions.len(), "each row has its version");
+        assert_eq!(self.base.rows.len(), self.base.versions.len(), "rows and index differ in size");
     }
 }
 
@@ -93,7 +93,7 @@ impl BaseWriter for MemBase {
 
     fn insert_row(&mut self, at: Revision, row: &[u8]) -> Result<(), Damage> {
         let old = self.rows.insert(at, Bytes::copy_from_slice(row));
-        assert!(old.is_none(), "a revision is written once");
+        assert!(old.is_none(), "a revision was written twice");
         Ok(())
     }
 
@@ -118,7 +118,7 @@ impl BaseWriter for MemBase {
 
     fn detach(&mut self, lease: i64, key: &[u8], at: Revision) -> Result<(), Damage> {
         let removed = self.attached.remove(&(lease, Bytes::copy_from_slice(key), at));
-        assert!(removed, "each row of a lease is in its index");
+        assert!(removed, "the row is missing from the lease index");
         Ok(())
     }
 }

@@ -13,7 +13,7 @@
 //!  define NAME if … then … else …            for the operation "txn NAME"
 //!  grant ID SECONDS     revoke ID     leases        lists all leases with their keys
 //!  compact REV     hash [rev=N]     status     rows
-//!  freeze   arrive [SLICE]   purge [SLICE]   jobs on the base (`arrive` flushes the frozen layer);
+//!  freeze   arrive [SLICE]   purge [SLICE]   jobs on the disk store (`arrive` ends the flush);
 //!                                           `compact` runs all of them, unless tagged [lazy]
 //!  fill PREFIX N                             puts N keys, each at a new revision
 //!  pace EVENTS ROWS                          limits the events per answer and rows per step
@@ -55,7 +55,7 @@ pub fn run(script: &str) -> String {
     goldenscript::generate(&mut runner, script).unwrap_or_else(|error| error.to_string())
 }
 
-/// Runs a read-only transaction in the smallest slices.
+/// Runs a read-only transaction in steps of one key each.
 pub fn read_txn(store: &Store, txn: &TxnRequest) -> api::Result<TxnResponse> {
     let mut cursor = TxnCursor::new(store, txn.clone());
     loop {
@@ -65,7 +65,7 @@ pub fn read_txn(store: &Store, txn: &TxnRequest) -> api::Result<TxnResponse> {
     }
 }
 
-/// Runs a write in slices of `keys` keys, and calls `between` after each but the last.
+/// Runs a write in steps of `keys` keys, and calls `between` after each step but the last.
 pub fn write_in_slices(
     store: &mut Store,
     mut write_txn: WriteTxn,
@@ -119,7 +119,7 @@ impl Runner {
         })
     }
 
-    /// Runs a transaction both at once and in slices, and checks that the responses are equal.
+    /// Runs a transaction both at once and in steps, and checks that the responses are equal.
     fn txn(&mut self, txn: &TxnRequest) -> Outcome {
         let read = check::is_read_only(txn).then(|| read_txn(&self.store, txn));
         let mut sliced = self.store.clone();

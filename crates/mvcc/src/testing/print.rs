@@ -74,7 +74,7 @@ pub(super) fn hash(hash: Hash) -> String {
     format!("hash={hash:08x} rev={revision} compact={compact_revision}\n")
 }
 
-/// All stored rows, with a remark if the index lacks one.
+/// All stored changes, with a remark on any that is missing from the index.
 pub(super) fn rows(store: &Store) -> Result<String> {
     let mut out = String::new();
     let mut bytes = 0;
@@ -97,7 +97,7 @@ pub(super) fn rows(store: &Store) -> Result<String> {
     Ok(out)
 }
 
-/// All leases, each with the keys that it holds, read in the smallest slices.
+/// All leases, each with the keys that it holds, read one key per step.
 pub(super) fn leases(store: &Store) -> Result<String> {
     let mut out = String::new();
     for (id, seconds) in store.leases() {

@@ -15,7 +15,7 @@ use crate::store::Store;
 struct Part {
     /// The events of complete revisions.
     events: Vec<Event>,
-    /// The number of rows that were read.
+    /// The number of rows (stored changes) that were read.
     rows: usize,
     /// The size of the events.
     bytes: usize,
@@ -26,7 +26,7 @@ struct Part {
 impl Part {
     /// Adds the events of a revision that is complete now.
     fn add_revision(&mut self, events: &mut Vec<Event>) {
-        // Move instead of copying if possible: a large revision is often the only one in its part.
+        // Take the whole vector if possible: this avoids copying the events of a large revision.
         match self.events.is_empty() {
             true => self.events = std::mem::take(events),
             false => self.events.append(events),
@@ -38,7 +38,7 @@ impl Watchers {
     /// Lets the watches that are behind read history round-robin, up to the limits of one step.
     pub(super) fn catch_up(&mut self, store: &Store) -> Result<()> {
         let mut limits = self.limits;
-        // Each watch gets at most one turn per step, however many events it has.
+        // Bound the turns by the number of watches, so that one step is at most one round.
         for _ in 0..self.behind.len() {
             if limits.step_rows == 0 || limits.step_bytes == 0 {
                 break;
@@ -56,12 +56,14 @@ impl Watchers {
     fn next_turn(&mut self) -> Option<WatchKey> {
         let is_mid_revision =
             |watch: &mut Watch| watch.behind.as_ref().is_some_and(HistoryPosition::is_mid_revision);
-        if self.behind.contains(&self.turn) && self.watch(self.turn).is_some_and(is_mid_revision) {
-            return Some(self.turn);
+        if self.behind.contains(&self.last_served)
+            && self.watch(self.last_served).is_some_and(is_mid_revision)
+        {
+            return Some(self.last_served);
         }
-        let later = self.behind.range((Bound::Excluded(self.turn), Bound::Unbounded)).next();
+        let later = self.behind.range((Bound::Excluded(self.last_served), Bound::Unbounded)).next();
         let key = *later.or_else(|| self.behind.first())?;
-        self.turn = key;
+        self.last_served = key;
         Some(key)
     }
 
@@ -93,7 +95,8 @@ impl Watchers {
         Ok((part.rows, part.bytes))
     }
 
-    /// Cancels all watches, because the history up to `compact_revision` will be incomplete.
+    /// Cancels all watches as compacted. A replica calls this when its history gets a gap up to
+    /// `compact_revision`, since watches would miss the events in the gap.
     pub fn interrupt(&mut self, compact_revision: i64) {
         let all = self
             .sessions
@@ -160,8 +163,8 @@ fn read(
     Ok(part)
 }
 
-/// The changes from a revision on that may affect a range, in order. For a single key the index has
-/// the revisions; for other ranges all changes are returned.
+/// The changes from a revision on that may affect a range, in order. For a single key the index
+/// yields exactly its changes; for other ranges the caller has to filter all changes.
 fn changes<'a>(
     store: &'a Store,
     range: &'a KeyRange,

@@ -1,4 +1,4 @@
-//! Makes events from rows, and splits large answers.
+//! Makes events from stored changes, and splits large answers into fragments.
 
 use api::kv::KeyValue;
 use api::watch::{Event, EventType, WatchResponse};
@@ -43,7 +43,7 @@ pub(crate) fn estimated_size(event: &Event) -> usize {
     EVENT_BYTES + kv(&event.kv) + event.prev_kv.as_ref().map_or(0, kv)
 }
 
-/// Splits an answer into pieces that a message can carry. An event is never split.
+/// Splits an answer into fragments of about [`FRAGMENT_BYTES`]. An event is never split.
 pub(crate) fn fragments(mut response: WatchResponse) -> Vec<WatchResponse> {
     let total: usize = response.events.iter().map(estimated_size).sum();
     if total < FRAGMENT_BYTES {

@@ -1,4 +1,4 @@
-//! Sends new changes to the watches that are synced.
+//! Sends new changes to the synced watches: those that have received all earlier events.
 
 use std::collections::BTreeMap;
 
@@ -24,30 +24,30 @@ struct Batch {
 struct Round {
     batches: BTreeMap<WatchKey, Batch>,
     /// The first revision that this round leaves out, if it has reached its limit.
-    rest: Option<i64>,
-    /// The work done: the number of rows, and of watches that they matched.
+    unmatched: Option<i64>,
+    /// The work done: the number of rows (changed keys), plus the watches that each has matched.
     work: usize,
 }
 
 impl Watchers {
     /// Sends new events to synced watches. Returns the work done, in rows and watches.
     ///
-    /// Call it after each change. [`step`](Self::step) calls it too, but a compaction before that
-    /// would cancel the watches.
+    /// Call it after each write. [`step`](Self::step) calls it too, but if a compaction came first,
+    /// the watches would miss the write and be cancelled.
     pub fn changed(&mut self, store: &Store) -> Result<usize> {
         if self.synced_revision == store.revision() {
             return Ok(0);
         }
         let first = self.synced_revision + 1;
         self.synced_revision = store.revision();
-        if self.rest.is_some() || self.synced.is_empty() {
+        if self.unmatched.is_some() || self.synced.is_empty() {
             return Ok(0);
         }
         if first < store.compact_revision() {
             self.all_fall_behind(first);
             return Ok(0);
         }
-        let Round { batches, rest, work } = self.collect(store, first)?;
+        let Round { batches, unmatched, work } = self.collect(store, first)?;
         for (key, batch) in batches {
             if let Some(last) = batch.events.last() {
                 self.send(key, last.kv.mod_revision, batch.events);
@@ -56,7 +56,7 @@ impl Watchers {
                 self.fall_behind(key, next);
             }
         }
-        self.rest = rest.map(Revision::first);
+        self.unmatched = unmatched.map(Revision::first);
         Ok(work)
     }
 
@@ -68,13 +68,13 @@ impl Watchers {
         for item in store.rows(Revision::first(first), store.revision()) {
             let (at, row) = item?;
             if round.work >= self.limits.live_events {
-                // The events of a revision are sent together, so those of this incomplete revision
-                // are dropped.
+                // Stop here, and drop the events collected for this revision: a revision must be
+                // sent whole, so its watches read it from history later.
                 for batch in batches.values_mut() {
                     let complete = batch.events.partition_point(|e| e.kv.mod_revision < at.main);
                     batch.events.truncate(complete);
                 }
-                round.rest = Some(at.main);
+                round.unmatched = Some(at.main);
                 break;
             }
             round.work += 1;
@@ -91,7 +91,7 @@ impl Watchers {
                 let full = sent >= self.limits.live_events
                     || batch.events.len() >= self.limits.batch_events
                     || batch.bytes >= self.limits.batch_bytes;
-                // A watch falls behind only between revisions.
+                // Let a watch fall behind only between revisions, so that none is sent in part.
                 if !mid_revision && (session.held || full) {
                     batch.behind = Some(at.main);
                 } else if let Some(event) = event::event(store, watch, &row)? {
@@ -107,7 +107,7 @@ impl Watchers {
     /// Matches the next rows of a change that is too large to be sent live. The watches that match
     /// fall behind, and read the change from history.
     pub(super) fn match_large_change(&mut self, store: &Store) -> Result<()> {
-        let Some(from) = self.rest.take() else { return Ok(()) };
+        let Some(from) = self.unmatched.take() else { return Ok(()) };
         if from.main < store.compact_revision() {
             self.all_fall_behind(from.main);
             return Ok(());
@@ -119,7 +119,7 @@ impl Watchers {
                 break;
             }
             if work >= self.limits.live_events {
-                self.rest = Some(at);
+                self.unmatched = Some(at);
                 break;
             }
             let matching: Vec<WatchKey> = self.synced.matching(&row.key).collect();
@@ -133,8 +133,8 @@ impl Watchers {
         Ok(())
     }
 
-    /// Makes all watches read history, because a part of the change is already compacted. This
-    /// cancels the watches that have missed an event.
+    /// Makes all watches read history from revision `first`, which is already compacted. When they
+    /// try, those that start before the compact revision are cancelled.
     fn all_fall_behind(&mut self, first: i64) {
         self.synced.clear();
         for (session, state) in &mut self.sessions {

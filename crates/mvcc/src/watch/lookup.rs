@@ -21,7 +21,7 @@ use crate::key_range::KeyRange;
 pub(crate) struct WatchIndex<W> {
     keys: Index<W>,
     ranges: Index<W>,
-    /// How many prefixes in `ranges` have each length.
+    /// The number of prefixes in `ranges` of each length. A lookup tries only these lengths.
     lengths: LiteMap<usize, usize>,
 }
 
@@ -37,7 +37,6 @@ impl<W> Default for WatchIndex<W> {
 }
 
 impl<W: Copy + Ord> WatchIndex<W> {
-    /// Adds a watch.
     pub(crate) fn insert(&mut self, range: &KeyRange, watch: W) {
         let (index, index_key) = match range {
             KeyRange::Key(key) => (&mut self.keys, key.clone()),
@@ -51,8 +50,8 @@ impl<W: Copy + Ord> WatchIndex<W> {
         };
         let ranges = index.entry(index_key).or_default();
         let list = ranges.entry(range.clone()).or_default();
-        if let Err(at) = list.binary_search(&watch) {
-            list.insert(at, watch);
+        if let Err(position) = list.binary_search(&watch) {
+            list.insert(position, watch);
         }
     }
 
@@ -85,7 +84,6 @@ impl<W: Copy + Ord> WatchIndex<W> {
         self.keys.is_empty() && self.ranges.is_empty()
     }
 
-    /// Removes all watches.
     pub(crate) fn clear(&mut self) {
         *self = Self::default();
     }

@@ -10,9 +10,10 @@
 //! ```
 //!
 //! A *synced* watch was sent all events up to [`Watchers::synced_revision`], and is found by key
-//! when a key changes. A watch that is *behind* reads history in slices, round-robin with others.
-//! No event is ever dropped: a watch that cannot be served now falls behind. That includes the
-//! watches of a *held* session, whose client reads too slowly.
+//! when a key changes. A watch that is *behind* reads history in bounded steps, round-robin with
+//! others. No event is ever dropped: a watch that cannot be served now falls behind. So do the
+//! watches of a session (a client's watch stream) that is *held* because the client reads too
+//! slowly.
 
 mod catch_up;
 mod event;
@@ -33,7 +34,6 @@ use lookup::WatchIndex;
 /// Identifies a watch by its session and its watch id.
 type WatchKey = (u64, i64);
 
-/// One watch.
 #[derive(Clone, Debug)]
 struct Watch {
     range: KeyRange,
@@ -84,19 +84,18 @@ struct Session {
 /// The limits on the number of watches, and on the work that is done at once.
 #[derive(Clone, Copy, Debug)]
 struct WatchLimits {
-    /// The most watches of this member.
+    /// The maximum number of watches on this member.
     watches: usize,
-    /// The most events in one answer. The answer ends with the revision that reaches this number.
+    /// The number of events at which an answer ends, once the current revision is complete.
     batch_events: usize,
-    /// The most bytes of events in one answer, estimated. The answer ends with the revision that
-    /// reaches this number.
+    /// The same limit for the estimated bytes of events.
     batch_bytes: usize,
-    /// The most events that one call of [`Watchers::changed`] sends, and the most rows and watches
-    /// that it matches. Watches beyond the limit read history.
+    /// Limits one call of [`Watchers::changed`]: both the events that it sends, and the changes and
+    /// watches that it examines. Watches that are not served fall behind.
     live_events: usize,
-    /// Rows of history that one step reads, over all watches.
+    /// The rows (stored changes) that one step reads, summed over all watches.
     step_rows: usize,
-    /// The estimated bytes of events that one step reads over all watches, and that it returns.
+    /// The estimated bytes of events that one step reads, and also the bytes that it returns.
     step_bytes: usize,
 }
 
@@ -118,7 +117,7 @@ pub struct Step {
     pub more: bool,
 }
 
-/// All watches of one member. Methods that read history fail if the base cannot be read.
+/// All watches of one member. Methods that read history fail if the disk cannot be read.
 #[derive(Clone, Debug)]
 pub struct Watchers {
     sessions: BTreeMap<u64, Session>,
@@ -129,12 +128,12 @@ pub struct Watchers {
     /// Watches that are behind, of sessions that are not held.
     behind: BTreeSet<WatchKey>,
     /// The watch in `behind` that had the last turn.
-    turn: WatchKey,
-    /// The revision up to which synced watches were sent all changes, except those from `rest` on.
+    last_served: WatchKey,
+    /// The revision up to which synced watches were sent all changes, except those from `unmatched` on.
     synced_revision: i64,
-    /// The next row of a change that is too large to be sent live. Until all its rows are matched
-    /// against the watches, no watch becomes synced.
-    rest: Option<Revision>,
+    /// Set while a write is too large to be sent live: its next row to match against the watches.
+    /// Until all its rows are matched, no watch becomes synced.
+    unmatched: Option<Revision>,
     limits: WatchLimits,
     /// Messages to send, in order.
     queue: VecDeque<(u64, WatchResponse)>,
@@ -148,9 +147,9 @@ impl Watchers {
             count: 0,
             synced: WatchIndex::default(),
             behind: BTreeSet::new(),
-            turn: (0, i64::MIN),
+            last_served: (0, i64::MIN),
             synced_revision: store.revision(),
-            rest: None,
+            unmatched: None,
             limits: LIMITS,
             queue: VecDeque::new(),
         }
@@ -216,7 +215,7 @@ impl Watchers {
     /// event since the last call. The caller decides how often (etcd: every ten minutes).
     pub fn notify_progress(&mut self, store: &Store) -> Result<()> {
         self.changed(store)?;
-        let (revision, all_sent) = (store.revision(), self.rest.is_none());
+        let (revision, all_sent) = (store.revision(), self.unmatched.is_none());
         for (session, state) in &mut self.sessions {
             for (id, watch) in &mut state.watches {
                 let due = all_sent
@@ -238,16 +237,17 @@ impl Watchers {
 
     /// Sends new events to synced watches, lets those that are behind read some history, and
     /// returns the messages. The amount of work is limited. The events of one revision are sent
-    /// together, however many there are; a watch with fragments gets them in pieces.
+    /// together, however many there are; a watch that asked for fragments gets them in several
+    /// messages.
     #[must_use = "each message is returned only once"]
     pub fn step(&mut self, store: &Store) -> Result<Step> {
         self.changed(store)?;
-        match self.rest {
+        match self.unmatched {
             Some(_) => self.match_large_change(store)?,
             None => self.catch_up(store)?,
         }
         let messages = self.take_messages();
-        let more = !self.behind.is_empty() || self.rest.is_some() || !self.queue.is_empty();
+        let more = !self.behind.is_empty() || self.unmatched.is_some() || !self.queue.is_empty();
         Ok(Step { messages, more })
     }
 
@@ -284,13 +284,12 @@ impl Watchers {
         }
     }
 
-    /// Whether a large change is still being matched with watches. Delay the next compaction until
-    /// that is done, because it would cancel all watches.
+    /// Whether a large write is still being matched against the watches. The caller should delay
+    /// compactions meanwhile, because one could cancel all watches.
     pub fn is_matching_large_change(&self) -> bool {
-        self.rest.is_some()
+        self.unmatched.is_some()
     }
 
-    /// Removes a watch.
     fn remove(&mut self, key: WatchKey) -> Option<Watch> {
         let watch = self.sessions.get_mut(&key.0)?.watches.remove(&key.1)?;
         self.count -= 1;

@@ -63,12 +63,11 @@ impl Watchers {
         let start = request.start_revision;
         let next_revision = store.revision() + 1;
         let behind = match start {
-            // Earlier changes are still being matched, and no watch becomes synced meanwhile.
-            0 if self.rest.is_some() => Some(HistoryPosition::at(next_revision)),
+            // A large write is still being matched. Start behind, so as not to be matched with it.
+            0 if self.unmatched.is_some() => Some(HistoryPosition::at(next_revision)),
             0 => None,
-            start => {
-                (start < next_revision || self.rest.is_some()).then(|| HistoryPosition::at(start))
-            }
+            start => (start < next_revision || self.unmatched.is_some())
+                .then(|| HistoryPosition::at(start)),
         };
         let key = (session, id);
         match behind {
@@ -106,7 +105,8 @@ impl Watchers {
     fn progress(&mut self, store: &Store, session: u64) {
         let Some(state) = self.sessions.get(&session) else { return };
         let done = |watch: &Watch| watch.behind.is_none() && watch.start <= store.revision();
-        if self.rest.is_none() && !state.watches.is_empty() && state.watches.values().all(done) {
+        if self.unmatched.is_none() && !state.watches.is_empty() && state.watches.values().all(done)
+        {
             let progress = WatchResponse { watch_id: NO_WATCH, ..WatchResponse::default() };
             self.answer(store, session, progress);
         }

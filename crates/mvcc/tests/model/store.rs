@@ -24,7 +24,7 @@ enum Action {
     BaseOp(BaseOp),
 }
 
-/// A job that a host runs on the base. It must not change any answer.
+/// A background job on the base (the part of the store on disk). It must not change any answer.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum BaseOp {
     Freeze,
@@ -114,6 +114,7 @@ proptest! {
         let mut store = Store::new();
         store.split_counts_above(2);
         let mut model = Model::default();
+        // The twin gets the same requests but no background jobs, and must end with the same hash.
         let mut twin = Store::new();
         let mut worker = MemWorker::default();
         for action in &actions {
@@ -170,7 +171,7 @@ proptest! {
         all_states_agree(&store, &model)?;
         prop_assert_eq!(store.hash(0), twin.hash(0));
         prop_assert_eq!(store.bytes(), twin.bytes());
-        // A new store on the same base has the same contents.
+        // Reopen the base, as after a restart: the contents must be the same.
         let reopened = Store::with_base(store.base().unwrap().clone());
         all_states_agree(&reopened, &model)?;
         leases_agree(&reopened, &model)?;
@@ -178,11 +179,11 @@ proptest! {
         prop_assert_eq!(reopened.compact_revision(), twin.compact_revision());
     }
 
-    /// Writes, flushes and compactions between the slices do not change the hash.
+    /// Writes, flushes and compactions between the slices (steps) do not change the hash.
     #[test]
     fn a_hash_in_slices_equals_one_at_once(
         actions in prop::collection::vec(action(), 1..60),
-        begin in 0..40_usize,
+        start_turn in 0..40_usize,
         rows in 1..6_usize,
     ) {
         let (mut store, mut worker, mut hashing) = (Store::new(), MemWorker::default(), None);
@@ -192,12 +193,12 @@ proptest! {
             Action::Compact(revision) => drop(store.compact(*revision)),
             action => apply(action, &mut store, &mut worker),
             }
-            if turn == begin {
+            if turn == start_turn {
                 hashed_revision = store.revision();
                 hashing = HashCursor::new(&store, hashed_revision).ok();
             }
-            let Some(slices) = &mut hashing else { continue };
-            match slices.step(&store, &mut Budget::new(rows)) {
+            let Some(cursor) = &mut hashing else { continue };
+            match cursor.step(&store, &mut Budget::new(rows)) {
                 Ok(None) => {}
                 Ok(Some(hash)) => {
                     prop_assert_eq!(Ok(hash), store.hash(hashed_revision));
@@ -356,7 +357,7 @@ fn apply(action: &Action, store: &mut Store, worker: &mut MemWorker) {
 /// its whole answer shows one revision.
 #[test]
 fn a_transaction_restarts_after_a_compaction() {
-    // The compaction may come at any point.
+    // Try each budget, so that the compaction interrupts the transaction at every possible point.
     let needed = (1..).find(|keys| completes_within(*keys)).unwrap();
     assert!(needed > 4, "a budget of {needed} is too small to pause between the reads");
 }

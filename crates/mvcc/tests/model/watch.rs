@@ -92,7 +92,7 @@ struct Clients {
     watches: BTreeMap<(u64, i64), ClientWatch>,
     /// The number of progress reports for a whole session.
     progress: usize,
-    /// Watches that a compaction has cancelled.
+    /// Watches that a compaction has cancelled, each with the reported compact revision.
     compacted: Vec<(ClientWatch, i64)>,
 }
 
@@ -121,7 +121,7 @@ impl ClientWatch {
             prop_assert_eq!(&event.kv, &expected.kv);
             self.check_prev(model, event)?;
         }
-        // A revision is complete if the next event belongs to another one.
+        // The next expected event must have a later revision, or this answer has split one.
         if let (Some(last), Some(next)) = (events.last(), unreceived.get(events.len())) {
             prop_assert!(next.kv.mod_revision > last.kv.mod_revision, "a revision was split");
         }
@@ -140,7 +140,7 @@ impl ClientWatch {
             }
             None => prop_assert!(
                 !self.request.prev_kv || expected_prev.is_none() || before < model.compacted,
-                "no prev_kv of {:?}",
+                "prev_kv is missing in {:?}",
                 event
             ),
         }
@@ -179,10 +179,10 @@ impl Clients {
             for ((_, _), client_watch) in self.watches.range((session, 0)..=(session, i64::MAX)) {
                 let expected = client_watch.expected(model);
                 let upto = expected.iter().filter(|e| e.kv.mod_revision <= revision).count();
-                prop_assert!(client_watch.events.len() >= upto, "progress before its events");
+                prop_assert!(client_watch.events.len() >= upto, "progress overtook events");
                 prop_assert!(
                     client_watch.request.start_revision <= revision,
-                    "progress before its start"
+                    "progress was reported below the start revision"
                 );
             }
         } else {
@@ -222,7 +222,7 @@ impl World {
     }
 
     fn drain(&mut self) -> Checked {
-        // Each step makes progress, so a short history ends soon.
+        // The history is short, so needing more steps than this means that the watches are stuck.
         for _ in 0..2000 {
             if !self.step()? {
                 return Ok(());
@@ -251,8 +251,8 @@ impl World {
     fn txn(&mut self, txn: &TxnRequest) {
         let before = self.model.clone();
         let _ = self.model.txn(txn);
-        // Excludes cases in which etcd's checks have gaps: a key that nested siblings put and
-        // delete, and an ignored value of a key that was deleted.
+        // Undo transactions that slip through etcd's checks: sibling transactions that put and
+        // delete one key, or `ignore_value` on a key that the transaction has deleted.
         let events = self.model.events(&[], &[0], before.revision() + 1, i64::MAX);
         let keys: BTreeSet<_> = events.iter().map(|event| &event.kv.key).collect();
         if keys.len() < events.len() || self.store.txn(txn).is_err() {
@@ -296,7 +296,7 @@ impl World {
         Ok(())
     }
 
-    /// Whether the action asks for progress, and all events of the session were sent.
+    /// Whether the action asks for progress, and must get an answer if no watch is behind.
     fn progress_is_due(&self, action: &Action) -> bool {
         let Action::Progress(session) = action else { return false };
         let mut watches = self.clients.watches.range((*session, 0)..=(*session, i64::MAX));
