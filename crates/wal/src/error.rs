@@ -1,4 +1,4 @@
-//! The reasons why the log refuses a batch, or why recovery refuses a file.
+//! Why the log refuses a batch (records written as one unit), or recovery refuses a segment (file).
 
 use thiserror::Error;
 
@@ -22,7 +22,7 @@ pub enum BatchError {
         bytes: usize,
     },
     /// The batch would leave a gap between entries, replace entries before the first entry, or cut
-    /// below an earlier cut.
+    /// (remove a prefix of) the log below an earlier cut.
     #[error("entry {index} does not follow the log's entries {first} to {last}")]
     Index {
         /// The entry that does not fit.
@@ -111,7 +111,7 @@ pub enum Refusal {
          Kvorum that wrote it, or a newer one; nothing was changed"
     )]
     UnknownRecord {
-        /// The kind.
+        /// The unknown kind of record.
         kind: u8,
     },
     /// A record is invalid, although its checksum matches.
@@ -138,7 +138,7 @@ pub enum Refusal {
         /// The position of the later batch.
         later_at: u64,
     },
-    /// The first batch of the oldest segment is missing, and earlier segments are removed.
+    /// The oldest segment has no valid batch, although the segments before it were deleted.
     #[error(
         "batch {number} is missing ({damage}), and the segments before it are removed. {REPLACE}"
     )]
@@ -168,7 +168,6 @@ pub enum Refusal {
     },
 }
 
-/// The advice for a damaged log: replace the member.
 const REPLACE: &str = "Nothing was changed. The other members hold the data: keep a copy of \
                        this directory and replace this member";
 

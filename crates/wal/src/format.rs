@@ -1,5 +1,5 @@
-//! The binary layout of segment and batch headers, as in `docs/format.md`. Numbers are
-//! little-endian.
+//! The binary layout of the headers of segments (log files) and batches (records that are written
+//! as one unit), as in `docs/format.md`. Numbers are little-endian.
 
 /// The format that this program writes, and the newest that it reads.
 pub const FORMAT_VERSION: u32 = 1;
@@ -7,8 +7,8 @@ pub const FORMAT_VERSION: u32 = 1;
 /// The header at the front of each segment. The segment's first batch follows it.
 pub const SEGMENT_HEADER_BYTES: usize = 48;
 
-/// The size limit of a batch, including header and padding. Even in a browser a whole batch has to
-/// fit into memory. The limit is checked when a batch is written and when it is read.
+/// The size limit of a batch, including header and padding. A batch is read into memory whole,
+/// which must also work in a browser. The limit is checked on writing and on reading.
 pub const BATCH_BYTES: usize = 32 * 1024 * 1024;
 
 /// The first bytes of every segment.
@@ -17,8 +17,7 @@ pub(crate) const MAGIC: [u8; 8] = *b"KVRMLOG\n";
 /// The header in front of a batch's records.
 pub(crate) const BATCH_HEADER_BYTES: usize = 40;
 
-/// Batches begin at multiples of this number of bytes, so that a search can skip the positions in
-/// between.
+/// Batches begin at multiples of this many bytes, so recovery searches only those offsets.
 pub(crate) const ALIGNMENT: usize = 8;
 
 /// The first bytes of every batch.
@@ -36,16 +35,15 @@ pub(crate) fn batch_bytes(body: usize) -> usize {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SegmentHeader {
     pub(crate) version: u32,
-    /// The checksum in the header of the batch before the segment's first one; 0 for the log's
-    /// first segment.
+    /// The header checksum of the last batch of the previous segment; 0 in the first segment.
     pub(crate) previous: u32,
     pub(crate) log_id: u64,
     /// The number of the segment's first batch. Every batch before it was synced when this
     /// header was written.
-    pub(crate) first: u64,
-    /// The index of the next entry when the header was written; 0 if there was no entry and no cut
-    /// yet. Lower entries are in earlier segments, or were cut.
-    pub(crate) entry: u64,
+    pub(crate) first_batch: u64,
+    /// The index of the next entry when the header was written; 0 if the log had no index yet.
+    /// Entries with lower indexes are in earlier segments, or were removed.
+    pub(crate) next_index: u64,
     /// Zero in version 1.
     pub(crate) reserved: u32,
 }
@@ -54,8 +52,8 @@ pub(crate) struct SegmentHeader {
 const SEGMENT_CHECKSUM_AT: usize = SEGMENT_HEADER_BYTES - 4;
 
 impl SegmentHeader {
-    pub(crate) fn new(log_id: u64, first: u64, entry: u64, previous: u32) -> Self {
-        Self { version: FORMAT_VERSION, previous, log_id, first, entry, reserved: 0 }
+    pub(crate) fn new(log_id: u64, first_batch: u64, next_index: u64, previous: u32) -> Self {
+        Self { version: FORMAT_VERSION, previous, log_id, first_batch, next_index, reserved: 0 }
     }
 
     /// Encodes the header. Returns its bytes, and its checksum, which is the first batch's
@@ -66,8 +64,8 @@ impl SegmentHeader {
         header[8..12].copy_from_slice(&self.version.to_le_bytes());
         header[12..16].copy_from_slice(&self.previous.to_le_bytes());
         header[16..24].copy_from_slice(&self.log_id.to_le_bytes());
-        header[24..32].copy_from_slice(&self.first.to_le_bytes());
-        header[32..40].copy_from_slice(&self.entry.to_le_bytes());
+        header[24..32].copy_from_slice(&self.first_batch.to_le_bytes());
+        header[32..40].copy_from_slice(&self.next_index.to_le_bytes());
         header[40..44].copy_from_slice(&self.reserved.to_le_bytes());
         let checksum = crc32c::crc32c(&header[..SEGMENT_CHECKSUM_AT]);
         header[SEGMENT_CHECKSUM_AT..].copy_from_slice(&checksum.to_le_bytes());
@@ -83,8 +81,8 @@ impl SegmentHeader {
                 version: u32_at(header, 8),
                 previous: u32_at(header, 12),
                 log_id: u64_at(header, 16),
-                first: u64_at(header, 24),
-                entry: u64_at(header, 32),
+                first_batch: u64_at(header, 24),
+                next_index: u64_at(header, 32),
                 reserved: u32_at(header, 40),
             };
             (decoded, checksum)
@@ -92,7 +90,6 @@ impl SegmentHeader {
     }
 }
 
-/// The header of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BatchHeader {
     /// Bytes of records, without the padding.
@@ -152,20 +149,20 @@ impl BatchHeader {
     }
 }
 
-/// The checksum of a batch's header. It covers the checksum of the records, and by `previous` all
-/// earlier batches.
+/// The checksum of a batch's header. It covers the records through `body_checksum`, and all earlier
+/// batches through `previous`.
 fn header_checksum(log_id: u64, bytes: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&log_id.to_le_bytes()), &bytes[..36])
 }
 
-fn u32_at(bytes: &[u8], at: usize) -> u32 {
+fn u32_at(bytes: &[u8], offset: usize) -> u32 {
     let mut value = [0; 4];
-    value.copy_from_slice(&bytes[at..at + 4]);
+    value.copy_from_slice(&bytes[offset..offset + 4]);
     u32::from_le_bytes(value)
 }
 
-fn u64_at(bytes: &[u8], at: usize) -> u64 {
+fn u64_at(bytes: &[u8], offset: usize) -> u64 {
     let mut value = [0; 8];
-    value.copy_from_slice(&bytes[at..at + 8]);
+    value.copy_from_slice(&bytes[offset..offset + 8]);
     u64::from_le_bytes(value)
 }

@@ -2,12 +2,12 @@
 //!
 //! A log is a sequence of segments, files that each hold a header and batches. A [`Batch`] is the
 //! unit of persistence: after a crash it is there as a whole or not at all. [`Tail::encode`] turns
-//! the next batch into bytes, [`Tail::next_segment`] continues in another file, and [`recover()`]
-//! turns the bytes of the segments back into slots and entries. `docs/format.md` shows the format
-//! byte by byte.
+//! the next batch into bytes, [`Tail::next_segment`] starts the next file, and [`recover()`] turns
+//! the bytes of the segments back into the log's state. `docs/format.md` shows the format byte by
+//! byte.
 //!
-//! Records are opaque to this crate. An entry has an index and some bytes. A slot is a numbered
-//! register, whose newest value replaces the previous one. The crate `storage` does the file I/O.
+//! A log holds entries and slots, whose contents are opaque to this crate. An entry has an index. A
+//! slot is a numbered register: each new value replaces the last. The crate `storage` does the I/O.
 //!
 //! ```text
 //!            its number must follow the tail

@@ -4,7 +4,7 @@ use bytes::{BufMut, Bytes};
 
 use crate::error::Refusal;
 
-/// The number of a log's first batch. Each later batch has the next number, across segments and
+/// The number of a log's first batch. Each later batch has the next number, across files and
 /// restarts.
 pub const FIRST_NUMBER: u64 = 1;
 
@@ -25,13 +25,13 @@ pub enum Record {
         /// at most one above the last entry.
         index: u64,
     },
-    /// Removes all entries; the next entry has `index`. This is written after a snapshot, which
-    /// holds the state before `index`, and with which later entries may conflict.
+    /// Removes all entries; the next entry has `index`. It is written after installing a snapshot,
+    /// which replaces the entries before `index` and may conflict with later ones.
     Reset {
         /// The index of the next entry: at least 1, and not below that of an earlier cut.
         index: u64,
     },
-    /// Sets `slot` to `value`, which replaces its previous value.
+    /// Sets a slot, a numbered register that is stored in the log beside the entries.
     Set {
         /// The number of the slot. The caller defines its meaning.
         slot: u8,
@@ -50,7 +50,7 @@ pub struct Batch {
     pub records: Vec<Record>,
 }
 
-// The kinds of records on disk. The number of a kind is never reused.
+// The record kinds on disk. The number of a kind is never reused.
 const APPEND: u8 = 1;
 const SET: u8 = 2;
 const CUT: u8 = 3;

@@ -1,5 +1,5 @@
-//! Recovery: replays the batches of a log at startup, and distinguishes a torn write from
-//! corruption.
+//! Recovery: replays the batches (atomic groups of records) in a log's segments (files) at startup,
+//! and distinguishes a torn write from corruption.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -19,13 +19,13 @@ use crate::tail::{Indexes, Tail};
 /// The state of a log, recovered from all its batches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovered {
-    /// The newest value of each slot.
+    /// The newest value of each slot (a numbered register).
     pub slots: LiteMap<u8, Bytes>,
     /// The entries with their indexes, in order.
     pub entries: Vec<(u64, Bytes)>,
     /// The number of the next batch.
     pub next: u64,
-    /// The segments in use. Later files are empty.
+    /// The segments in use. Any files after them hold no batch.
     pub segments: Vec<Segment>,
     /// The position of the next batch in the last segment.
     pub end: u64,
@@ -83,10 +83,10 @@ impl fmt::Display for Torn {
 /// Reads a log. `lengths` are the lengths of its segments, oldest first. `read` fills a buffer from
 /// a position in one of them.
 ///
-/// The tail is `None` if nothing was ever synced, not even a header. The caller then begins a new
-/// log in the first segment. A torn write is reported, not repaired. Before the next write, the
-/// caller must overwrite [`Torn::bytes`] bytes at [`Torn::at`] with zeros, and sync the recovered
-/// data, because that may have been read from the page cache.
+/// The [`Tail`] is `None` if nothing was ever synced, not even a header. The caller then begins a
+/// new log in the first segment. A torn write is reported, not repaired. Before the next write, the
+/// caller must overwrite [`Torn::bytes`] bytes at [`Torn::at`] with zeros, and sync the files,
+/// because the recovered data may so far be only in the page cache.
 ///
 /// ```text
 ///   header ─► batch 1 ─► … ─► batch n-1 ─► no valid batch n
@@ -107,7 +107,7 @@ pub fn recover<E>(
     mut read: impl FnMut(usize, u64, &mut [u8]) -> Result<(), E>,
 ) -> Result<(Recovered, Option<Tail>), RecoverError<E>> {
     let mut recovered = Recovered::default();
-    let mut log: Option<Tail> = None;
+    let mut last_tail: Option<Tail> = None;
     let mut headers = Vec::new();
     for (segment, length) in lengths.iter().enumerate() {
         let mut reader = ReadBuffer::new(*length, |at, into: &mut [u8]| read(segment, at, into));
@@ -116,8 +116,8 @@ pub fn recover<E>(
             HeaderRead::Valid(header, checksum) if headers.len() == segment => {
                 headers.push((header, checksum));
             }
-            // A new segment is begun only when all earlier ones are synced, so their headers must
-            // be valid.
+            // A valid header after an invalid one is corruption, not a torn write: a segment is
+            // begun only when all earlier ones are synced.
             HeaderRead::Valid(..) => {
                 let why = Refusal::SegmentHeader;
                 return Err(Refused { segment: headers.len(), at: 0, why }.into());
@@ -128,9 +128,9 @@ pub fn recover<E>(
     for (segment, segment_header) in headers.iter().enumerate() {
         let length = lengths[segment];
         let mut reader = ReadBuffer::new(length, |at, into: &mut [u8]| read(segment, at, into));
-        let has_first_segment = headers[0].0.first == FIRST_NUMBER;
+        let has_first_segment = headers[0].0.first_batch == FIRST_NUMBER;
         let mut replay = Replay { segment, highest: 0, recovered: &mut recovered };
-        let mut tail = replay.begin_segment(log.as_ref(), *segment_header)?;
+        let mut tail = replay.begin_segment(last_tail.as_ref(), *segment_header)?;
         let damage = loop {
             match replay.read_batch(&mut reader, &tail)? {
                 Ok(batch) => tail = replay.replay(&tail, batch)?,
@@ -142,10 +142,10 @@ pub fn recover<E>(
             return Err(Refused { segment, at: tail.position, why }.into());
         }
         let highest = replay.highest;
-        recovered.segments.push(Segment { first: segment_header.0.first, highest });
+        recovered.segments.push(Segment { first: segment_header.0.first_batch, highest });
         match headers.get(segment + 1) {
-            Some((next, _)) if next.first > tail.next => {
-                let (number, later) = (tail.next, next.first);
+            Some((next, _)) if next.first_batch > tail.next => {
+                let (number, later) = (tail.next, next.first_batch);
                 let why = Refusal::Damaged { number, damage, later, later_at: 0 };
                 return Err(Refused { segment, at: tail.position, why }.into());
             }
@@ -158,18 +158,18 @@ pub fn recover<E>(
                 recovered.torn = torn.or(recovered.torn);
             }
         }
-        log = Some(tail);
+        last_tail = Some(tail);
     }
-    if let Some(tail) = &log {
+    if let Some(tail) = &last_tail {
         recovered.next = tail.next;
         recovered.end = tail.position;
         check_entries(tail, &recovered)?;
     }
-    Ok((recovered, log))
+    Ok((recovered, last_tail))
 }
 
-/// Checks that no entry after the cut is missing. If a segment was removed, the batches themselves
-/// may not show the gap.
+/// Checks that no entry from the log's first index on is missing. The chain of batches does not
+/// reveal it if the oldest segment was deleted too early.
 fn check_entries(tail: &Tail, recovered: &Recovered) -> Result<(), Refused> {
     let Indexes { first, next } = tail.indexes;
     let mut present = recovered.entries.iter().map(|(index, _)| *index);
@@ -199,8 +199,8 @@ pub fn recover_segments(segments: &[&[u8]]) -> Result<(Recovered, Option<Tail>),
     })
 }
 
-/// A check for fuzzing: recovery of any bytes returns a result with limited memory, and the
-/// recovered entries are consistent.
+/// For fuzz tests: recovers any bytes, and asserts that the entries are consistent and no larger
+/// than the input.
 pub fn fuzz_recover(segments: &[&[u8]]) {
     let Ok((recovered, tail)) = recover_segments(segments) else { return };
     assert!(recovered.entries.windows(2).all(|pair| pair[0].0 + 1 == pair[1].0));
@@ -214,7 +214,6 @@ pub fn fuzz_recover(segments: &[&[u8]]) {
     assert!(last.is_none_or(|(last, _)| *last == tail.last_index()));
 }
 
-/// The result of reading a segment's header.
 enum HeaderRead {
     /// A valid header, and its checksum.
     Valid(SegmentHeader, u32),
@@ -239,14 +238,14 @@ fn read_segment_header<E, R: FnMut(u64, &mut [u8]) -> Result<(), E>>(
         }
         return Ok(HeaderRead::Valid(header, checksum));
     }
-    // Nothing proves yet that the first file belongs to a log. An incomplete header has some of the
-    // expected bytes, and zeros in place of the others.
+    // The first file may not be a log at all. Accept it only if it looks like a torn header, where
+    // each byte of the magic number is either correct or zero.
     let is_plausible = |(found, magic): (&u8, u8)| *found == magic || *found == 0;
     if log_id.is_none() && !header_bytes.iter().zip(MAGIC).all(is_plausible) {
         return refused(0, Refusal::Foreign);
     }
-    // The header is synced before anything is written after it. If the header was not synced, the
-    // file cannot contain a batch of this log.
+    // A header is synced before anything is written after it. So if data of this log follows, the
+    // header is corrupt, not torn.
     let after = SEGMENT_HEADER_BYTES as u64;
     let tail_scan =
         find_later_batch(reader, log_id.unwrap_or(0), after, 0).map_err(RecoverError::Read)?;
@@ -282,23 +281,23 @@ impl Replay<'_> {
     /// The tail after the segment's header, if the segment continues the log.
     fn begin_segment(
         &self,
-        log: Option<&Tail>,
+        last_tail: Option<&Tail>,
         (header, checksum): (SegmentHeader, u32),
     ) -> Result<Tail, Refused> {
-        // Until a cut sets the first index, all entries from index 1 on must be there.
-        let mut indexes = Indexes { first: header.entry.min(1), next: header.entry };
-        if let Some(log) = log {
-            let (found, expected) = (header.first, log.next);
-            let same = header.log_id == log.log_id
-                && header.previous == log.previous
-                && header.entry == log.indexes.next;
+        // Expect all entries from index 1 on, until a `Cut` record raises the first index.
+        let mut indexes = Indexes { first: header.next_index.min(1), next: header.next_index };
+        if let Some(last_tail) = last_tail {
+            let (found, expected) = (header.first_batch, last_tail.next);
+            let same = header.log_id == last_tail.log_id
+                && header.previous == last_tail.previous
+                && header.next_index == last_tail.indexes.next;
             if found != expected || !same {
                 return Err(self.refused(24, Refusal::Segment { found, expected }));
             }
-            indexes = log.indexes;
+            indexes = last_tail.indexes;
         }
         let position = SEGMENT_HEADER_BYTES as u64;
-        let SegmentHeader { log_id, first: next, .. } = header;
+        let SegmentHeader { log_id, first_batch: next, .. } = header;
         Ok(Tail { log_id, position, next, previous: checksum, indexes })
     }
 

@@ -1,10 +1,10 @@
-//! Reads a file in pieces, and searches the bytes after the last valid batch.
+//! Buffered reads of a log file, and the search beyond its last valid batch (group of records). The
+//! search tells a torn write from corruption: a later batch may record that the damage was synced.
 
 use bytes::Bytes;
 
 use crate::format::{ALIGNMENT, BATCH_HEADER_BYTES, BatchHeader};
 
-/// The number of bytes that are read at once.
 const READ_BYTES: usize = 256 * 1024;
 
 /// A read-ahead buffer over a file. `bytes` holds the file's content from position `at` on.
@@ -67,7 +67,7 @@ pub(crate) fn find_later_batch<E, R: FnMut(u64, &mut [u8]) -> Result<(), E>>(
     let mut scan = TailScan::default();
     let mut at = from;
     while at < reader.length() {
-        // A header may begin in this piece and end in the next one.
+        // Read one header's length more, because a header may straddle two pieces.
         let piece = reader.get(at, READ_BYTES + BATCH_HEADER_BYTES)?;
         if let Some(last) = piece.iter().rposition(|byte| *byte != 0) {
             scan.bytes = at + last as u64 + 1 - from;

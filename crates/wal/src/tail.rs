@@ -1,4 +1,5 @@
-//! The end of a log: validates and encodes the next batch or segment header.
+//! The end of a log: validates and encodes the next batch (atomic group of records), or the header
+//! of the next segment (file).
 
 use crate::error::BatchError;
 use crate::format::{
@@ -16,7 +17,7 @@ pub struct Tail {
     pub(crate) position: u64,
     /// The number of the next batch.
     pub(crate) next: u64,
-    /// The checksum in the last header: that of the segment, or of the last batch.
+    /// The checksum of the header written last, which is a segment's or a batch's.
     pub(crate) previous: u32,
     pub(crate) indexes: Indexes,
 }
@@ -40,8 +41,8 @@ impl Tail {
     /// batches are synced, and the tail after the header.
     #[must_use]
     pub fn next_segment(&self) -> ([u8; SEGMENT_HEADER_BYTES], Self) {
-        let entry = self.indexes.next;
-        let header = SegmentHeader::new(self.log_id, self.next, entry, self.previous);
+        let next_index = self.indexes.next;
+        let header = SegmentHeader::new(self.log_id, self.next, next_index, self.previous);
         let (bytes, previous) = header.encode();
         let position = SEGMENT_HEADER_BYTES as u64;
         (bytes, Self { position, previous, ..self.clone() })
@@ -53,13 +54,13 @@ impl Tail {
         self.position == SEGMENT_HEADER_BYTES as u64
     }
 
-    /// The lowest index that an entry may have; 0 if there was no entry and no cut yet.
+    /// The lowest index that an entry may have; 0 for a log that has no index yet.
     #[must_use]
     pub fn first_index(&self) -> u64 {
         self.indexes.first
     }
 
-    /// The index of the last entry, or one below the cut if there is no entry above it.
+    /// The index of the last entry; one below [`Self::first_index`] if all entries were removed.
     #[must_use]
     pub fn last_index(&self) -> u64 {
         self.indexes.last()
@@ -99,8 +100,7 @@ impl Tail {
         for record in &batch.records {
             record.encode(into);
         }
-        // Both numbers fit: the batch is within BATCH_BYTES, and a record takes at least five
-        // bytes.
+        // Both casts are safe: the batch is within BATCH_BYTES, and has fewer records than bytes.
         let body_bytes = (into.len() - start - BATCH_HEADER_BYTES) as u32;
         let records = batch.records.len() as u32;
         into.resize(start + bytes, 0);
@@ -153,7 +153,7 @@ impl Tail {
 
 /// The range of entry indexes in a log. Both are 0 while it has none.
 ///
-/// The first entry may have any index, because the caller holds the state before it.
+/// The first entry may have any index, because a log may begin after a snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Indexes {
     /// The index of the first entry, or that of the last cut or reset.

@@ -24,7 +24,7 @@ use crate::{Batch, Record, Recovered, Refused, Tail, Torn, recover_segments};
 
 type Outcome<T> = Result<T, Box<dyn Error>>;
 
-/// All scripts by name, with their expected output, for a runner without files.
+/// All scripts by name, with their expected output. They are embedded for tests without files.
 pub const SCRIPTS: &[(&str, &str)] = &[
     ("corrupt", include_str!("../tests/scripts/corrupt")),
     ("format", include_str!("../tests/scripts/format")),

@@ -160,15 +160,15 @@ fn a_log_inside_a_value_is_only_a_value() {
     }
     let (header, tail) = Tail::begin(LOG_ID);
     let mut file = header.to_vec();
-    // The inner batches must begin at a position where batches may begin.
+    // Pad the payload, so that the inner batches are aligned and the search examines them.
     let mut payload = vec![0; 3];
     payload.extend(inner);
     let record = Record::Append { index: 1, payload: Bytes::from(payload) };
     let batch = Batch { number: 1, records: vec![record] };
     tail.encode(&batch, 0, &mut file).unwrap();
-    // The outer batch has no valid header now, so only the inner batches could be found.
+    // Damage the outer batch's header, so that recovery searches its payload for later batches.
     file[SEGMENT_HEADER_BYTES] = 0;
-    let (recovered, _) = wal::recover_bytes(&file).expect("the log is torn, not corrupt");
+    let (recovered, _) = wal::recover_bytes(&file).expect("the log must count as torn");
     assert_eq!((recovered.next, recovered.torn.is_some()), (1, true));
 }
 
@@ -183,8 +183,8 @@ fn memory_is_bounded_by_the_piece() {
     assert!(total_read < length as usize * 5 / 4, "{total_read} bytes for {length}");
 }
 
-/// A batch with a large length in its header is read only up to the end of the file, and up to the
-/// limit.
+/// Recovery never allocates more than the batch limit or the file's size, whatever length a batch's
+/// header claims.
 #[test]
 fn memory_is_bounded_by_the_limit() {
     let payload = Bytes::from(vec![7; BATCH_BYTES / 2]);

@@ -11,7 +11,7 @@ fn scripts() {
     let entries = fs::read_dir(&directory).unwrap();
     let mut names: Vec<_> = entries.map(|entry| entry.unwrap().file_name()).collect();
     names.sort();
-    assert!(names.iter().eq(SCRIPTS.iter().map(|(name, _)| name)), "SCRIPTS lists every script");
+    assert!(names.iter().eq(SCRIPTS.iter().map(|(name, _)| name)), "SCRIPTS is out of date");
     for (name, _) in SCRIPTS {
         let path = directory.join(name);
         let script = fs::read_to_string(&path).expect("read the script");
