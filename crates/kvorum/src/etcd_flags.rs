@@ -24,7 +24,6 @@ use serde_json::Value;
 use self::older::{DEBUG, EXPERIMENTAL, RENAMED, Unsupported};
 use crate::args::Args;
 
-/// The prefix of environment variables that set flags.
 const ENV_PREFIX: &str = "ETCD_";
 /// The flag that names a configuration file. If it is given, all other flags are ignored.
 const CONFIG_FILE: &str = "config-file";
@@ -305,7 +304,6 @@ impl Flags<'_> {
         flag_values
     }
 
-    /// The flags that a configuration file sets.
     fn parse_file(&self, path: &str, warnings: &mut Vec<String>) -> Result<FlagValues, EarlyExit> {
         let settings = file::read(path).map_err(|error| {
             EarlyExit::new(1, format!("cannot use --{CONFIG_FILE} {path}: {error}"))

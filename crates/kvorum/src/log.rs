@@ -86,7 +86,6 @@ fn normalize_level(filter: &str) -> &str {
     }
 }
 
-/// A writer to all of these outputs.
 fn writer(outputs: &[String]) -> Result<BoxMakeWriter> {
     let mut combined: Option<BoxMakeWriter> = None;
     for output in outputs {

@@ -207,7 +207,6 @@ impl Metrics {
         self.0.peers.traffic(name)
     }
 
-    /// Records that a peer could not be reached.
     pub(crate) fn peer_failed(&self, name: &str) {
         self.0.peers.failed(name);
     }

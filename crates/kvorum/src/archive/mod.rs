@@ -54,7 +54,6 @@ pub(crate) struct KeyArgs {
 }
 
 impl KeyArgs {
-    /// Opens the archive at this URL with the key.
     fn open(&self, url: &str) -> Result<Archive> {
         let read = |path: &PathBuf| {
             let context = || format!("the key in {}", path.display());

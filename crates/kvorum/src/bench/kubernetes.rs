@@ -13,7 +13,6 @@ use tonic::Status;
 
 use crate::net::connection::Connection;
 
-/// The key prefix of all objects.
 const PREFIX: &str = "/registry/pods/";
 /// The exclusive end of the prefix's key range.
 const RANGE_END: &str = "/registry/pods0";
@@ -88,7 +87,6 @@ impl Client {
         pb::PutRequest { key, value: value.into(), ..Default::default() }
     }
 
-    /// Whether request `number` is a list or an update.
     pub(super) fn kind(&self, number: u64) -> &'static str {
         if number.is_multiple_of(self.args.lists_every) { "list" } else { "update" }
     }

@@ -56,7 +56,6 @@ pub(crate) struct BenchArgs {
     json: bool,
 }
 
-/// Runs the benchmark that the command line names.
 pub(crate) async fn run(args: BenchArgs) -> Result<()> {
     match &args.work {
         Work::Ceiling(args) => return ceiling::serve(args).await,
@@ -87,7 +86,6 @@ pub(crate) async fn run(args: BenchArgs) -> Result<()> {
     Ok(())
 }
 
-/// A cluster, its callers, and their results.
 struct Cluster {
     callers: Vec<Caller>,
     outcome: Outcome,

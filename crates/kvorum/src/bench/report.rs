@@ -41,7 +41,6 @@ impl Outcome {
         }
     }
 
-    /// Records the latency or the error of a request.
     pub(crate) fn record_request(
         &mut self,
         kind: Option<&'static str>,
@@ -58,7 +57,6 @@ impl Outcome {
         }
     }
 
-    /// Records the duration and the resource usage of a round.
     pub(crate) fn record_round(&mut self, time: Duration, before: Usage, after: Usage) {
         self.seconds += time.as_secs_f64();
         if let (Some(before), Some(after)) = (before.cpu, after.cpu) {

@@ -156,7 +156,6 @@ enum Workload {
 
 type WatchSender = mpsc::UnboundedSender<pb::WatchRequest>;
 
-/// Both directions of a watch stream.
 type WatchStream = (WatchSender, Streaming<pb::WatchResponse>);
 type KeepAliveAnswers = Streaming<pb::LeaseKeepAliveResponse>;
 

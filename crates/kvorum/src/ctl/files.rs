@@ -28,7 +28,6 @@ pub(crate) fn create(path: &str) -> Result<impl File, String> {
     Ok(PartialFile { file, temp_path, path })
 }
 
-/// A file that has a temporary name until it is complete.
 struct PartialFile {
     file: fs::File,
     temp_path: PathBuf,

@@ -350,7 +350,6 @@ impl Members {
     }
 }
 
-/// The client's end of a stream.
 pub(crate) struct CallStream<M: Method> {
     sender: Option<mpsc::UnboundedSender<M::Request>>,
     answers: mpsc::Receiver<Result<M::Response, Error>>,

@@ -40,7 +40,6 @@ pub(super) struct Gateway {
     token: Option<String>,
 }
 
-/// An error of the gateway.
 #[derive(Deserialize)]
 struct ErrorBody {
     code: i32,

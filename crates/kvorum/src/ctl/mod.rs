@@ -21,7 +21,6 @@ use crate::ctl::terminal::Terminal;
 /// Names of etcd's tools. Under one of them, `kvorum` behaves as that tool does.
 const TOOL_NAMES: [&str; 2] = ["etcdctl", "etcdutl"];
 
-/// The subcommand `kvorum ctl archive`.
 const ARCHIVE: &str = "archive";
 
 /// Runs the command line if the program was started as `etcdctl` or `etcdutl`.

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 use api::Message as _;
 use api::session::{Request, Response};
 
-/// How long a cached response is served.
 const TTL: Duration = Duration::from_secs(1);
 const MAX_ENTRIES: usize = 1000;
 const MAX_ENTRY_BYTES: usize = 64 * 1024;

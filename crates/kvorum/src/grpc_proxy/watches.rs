@@ -64,7 +64,6 @@ impl Watches {
         self.receiver.recv().await.expect("self holds a sender")
     }
 
-    /// Handles a request of a client's stream.
     pub(super) fn request(
         &mut self,
         stream: u64,

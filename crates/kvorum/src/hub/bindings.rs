@@ -24,7 +24,6 @@ const FILE: &str = "bindings.json";
 const TEMP_FILE: &str = "bindings.json.new";
 const LOCK: &str = "lock";
 
-/// The bindings, and the lock on their directory.
 pub(crate) struct Bindings {
     dir: PathBuf,
     names: BTreeMap<String, ClusterId>,

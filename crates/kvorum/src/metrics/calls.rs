@@ -162,7 +162,6 @@ fn code_name(code: Code) -> String {
     format!("{code:?}").replace("Cancelled", "Canceled").replace("Ok", "OK")
 }
 
-/// A request that is being measured.
 pub(crate) enum Measurement {
     /// `/health`.
     Health {

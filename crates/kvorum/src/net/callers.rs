@@ -11,7 +11,6 @@ use tokio::sync::oneshot;
 use super::leader::LeaderTracker;
 use super::task::{TaskRequest, WatchSender};
 
-/// All calls that wait for an answer, and all open watch streams.
 pub(crate) struct Callers {
     calls: BTreeMap<u64, PendingCall>,
     streams: BTreeMap<u64, WatchSender>,
@@ -74,7 +73,6 @@ impl Callers {
         None
     }
 
-    /// Whether the pending call with this id is a write.
     pub(crate) fn is_write(&self, id: u64) -> bool {
         self.calls.get(&id).is_some_and(|pending| pending.is_write)
     }

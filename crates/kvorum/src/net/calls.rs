@@ -58,7 +58,6 @@ pub(super) struct Calls {
 }
 
 impl Calls {
-    /// The executor for hyper.
     pub(super) fn executor(&self) -> NewCalls {
         self.new.clone()
     }
@@ -117,7 +116,6 @@ mod tests {
 
     use super::*;
 
-    /// Receives the id of the task on which a call finished.
     type Done<T> = oneshot::Sender<T>;
 
     #[tokio::test]

@@ -29,7 +29,6 @@ pub(crate) fn has_page() -> bool {
     !FILES.is_empty()
 }
 
-/// The bytes of a file in the table.
 struct EmbeddedFile {
     bytes: &'static [u8],
     /// The decompressed size, if the file must be decompressed.

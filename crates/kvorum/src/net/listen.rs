@@ -274,7 +274,6 @@ async fn serve_unix(stream: UnixStream, from: SocketAddr, port: Port, stop: Stop
     }
 }
 
-/// An accepted connection, in clear text or with TLS.
 enum Negotiated<S> {
     Plain(TcpStream),
     Tls(S, Option<String>),

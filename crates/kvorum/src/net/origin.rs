@@ -83,7 +83,6 @@ enum Hosts {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Encrypted;
 
-/// What to do with a request.
 #[derive(Debug, PartialEq, Eq)]
 enum Verdict {
     Serve,

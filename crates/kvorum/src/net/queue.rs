@@ -74,7 +74,6 @@ pub(super) fn queue(full_bytes: usize) -> (Queue, QueueReceiver) {
 }
 
 impl Queue {
-    /// Adds a frame.
     pub(crate) fn send(&self, frame: Bytes) -> Fill {
         let fill = self.usage.add(frame.len());
         // This fails if the link has ended, which is reported separately.

@@ -51,7 +51,6 @@ pub(crate) type Save = Box<dyn FnMut(&str, Option<ClusterId>) -> Result<()> + Se
 
 pub(crate) type RelayLink = Link<Event>;
 
-/// A handle to the relay's task.
 #[derive(Clone)]
 pub(crate) struct RelayHandle(Links<Event>);
 

@@ -43,7 +43,6 @@ pub(crate) enum Site {
     Dir(PathBuf),
 }
 
-/// The value of `--site` that means no page.
 const NONE: &str = "none";
 
 impl FromStr for Site {
@@ -80,7 +79,6 @@ impl Site {
     }
 }
 
-/// The file that names the build.
 const BUILD_FILE: &str = "build.json";
 
 /// The file `build.json` with additional fields, which describe the server to the page.

@@ -75,14 +75,12 @@ enum EndCause {
     Stopped,
 }
 
-/// The limits of a socket.
 pub(crate) fn config() -> WebSocketConfig {
     WebSocketConfig::default()
         .max_message_size(Some(MAX_READ_BYTES))
         .max_frame_size(Some(MAX_READ_BYTES))
 }
 
-/// How a socket is served.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Options<'a> {
     /// Restricts how fast the socket is read.

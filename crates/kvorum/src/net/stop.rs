@@ -54,7 +54,6 @@ impl Stop {
         let _ = self.stopping.wait_for(|signaled| *signaled).await;
     }
 
-    /// Whether the signal to stop has been sent.
     pub(crate) fn is_signaled(&self) -> bool {
         *self.stopping.borrow()
     }

@@ -45,7 +45,6 @@ impl CallOptions {
     }
 }
 
-/// A handle to the task.
 #[derive(Clone)]
 pub(crate) struct TaskHandle {
     sender: mpsc::UnboundedSender<TaskRequest>,

@@ -43,7 +43,6 @@ impl ListenUrl {
         }
     }
 
-    /// The host, if it is an IP address.
     pub(crate) fn ip(&self) -> Option<IpAddr> {
         self.host.parse().ok()
     }

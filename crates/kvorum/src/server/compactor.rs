@@ -25,7 +25,6 @@ use crate::net::task::{CallOptions, TaskHandle};
 const HOUR: Duration = Duration::from_secs(60 * 60);
 /// How often the revision is sampled in a period, or in an hour if that is shorter.
 const SAMPLES_PER_PERIOD: u32 = 10;
-/// The interval between checks in revision mode.
 const REVISION_CHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
 /// What `--auto-compaction-retention` counts.

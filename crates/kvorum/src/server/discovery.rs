@@ -19,7 +19,6 @@ use tracing::{info, warn};
 
 use crate::net::connection::{Connection, ConnectionArgs};
 
-/// The interval at which the registered members are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The delay before a retry if the discovery service fails.
 const RETRY_DELAY: Duration = Duration::from_secs(2);

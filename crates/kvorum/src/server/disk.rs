@@ -110,7 +110,6 @@ pub(super) fn is_empty(dir: &Path) -> bool {
     !entries.flatten().any(|entry| entry.file_name().to_str().is_some_and(is_log))
 }
 
-/// Whether a directory contains etcd's `member` directory.
 pub(super) fn has_etcd_files(dir: &Path) -> bool {
     dir.join("member").exists()
 }

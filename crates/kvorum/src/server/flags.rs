@@ -33,7 +33,6 @@ use crate::net::url::ListenUrl;
 const SIMPLE: &str = "simple";
 /// Replaces the peer URL in `--initial-cluster` for a member behind a relay.
 const BEHIND_RELAY: &str = "relay";
-/// The default name of a member.
 const DEFAULT_NAME: &str = "default";
 /// etcd's longest election timeout.
 const ELECTION_MAX_MS: u64 = 50_000;
@@ -46,7 +45,6 @@ const MIN_HEARTBEATS_PER_ELECTION: u64 = 10;
 /// etcd's shortest time between two progress notifications of a watch.
 const PROGRESS_MIN: Duration = Duration::from_millis(100);
 
-/// The default size of the store's page cache.
 const DEFAULT_CACHE_BYTES: u64 = 64 * 1024 * 1024;
 /// The smallest cache that can hold one change.
 const CACHE_MIN_BYTES: u64 = 1024 * 1024;
@@ -369,7 +367,6 @@ impl ServerArgs {
         Ok(Timing { heartbeat_ms: heartbeat_ms.min(max_heartbeat_ms), election_ms, progress_ms })
     }
 
-    /// The URLs at which peers reach this member.
     fn peer_urls(&self) -> Vec<ListenUrl> {
         match self.join {
             Some(_) => self.initial_advertise_peer_urls.clone(),

@@ -55,7 +55,6 @@ const MAX_BURST: usize = 256;
 /// session, identified by the stream's id, because the node assigns watch ids for each session.
 const CALLS_SESSION: u64 = 0;
 
-/// The advice in log messages about a full disk.
 const FULL_DISK_ADVICE: &str = "Writes are refused until there is space: delete keys and compact, \
     or free space on the disk, then run `etcdctl alarm disarm`";
 
@@ -198,7 +197,6 @@ struct Host {
     report_sender: watch::Sender<Option<MemberReport>>,
     /// Publishes the list of peers to every [`NodeHandle`].
     peers_sender: watch::Sender<Option<Peers>>,
-    /// The send queue of each link.
     queues: BTreeMap<LinkId, Queue>,
     /// Passwords that are being hashed.
     hashings: JoinSet<Hashing>,
@@ -305,7 +303,6 @@ impl Host {
         }
     }
 
-    /// Passes a request of a gRPC call or a watch stream to the node.
     fn handle_request(&mut self, request: TaskRequest) {
         let (session, message) = match self.callers.handle_request(self.now(), request) {
             Some(ToMember::Call(call)) => (CALLS_SESSION, ClientMessage::Request(call)),

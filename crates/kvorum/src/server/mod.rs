@@ -364,7 +364,6 @@ fn random_u128() -> Result<u128> {
     Ok(u128::from(random()?) << 64 | u128::from(random()?))
 }
 
-/// A random number from the operating system.
 fn random() -> Result<u64> {
     getrandom::u64().map_err(|error| anyhow!("cannot get random bytes from the system: {error}"))
 }

@@ -43,7 +43,6 @@ use crate::net::tls::{self, Stream, Tls};
 use crate::net::upgrade::upgrade;
 use crate::net::url::ListenUrl;
 
-/// The path on the peer port that peers connect to.
 const PEER_PATH: &str = "/peer";
 /// The path of a relay, at a hub and on both ports of a server.
 const RELAY_PATH: &str = "/relay";

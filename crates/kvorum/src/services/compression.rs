@@ -4,7 +4,6 @@
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 
-/// The header that names the compression of a request.
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 /// The header that names the compressions that the client accepts.
 const ACCEPTED: HeaderName = HeaderName::from_static("grpc-accept-encoding");

@@ -56,7 +56,6 @@ pub(super) fn router(services: Services) -> Router {
         .with_state(services)
 }
 
-/// Answers a request for one check, by its name.
 async fn by_name(
     checks: &'static [Check],
     Path(name): Path<String>,

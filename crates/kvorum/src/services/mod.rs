@@ -92,7 +92,6 @@ macro_rules! with_limits {
 }
 use with_limits;
 
-/// The component that answers the calls.
 #[derive(Clone)]
 pub(crate) enum Backend {
     /// The members at the hub's relay. The caller selects the cluster with [`CLUSTER_KEY`].
@@ -359,7 +358,6 @@ fn bad_name() -> Status {
     ))
 }
 
-/// The error for an answer that does not match its request.
 fn mismatch() -> Status {
     Status::internal("the member's response type does not match the request")
 }

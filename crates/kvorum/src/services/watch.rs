@@ -10,7 +10,6 @@ use tonic::{Result, Streaming};
 use super::{Services, normalize_status, options};
 use crate::net::task::Stream;
 
-/// Both directions of a gRPC stream.
 struct WatchDuplex {
     requests: Streaming<pb::WatchRequest>,
     /// Whether the client has sent its last request. It still receives events.

@@ -109,7 +109,6 @@ impl PrivateKey {
     }
 }
 
-/// Does not show the key.
 impl fmt::Debug for PrivateKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("PrivateKey(P-521)")

@@ -76,7 +76,7 @@ pub(crate) async fn connect(url: &ListenUrl, tls: Option<&Tls>) -> Result<Box<dy
 pub(crate) struct Settings {
     /// The certificate and its key.
     pub(crate) identity: (PathBuf, PathBuf),
-    /// The certificate and key for outgoing connections, if they differ.
+    /// The certificate and key for outgoing connections, if they differ from `identity`.
     pub(crate) outgoing: Option<(PathBuf, PathBuf)>,
     /// The authorities that sign the certificates of clients and peers; by default those of the
     /// system.

@@ -106,9 +106,7 @@ impl<'a> Version1<'a> {
 /// Tests whether an extended key usage allows a purpose.
 pub(super) type Purpose = fn(&ExtendedKeyUsage<'_>) -> bool;
 
-/// Client authentication.
 pub(super) const CLIENT: Purpose = |usage| usage.any || usage.client_auth;
-/// Server authentication.
 pub(super) const SERVER: Purpose = |usage| usage.any || usage.server_auth;
 
 /// Verifies the certificate of an authority that a client or a server uses as its own; `None` if
@@ -251,7 +249,6 @@ fn check_authority(
     if allowed { Ok(()) } else { Err(CertificateError::InvalidPurpose) }
 }
 
-/// Checks the period of validity.
 pub(super) fn check_time(
     certificate: &X509Certificate<'_>,
     now: UnixTime,
