@@ -68,7 +68,7 @@ async function openHandle(files, name) {
 }
 
 /**
- * Keeps all files open during a conversion, and only simulates closing, reopening and removing them.
+ * Keeps all files open during a conversion, and simulates closing, reopening and removing them.
  * The conversion does these steps synchronously, which OPFS does not support.
  * @implements {Files}
  */

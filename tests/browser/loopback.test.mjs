@@ -1,4 +1,4 @@
-// When a page from a public site connects to a hub on localhost, Chrome asks the user for permission.
+// When a page from a public site connects to a hub on localhost, Chrome asks for permission.
 
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
