@@ -193,10 +193,10 @@ impl Node {
             return Err("raft has accepted a snapshot that was not received".into());
         };
         let applied_state = AppliedState::of(base.summary()).map_err(|error| error.to_string())?;
-        let received = applied_state.applied;
-        if received != position {
+        let actual = applied_state.applied;
+        if actual != position {
             return Err(format!(
-                "raft has accepted a snapshot at {position:?}, but the received one is at {received:?}"
+                "raft has accepted a snapshot at {position:?}, but the received one is at {actual:?}"
             ));
         }
         self.apply_level(applied_state.level)?;
