@@ -193,10 +193,10 @@ impl Node {
             return Err("raft has accepted a snapshot that was not received".into());
         };
         let applied_state = AppliedState::of(base.summary()).map_err(|error| error.to_string())?;
-        let actual = applied_state.applied;
-        if actual != position {
+        let found = applied_state.applied;
+        if found != position {
             return Err(format!(
-                "raft has accepted a snapshot at {position:?}, but the received one is at {actual:?}"
+                "raft has accepted a snapshot at {position:?}, but the received one is at {found:?}"
             ));
         }
         self.apply_level(applied_state.level)?;
