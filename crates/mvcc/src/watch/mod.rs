@@ -129,7 +129,7 @@ pub struct Watchers {
     behind: BTreeSet<WatchKey>,
     /// The watch in `behind` that had the last turn.
     last_served: WatchKey,
-    /// The revision up to which synced watches were sent all changes, except those from `unmatched` on.
+    /// Synced watches were sent all changes up to this revision, except those from `unmatched` on.
     synced_revision: i64,
     /// Set while a write is too large to be sent live: its next row to match against the watches.
     /// Until all its rows are matched, no watch becomes synced.
