@@ -5,7 +5,6 @@ use web_sys::{BroadcastChannel, MessageEvent};
 
 use super::js;
 
-/// A message from one tab to the others.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum TabMessage {
     /// Asks the tab that runs this member to hand it over to the sender.
@@ -16,7 +15,6 @@ pub(crate) enum TabMessage {
     Rebound,
     /// The sender has locked, unlocked, started or stopped a member.
     Changed,
-    /// The user has changed or removed the archive folder.
     Archive,
 }
 
@@ -46,7 +44,6 @@ impl TabMessage {
     }
 }
 
-/// The channel of one cluster's tabs.
 pub(crate) struct Channel {
     inner: BroadcastChannel,
     _on_message: Closure<dyn FnMut(MessageEvent)>,
@@ -68,7 +65,6 @@ impl Channel {
         Some(Self { inner, _on_message: on_message })
     }
 
-    /// Sends a message to the other tabs.
     pub(crate) fn send(&self, message: &TabMessage) {
         // This fails only on a closed channel, and the channel is open until it is dropped.
         let _ = self.inner.post_message(&message.to_js());

@@ -31,7 +31,6 @@ impl Download {
         Ok(())
     }
 
-    /// Starts the download.
     pub(crate) fn save(self, name: &str) -> Result<(), String> {
         let save = || -> Result<(), JsValue> {
             let blob = Blob::new_with_blob_sequence(&self.parts)?;

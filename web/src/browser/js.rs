@@ -3,7 +3,6 @@
 use js_sys::{Object, Reflect};
 use wasm_bindgen::JsValue;
 
-/// An object with these properties.
 pub(crate) fn object(properties: &[(&str, JsValue)]) -> JsValue {
     let object = Object::new();
     for (name, value) in properties {
@@ -18,12 +17,10 @@ pub(crate) fn get(object: &JsValue, name: &str) -> JsValue {
     Reflect::get(object, &name.into()).unwrap_or(JsValue::UNDEFINED)
 }
 
-/// A property that is a string.
 pub(crate) fn get_string(object: &JsValue, name: &str) -> Option<String> {
     get(object, name).as_string()
 }
 
-/// The message of an exception.
 pub(crate) fn error_text(error: &JsValue) -> String {
     get_string(error, "message").unwrap_or_else(|| format!("{error:?}"))
 }

@@ -12,7 +12,6 @@ use super::js;
 /// the directory of its script.
 const SCRIPT: &str = "offline.js";
 
-/// Installs the service worker, if the browser supports it.
 pub(crate) async fn install() {
     // Ignore a failure: the service worker is needed only for offline use.
     drop(register().await);

@@ -20,7 +20,6 @@ impl Port {
         inner.set_onmessage(Some(on_message.unchecked_ref()));
     }
 
-    /// Sends a message to the other end.
     pub(crate) fn send(&self, bytes: &[u8]) {
         // Posting fails only for values that cannot be cloned, and bytes can.
         let _ = self.0.post_message(&Uint8Array::from(bytes));

@@ -12,7 +12,6 @@ use super::{js, locks};
 /// How long to wait for the page's own lock. No other page requests it, so it is free at once.
 const LOCK_WAIT_MS: u32 = 5000;
 
-/// The SharedWorker's script.
 const SCRIPT: &str = "tabs.js";
 
 /// Opens a port to the relay, and sends it `secret`, which identifies this page. Returns `None` if

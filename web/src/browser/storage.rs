@@ -95,7 +95,6 @@ pub(crate) fn set_local(name: &str, text: &str) {
     }
 }
 
-/// Reads an item from local storage.
 pub(crate) fn get_local(name: &str) -> Option<String> {
     window().local_storage().ok().flatten()?.get_item(name).ok()?
 }
@@ -110,7 +109,6 @@ pub(crate) fn set_session(name: &str, text: Option<&str>) {
     };
 }
 
-/// Reads an item from session storage.
 pub(crate) fn get_session(name: &str) -> Option<String> {
     window().session_storage().ok().flatten()?.get_item(name).ok()?
 }
@@ -161,7 +159,6 @@ async fn child(
     }
 }
 
-/// The names of all entries of a directory.
 async fn names(directory: &FileSystemDirectoryHandle) -> Result<Vec<String>, JsValue> {
     let entries: AsyncIterator = directory.keys();
     let mut names = Vec::new();

@@ -10,15 +10,12 @@ use super::js;
 use crate::rules::lifecycle::Storage;
 use crate::rules::scene::FaultKind;
 
-/// The Worker's script.
 const SCRIPT: &str = "browser.js";
 
-/// The options with which a member starts.
 pub(crate) struct Start {
     pub(crate) cluster: String,
     pub(crate) member: String,
     pub(crate) members: Vec<String>,
-    /// Whether the member joins an existing cluster.
     pub(crate) joins: bool,
     /// The key of the member's invitation, or empty.
     pub(crate) invitation: String,
@@ -30,7 +27,6 @@ pub(crate) struct Start {
     pub(crate) build: String,
     /// The backup to restore if the data directory is empty.
     pub(crate) backup: Option<Backup>,
-    /// Whether the user has chosen a folder for the archive.
     pub(crate) is_archiving: bool,
     /// Whether the member holds a branch (a local copy of another cluster's keys).
     pub(crate) is_branch: bool,
@@ -48,7 +44,6 @@ pub(crate) struct Backup {
     pub(crate) token: Option<String>,
 }
 
-/// A message from the page to a Worker.
 pub(crate) enum ToWorker {
     Start(Start),
     Client {
@@ -71,7 +66,6 @@ pub(crate) enum ToWorker {
     Thaw,
 }
 
-/// A message from a Worker to the page.
 pub(crate) enum FromWorker {
     Storage(Storage),
     Report(MemberReport),

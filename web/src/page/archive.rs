@@ -11,7 +11,6 @@ use crate::browser::worker::{Backup, ToWorker};
 use crate::browser::{folder, storage};
 
 impl Page {
-    /// The key of the folder's name in local storage.
     fn folder_storage_key(self) -> String {
         format!("kvorum/{}/archive", self.address().cluster)
     }

@@ -25,11 +25,8 @@ use crate::rules::scope::Scope;
 use crate::rules::source::Source;
 use crate::rules::{link, text};
 
-/// The name of the branch's member.
 const MEMBER: &str = "branch";
-/// The key in local storage that lists the saved branches.
 const STORAGE_KEY: &str = "kvorum-branches";
-/// How often the page checks whether the member has started.
 const START_POLL_MS: u32 = 50;
 const MISSING_BRANCH: &str = "This browser no longer has this branch.";
 
@@ -52,7 +49,6 @@ pub(crate) struct Branch {
 }
 
 impl Branch {
-    /// The branches that are saved in this browser.
     pub(crate) fn saved() -> Vec<Record> {
         let lines = storage::get_local(STORAGE_KEY).unwrap_or_default();
         lines.lines().filter_map(Record::read).collect()
@@ -253,7 +249,6 @@ impl Branch {
         });
     }
 
-    /// Updates the list of saved branches.
     fn save_record(self) {
         let (mut records, own) = (Self::saved(), self.record.get_untracked());
         records.retain(|record| record.name != own.name);

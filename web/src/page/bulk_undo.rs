@@ -17,7 +17,6 @@ use crate::rules::scope::Scope;
 use crate::rules::text;
 use crate::rules::undo::{self, Step};
 
-/// A change of many keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum BulkChange {
     /// The keys with a prefix were deleted, at a revision.
@@ -71,7 +70,6 @@ impl BulkUndo {
         });
     }
 
-    /// Undoes the last change.
     pub(crate) fn undo(self) {
         let Some(change) = self.change.get_untracked() else { return };
         let action = async move {

@@ -17,7 +17,6 @@ pub(crate) struct Deleted {
     page: Page,
     /// The deleted keys that can be restored, the newest last.
     pairs: RwSignal<Vec<KeyValue>>,
-    /// The outcome of the last deletion or undo.
     pub(crate) outcome: RwSignal<Option<Outcome>>,
     /// The number of completed deletions.
     pub(crate) count: RwSignal<u32>,

@@ -28,7 +28,6 @@ pub(crate) struct Editor {
     pub(crate) escapes: RwSignal<bool>,
     /// The version of the key on which the fields are based; `None` until a key is opened or put.
     pub(crate) basis: RwSignal<Option<Basis>>,
-    /// The validation error of the fields.
     pub(crate) field_error: RwSignal<Option<DraftError>>,
     /// The outcome of the last put or read.
     pub(crate) outcome: RwSignal<Option<Outcome>>,
@@ -129,7 +128,6 @@ impl Editor {
         self.last_action.get_value()
     }
 
-    /// Whether a newer action has begun.
     fn is_superseded(self, action: u64) -> bool {
         self.last_action.get_value() != action
     }

@@ -33,7 +33,6 @@ impl Page {
         }
     }
 
-    /// Freezes or thaws a member.
     pub(crate) fn freeze(self, name: &str, frozen: bool) {
         self.send_to_worker(name, if frozen { &ToWorker::Freeze } else { &ToWorker::Thaw });
         self.experiments.frozen.update(|all| {
@@ -46,7 +45,6 @@ impl Page {
         self.reroute();
     }
 
-    /// Whether a member is frozen, so that it would not answer.
     pub(super) fn is_frozen(self, name: &str) -> bool {
         self.experiments.frozen.with_untracked(|frozen| frozen.contains(name))
     }

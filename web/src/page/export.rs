@@ -30,7 +30,6 @@ impl Export {
         Self { page, progress, prefix, readable: RwSignal::default() }
     }
 
-    /// Reads the keys, and saves them.
     pub(crate) fn start(self) {
         spawn_local(progress::run(self.progress, "Reading…", Box::pin(self.run())));
     }

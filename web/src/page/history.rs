@@ -29,7 +29,6 @@ impl History {
         Self { page, versions, end_reason, key_counter: StoredValue::default() }
     }
 
-    /// Restarts the history with the newest version of a key.
     pub(crate) fn reset(self, newest: KeyValue) {
         self.key_counter.update_value(|key_counter| *key_counter += 1);
         self.versions.set(vec![newest]);
@@ -37,7 +36,6 @@ impl History {
         self.read_older();
     }
 
-    /// Reads older versions.
     pub(crate) fn read_older(self) {
         let key_number = self.key_counter.get_value();
         let Some(mut oldest) = self.versions.with_untracked(|all| all.last().cloned()) else {

@@ -20,7 +20,6 @@ use crate::rules::source::Source;
 /// hub causes no notice.
 const FAILURES_BEFORE_NOTICE: u32 = 3;
 
-/// The page's end of the link.
 #[derive(Default)]
 pub(crate) struct Hub {
     transport: Option<Transport>,
@@ -29,9 +28,7 @@ pub(crate) struct Hub {
     link_number: u32,
 }
 
-/// The connection that carries the frames.
 enum Transport {
-    /// To a hub.
     Socket(Socket),
     /// To the SharedWorker of this browser.
     Shared(SharedLink),
@@ -60,7 +57,6 @@ impl Page {
         format!("{hub}/relay?keepalive&page={}", self.secret.get_value())
     }
 
-    /// Opens the link.
     pub(super) fn connect(self) {
         self.hub.update_value(|hub| hub.link_number += 1);
         if self.source == Source::Static {

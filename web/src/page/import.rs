@@ -16,7 +16,6 @@ use crate::rules::import::{self, Batcher, Pair};
 use crate::rules::progress::Progress;
 use crate::rules::text;
 
-/// How many bytes of the file are read at a time.
 const PIECE_BYTES: f64 = 1024.0 * 1024.0;
 
 /// The number of attempts for a request, and their interval. A cluster may briefly have no leader.
@@ -33,7 +32,6 @@ pub(crate) struct Import {
     /// The name and size of the file whose import was interrupted. Choosing it again resumes the
     /// import, although the cluster is no longer new.
     unfinished_file: StoredValue<Option<(String, f64)>>,
-    /// Undoes the import.
     pub(crate) undo: BulkUndo,
 }
 

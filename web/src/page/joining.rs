@@ -17,9 +17,7 @@ const REPLACEMENT_INVITATION_SECONDS: i64 = 600;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct InvitationOptions {
-    /// How many members may join with the invitation.
     pub(crate) uses: u32,
-    /// The invitation's lifetime in seconds.
     pub(crate) seconds: i64,
     /// Whether the invited members become voters.
     pub(crate) votes: bool,
@@ -69,7 +67,6 @@ impl Page {
         }
     }
 
-    /// The invitations that can still be used.
     pub(crate) async fn open_invitations(self) -> Result<Vec<OpenInvitation>, String> {
         let Response::MemberList(list) = self.response(MemberListRequest::default()).await? else {
             return Err(unexpected_answer());
@@ -79,12 +76,10 @@ impl Page {
         Ok(list.invitations.into_iter().map(open).collect())
     }
 
-    /// Revokes an invitation.
     pub(crate) async fn revoke_invitation(self, id: u64) -> Result<(), String> {
         self.response(MemberRemoveRequest { id }).await.map(drop)
     }
 
-    /// Removes a member from the cluster.
     pub(crate) async fn remove_member(self, name: &str) -> Result<(), String> {
         let Some(id) = self.lookup_raft_id(name).await? else { return Ok(()) };
         match self.request(&MemberRemoveRequest { id }.into()).await.result {

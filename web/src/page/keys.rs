@@ -33,7 +33,6 @@ use crate::rules::throttle::Throttle;
 /// The debounce delay between the last keystroke in a field and the request.
 pub(super) const DEBOUNCE: Duration = Duration::from_millis(120);
 
-/// The delay before a failed read is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// The number of keys in the first read: more than a screen shows, but few enough to arrive soon.
@@ -49,13 +48,10 @@ pub(crate) struct Keys {
     pub(crate) revision: RwSignal<String>,
     /// Whether the read may be serializable: one member answers from its own copy.
     pub(crate) serializable: RwSignal<bool>,
-    /// The text to search for, as it was typed.
     pub(crate) search: RwSignal<String>,
-    /// Whether values are searched, too.
     pub(crate) in_values: RwSignal<bool>,
     /// The visible rows: the index of the first one, and their number.
     pub(crate) viewport: RwSignal<(usize, usize)>,
-    /// The contents of the list.
     pub(crate) table: RwSignal<KeyTable>,
     /// The read in flight.
     pub(crate) pending: RwSignal<Option<PendingRequest>>,
@@ -105,7 +101,6 @@ impl Keys {
         Connectivity { is_reachable, has_leader }
     }
 
-    /// The scope in the filter fields.
     fn scope(self) -> Result<Scope, String> {
         Scope::parse(
             &self.prefix.get_untracked(),
@@ -289,7 +284,6 @@ impl Keys {
     }
 }
 
-/// Stops a timer.
 pub(super) fn clear(timer: &mut Option<TimeoutHandle>) {
     if let Some(timer) = timer.take() {
         timer.clear();

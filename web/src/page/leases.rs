@@ -21,7 +21,6 @@ pub(crate) struct Lease {
     /// The remaining TTL, in seconds.
     pub(crate) left: i64,
     pub(crate) granted: i64,
-    /// The attached keys.
     pub(crate) keys: Vec<Bytes>,
 }
 
@@ -32,7 +31,6 @@ pub(crate) struct Leases {
     pub(crate) all: RwSignal<Vec<Lease>>,
     /// How many leases the cluster has, shown or not.
     pub(crate) count: RwSignal<usize>,
-    /// Why the last grant or revocation failed.
     pub(crate) error: RwSignal<Option<String>>,
 }
 
@@ -74,7 +72,6 @@ impl Leases {
         self.all.try_with_untracked(|_| ())
     }
 
-    /// Grants a lease of this many seconds.
     pub(crate) fn grant(self, ttl: i64) {
         self.send(LeaseGrantRequest { ttl, id: 0 }.into());
     }

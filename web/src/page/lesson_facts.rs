@@ -26,16 +26,13 @@ pub(crate) struct LessonFacts {
     lesson: StoredValue<u64>,
 }
 
-/// The delay before a failed read is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 impl LessonFacts {
-    /// Counts a request.
     pub(crate) fn count(self, kind: &'static str) {
         self.request_counts.update(|request_counts| *request_counts.entry(kind).or_default() += 1);
     }
 
-    /// Adds the request counts and the keys to `facts`.
     pub(crate) fn add_to(self, facts: &mut Facts) {
         self.request_counts.read().iter().for_each(|(name, count)| facts.set(*name, count));
         self.keys.with(|keys| keys.values().for_each(|kv| live::add_key(facts, kv)));

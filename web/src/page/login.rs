@@ -15,9 +15,7 @@ const STORAGE_KEY: &str = "kvorum-login";
 /// The user of the page. The password stays in this page's memory, because tokens expire.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Login {
-    /// Whether the cluster requires a login.
     pub(crate) required: RwSignal<bool>,
-    /// The name of the user who has logged in.
     pub(crate) user: RwSignal<Option<String>>,
     password: StoredValue<Option<String>>,
 }
@@ -45,7 +43,6 @@ impl Page {
         }
     }
 
-    /// Logs a user in. Later requests are made as this user.
     pub(crate) async fn log_in(self, user: String, password: String) -> Result<(), String> {
         let (name, secret) = (user.clone(), password.clone());
         let request = AuthenticateRequest { name, password: secret, ..<_>::default() };

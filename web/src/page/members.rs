@@ -179,7 +179,6 @@ impl Page {
         });
     }
 
-    /// Lists the directories of the cluster in this browser.
     pub(super) async fn list_directories(self) {
         let listed = storage::list(&self.address().cluster).await;
         self.is_storage_denied.set(listed.is_err());
@@ -461,7 +460,6 @@ impl Page {
         self.lifecycles.with_untracked(|lifecycles| lifecycles.get(name).cloned())
     }
 
-    /// Sends a message to a member's Worker, if there is one.
     pub(super) fn send_to_worker(self, name: &str, message: &ToWorker) {
         self.hosts.with_value(|hosts| {
             if let Some(worker) = hosts.get(name).and_then(|host| host.worker.as_ref()) {

@@ -85,10 +85,8 @@ pub(crate) use requests::TIMEOUTS;
 /// The state of the page's link (connection) to the hub.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Link {
-    /// The page is connecting.
     #[default]
     Opening,
-    /// The link is open.
     Up,
     /// The link was lost, or could not be opened. The page keeps trying.
     Down,
@@ -98,7 +96,6 @@ pub(crate) enum Link {
     OldBuild,
 }
 
-/// The state of the page.
 #[derive(Clone, Copy)]
 pub(crate) struct Page {
     address: StoredValue<Address>,
@@ -106,9 +103,7 @@ pub(crate) struct Page {
     secret: StoredValue<String>,
     /// The kind of server that the page comes from.
     pub(crate) source: Source,
-    /// The members of the cluster, by name.
     names: Memo<Vec<String>>,
-    /// The link to the hub.
     pub(crate) link: RwSignal<Link>,
     /// The cluster that owns the cluster name, as last reported by the hub.
     pub(crate) binding: RwSignal<Binding>,
@@ -118,7 +113,6 @@ pub(crate) struct Page {
     remote_reports: RwSignal<LiteMap<String, MemberReport>>,
     /// Reports of members of this page.
     local_reports: RwSignal<LiteMap<String, MemberReport>>,
-    /// The lifecycles of the members of this page.
     lifecycles: RwSignal<LiteMap<String, Lifecycle>>,
     /// Members whose lock any page of this browser holds.
     locked: RwSignal<BTreeSet<String>>,
@@ -143,7 +137,6 @@ pub(crate) struct Page {
     pub(crate) reroutes: RwSignal<u32>,
     /// Whether a member is reachable, judging by the last request.
     pub(crate) is_reachable: RwSignal<bool>,
-    /// Whether any member reports a leader.
     pub(crate) has_leader: Memo<bool>,
     /// The etcdctl command that is equivalent to the user's last action, without `etcdctl`.
     pub(crate) command: RwSignal<String>,
@@ -151,13 +144,11 @@ pub(crate) struct Page {
     lost_cluster: StoredValue<Option<ClusterId>>,
     /// The members that the user has frozen, and the faults of links.
     pub(crate) experiments: experiments::Experiments,
-    /// The login of the page's user.
     pub(crate) login: login::Login,
     /// The keys and request counts that lessons check.
     pub(crate) lesson_facts: lesson_facts::LessonFacts,
     hub: StoredValue<hub::Hub, LocalStorage>,
     hosts: StoredValue<LiteMap<String, members::Host>, LocalStorage>,
-    /// The number of member locks that this page is waiting for.
     pending_locks: StoredValue<u32>,
     requests: StoredValue<requests::Requests, LocalStorage>,
     channel: StoredValue<Option<Channel>, LocalStorage>,
@@ -250,7 +241,6 @@ impl Page {
         page
     }
 
-    /// The parsed URL of the page.
     pub(crate) fn address(self) -> Address {
         self.address.get_value()
     }
@@ -268,12 +258,10 @@ impl Page {
         self.lifecycles.with(|lifecycles| lifecycles.get(name).cloned())
     }
 
-    /// The names of the cluster's members.
     pub(crate) fn names(self) -> Vec<String> {
         self.names.get()
     }
 
-    /// The card that is shown for a member.
     pub(crate) fn card(self, name: &str) -> Card {
         if self.source == Source::Server {
             return self.remote_reports.with(|reports| native::card(name, reports.values().next()));
@@ -291,7 +279,6 @@ impl Page {
         })
     }
 
-    /// Whether the leader reports a link to this member.
     fn is_linked_to_leader(self, name: &str) -> bool {
         let (local, remote) = (self.local_reports.read(), self.remote_reports.read());
         let leaders = local.values().chain(remote.values()).filter(|r| r.role == Role::Leader);
@@ -338,7 +325,6 @@ impl Page {
         self.observers().iter().any(|observer| observer == name)
     }
 
-    /// The notices to show.
     pub(crate) fn notices(self) -> Vec<Notice> {
         let link = self.link.get();
         notice::notices(&Situation {
@@ -405,7 +391,6 @@ impl Page {
         reported(self.local_reports).or_else(|| reported(self.remote_reports)).or_else(present)
     }
 
-    /// The raft id of a member, as far as it is known.
     fn raft_id_of(self, name: &str) -> Option<u64> {
         let reported = |signal: RwSignal<LiteMap<String, MemberReport>>| {
             signal.with_untracked(|reports| reports.get(name)?.raft.map(|id| id.0))

@@ -30,7 +30,6 @@ use crate::rules::source::Source;
 /// member's own error arrives first. `wait` (for a reachable member) covers a member's restart.
 pub(crate) const TIMEOUTS: Timeouts = Timeouts { total: 10_000, wait: 1500 };
 
-/// The result of a request.
 pub(crate) struct Answer {
     pub(crate) result: Result<Response, Error>,
     /// The time from the request to the answer.
@@ -64,7 +63,6 @@ impl Page {
         self.call_as(self.credentials(), request, timeouts, on_answer)
     }
 
-    /// Like [`call`](Self::call), with explicit credentials.
     pub(crate) fn call_as(
         self,
         user: Option<Credentials>,
@@ -82,12 +80,10 @@ impl Page {
         call.expect("the page's state is never disposed of")
     }
 
-    /// Sends a request, and waits for the answer.
     pub(crate) async fn request(self, request: &Request) -> Answer {
         self.request_within(request, TIMEOUTS).await
     }
 
-    /// Like [`request`](Self::request), with explicit timeouts.
     pub(super) async fn request_within(self, request: &Request, timeouts: Timeouts) -> Answer {
         let slot = Rc::new(Cell::new(None));
         let answered = Promise::new(&mut |resolve, _| {
@@ -133,7 +129,6 @@ impl Page {
         watch.expect("the page's state is never disposed of")
     }
 
-    /// Ends a watch.
     pub(crate) fn unwatch(self, watch: WatchId) {
         self.requests.update_value(|r| {
             r.client.unwatch(watch);
@@ -162,7 +157,6 @@ impl Page {
         self.drive();
     }
 
-    /// Ends a stream.
     pub(super) fn close_stream(self, stream: StreamId) {
         self.requests.update_value(|r| {
             r.client.close(stream);
@@ -171,7 +165,6 @@ impl Page {
         self.drive();
     }
 
-    /// The credentials with which requests are made.
     pub(super) fn credentials(self) -> Option<Credentials> {
         self.requests.with_value(|r| r.client.user().cloned())
     }
@@ -227,7 +220,6 @@ impl Page {
         self.reroutes.update(|n| *n = n.wrapping_add(1));
     }
 
-    /// Whether there is a route for requests.
     pub(super) fn has_route(self) -> bool {
         self.requests.with_value(|r| r.route.is_some())
     }

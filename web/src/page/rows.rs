@@ -21,7 +21,6 @@ pub(super) const DRAW_INTERVAL_MS: u64 = 100;
 const VALUE_READ_DELAY: Duration = Duration::from_millis(40);
 
 impl Keys {
-    /// Handles a response of the watch.
     pub(super) fn handle_watch_response(self, response: WatchResponse) {
         if response.canceled {
             // The revisions that the watch needs were compacted, so the keys have to be read again.

@@ -171,7 +171,7 @@ impl Replay {
                         to: recorded.to.clone(),
                         kind: recorded.kind,
                         progress: (elapsed_ms - at) / FLIGHT_MS,
-                    })
+                    });
                 }
                 Event::Sent(_) => {}
             }

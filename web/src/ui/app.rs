@@ -76,7 +76,6 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
     .into_any()
 }
 
-/// The lessons about the members of this page.
 fn lessons(page: Page, live: Live) -> Lessons {
     let facts = Signal::derive(move || {
         let mut facts = live.static_scene.with(live::facts);

@@ -51,7 +51,6 @@ fn never_offered() -> String {
     archive::encode_offer(0.0, 1)
 }
 
-/// The key of the last offer in local storage.
 fn storage_key(page: Page) -> String {
     format!("kvorum/{}/backup", page.address().cluster)
 }
@@ -79,7 +78,6 @@ pub(super) fn BackupRow() -> impl IntoView {
     }
 }
 
-/// The notice that offers a backup.
 #[component]
 pub(super) fn BackupOffer() -> impl IntoView {
     let backups = expect_context::<Backups>();

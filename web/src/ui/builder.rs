@@ -19,7 +19,6 @@ const GUARD: &[FieldKind] =
     &[Text("key"), Choice("property", TARGETS), Choice("comparison", RESULTS), Text("")];
 const OPERATION: &[FieldKind] = &[Choice("operation", VERBS), Text("key"), Text("value")];
 
-/// A line of the form.
 #[derive(Clone)]
 struct Line {
     id: u32,

@@ -9,10 +9,8 @@ use crate::browser::{clipboard, time};
 use crate::rules::address::DEFAULT_CLUSTER;
 use crate::rules::source::Source;
 
-/// The address that etcdctl uses by default.
 const ETCDCTL_DEFAULT: &str = "127.0.0.1:2379";
 
-/// How long the button shows "Copied".
 const COPIED_MS: u32 = 1500;
 
 /// Whether etcdctl in a shell can reach this page's cluster. etcdctl cannot select a cluster by

@@ -82,7 +82,6 @@ fn RestoreRow() -> impl IntoView {
     }
 }
 
-/// A button that opens a file dialog.
 #[component]
 fn FileButton(
     name: &'static str,

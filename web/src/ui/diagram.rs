@@ -89,7 +89,6 @@ pub fn Diagram(scene: Signal<Scene>, picked: RwSignal<Option<Part>>) -> impl Int
     }
 }
 
-/// The position of a member.
 fn position(scene: &Scene, name: &str) -> (f64, f64) {
     let index = scene.position_of(name).unwrap_or_default();
     let (x, y) = scene::coordinates(index, scene.members.len());
@@ -173,7 +172,6 @@ fn long_text(member: &Member) -> String {
     format!("{} · {role}", scene::short_name(&member.name, 10))
 }
 
-/// The text beside a member.
 fn text(member: &Member) -> String {
     let role = match (member.lifecycle, member.role) {
         (ProcessState::Down, _) => return "not running".into(),

@@ -18,7 +18,6 @@ pub(super) struct RebindPrompt {
 }
 
 impl RebindPrompt {
-    /// Asks for confirmation.
     pub(super) fn ask(self, action: Rebind) {
         self.asked.set(Some(action));
     }

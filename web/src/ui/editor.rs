@@ -304,7 +304,6 @@ fn Kubernetes() -> impl IntoView {
     }
 }
 
-/// Shows the metadata of the key.
 #[component]
 fn Metadata() -> impl IntoView {
     let editor = expect_context::<Editor>();

@@ -11,7 +11,6 @@ use crate::page::{Editor, Keys};
 use crate::rules::bytes;
 use crate::rules::scope::Scope;
 
-/// The most events in the list.
 const EVENTS_MAX: usize = 300;
 
 #[component]

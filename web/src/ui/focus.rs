@@ -25,7 +25,6 @@ pub(super) fn is_outside_inputs() -> bool {
     document().active_element().is_none_or(|focused| !focused.matches(inputs).unwrap_or(false))
 }
 
-/// Moves the focus immediately.
 pub(super) fn move_to(selector: &str) {
     let found = document().query_selector(selector).ok().flatten();
     if let Some(found) = found.and_then(|found| found.dyn_into::<HtmlElement>().ok()) {

@@ -11,7 +11,6 @@ use crate::rules::lesson::{Run, runs};
 /// How often the page is scanned again, because controls appear and disappear.
 const SCAN_INTERVAL: Duration = Duration::from_millis(300);
 
-/// The attribute of a highlighted control.
 const ATTRIBUTE: &str = "data-highlight";
 
 /// Highlights the controls whose names are bold in these paragraphs, until the caller's view is
@@ -35,7 +34,6 @@ pub(super) fn controls(paragraphs: &[String]) {
     });
 }
 
-/// Highlights the controls with these names, and no others.
 fn highlight_only(names: &[String]) {
     let Ok(controls) = document().query_selector_all("button, label") else { return };
     for control in (0..controls.length()).filter_map(|index| controls.get(index)) {

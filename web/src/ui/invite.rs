@@ -11,7 +11,6 @@ use crate::rules::qr;
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
 
-/// The panel that the button `Invite` opens.
 #[component]
 pub(super) fn Invite() -> impl IntoView {
     let page = page();

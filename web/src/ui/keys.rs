@@ -18,7 +18,6 @@ use crate::page::{BulkUndo, Deleted, Editor, Keys};
 use crate::rules::key_table::{Caption, Freshness, KeyTable};
 use crate::rules::link;
 
-/// The tabs below the keys.
 const TABS: &[Tab] = &[
     ("Events", || view! { <Feed/> }.into_any()),
     ("Leases", || view! { <LeaseList/> }.into_any()),

@@ -12,7 +12,6 @@ use crate::rules::lesson::{Facts, Guess, Lesson, LessonProgress, Run, Stage, Ste
 /// The file with the names of all lesson files in order, one per line.
 const LIST_FILE: &str = "lessons/list.txt";
 
-/// The storage key for the list of finished lessons.
 const FINISHED_STORAGE_KEY: &str = "kvorum/lessons";
 
 /// The state of the lessons. Copies share it.
@@ -26,7 +25,6 @@ pub struct Lessons {
     pub(super) open: RwSignal<Option<String>>,
     /// All lessons by file, or the errors in them.
     all: RwSignal<Vec<(String, Result<Lesson, String>)>>,
-    /// The files of finished lessons.
     finished: RwSignal<Vec<String>>,
     facts: Signal<Facts>,
 }
@@ -66,7 +64,6 @@ impl Lessons {
         if self.shown.get_untracked() { self.shown.set(false) } else { self.show(None) }
     }
 
-    /// The open lesson.
     pub(super) fn lesson(self) -> Option<Lesson> {
         let open = self.open.get()?;
         let found = |(file, lesson): &(String, Result<Lesson, String>)| {
@@ -197,7 +194,6 @@ fn List(lessons: Lessons) -> impl IntoView {
     }
 }
 
-/// One lesson, from its first step to its last.
 #[component]
 fn LessonView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
     let progress = RwSignal::new(LessonProgress::default());
@@ -242,7 +238,6 @@ fn LessonView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
     }
 }
 
-/// The button that opens the next lesson.
 #[component]
 fn NextButton(next: (String, String), lessons: Lessons) -> impl IntoView {
     let (file, title) = next;
@@ -367,7 +362,6 @@ fn guessed(
     Some(view! { <p class="guessed" data-right=right.to_string()>{text}</p> })
 }
 
-/// Commands that the user can run.
 #[component]
 fn Commands(commands: Vec<String>) -> impl IntoView {
     let command = |line: String| view! { <Command command=line/> };

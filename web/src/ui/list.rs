@@ -18,7 +18,6 @@ use crate::rules::{bytes, text};
 const ROW_PX: usize = 32;
 const TOUCH_ROW_PX: usize = 44;
 
-/// The number of rows in the DOM.
 const DRAWN_ROWS: usize = 48;
 
 /// The rows in the DOM are replaced whenever the user has scrolled by this many rows.

@@ -84,7 +84,6 @@ impl Live {
         }
     }
 
-    /// Starts or stops recording the messages of members.
     fn set_recording(self, enabled: bool) {
         self.page
             .watch_messages(enabled.then(|| Box::new(move |message| self.record(message)) as _));
@@ -140,7 +139,6 @@ impl Live {
     }
 }
 
-/// The diagram, and the actions on the selected part.
 #[component]
 pub(super) fn LiveDiagram(live: Live) -> impl IntoView {
     let picked = RwSignal::new(None::<Part>);

@@ -5,7 +5,6 @@ use wasm_bindgen_futures::spawn_local;
 
 use super::context::page;
 
-/// The login form, if the cluster requires a login.
 #[component]
 pub(super) fn LoginForm() -> impl IntoView {
     let page = page();

@@ -141,7 +141,6 @@ fn location_text(location: Location) -> &'static str {
     }
 }
 
-/// Term, commit, applied and revision.
 #[component]
 fn Figures(report: Signal<Option<MemberReport>>) -> impl IntoView {
     let figure = move |name: &'static str, field: &'static str, get: fn(&MemberReport) -> i128| {
@@ -192,7 +191,6 @@ fn link_text(link: LinkState) -> &'static str {
     }
 }
 
-/// The buttons of a member's card.
 #[component]
 fn Actions(name: String, heading: String, card: Memo<Card>) -> impl IntoView {
     let page = page();

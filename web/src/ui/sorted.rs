@@ -11,7 +11,6 @@ use leptos::tachys::renderer::types::Element;
 use leptos::tachys::view::any_view::{AnyView, AnyViewState};
 use leptos::tachys::view::{Mountable, Render};
 
-/// The mounted rows.
 type Rows = BTreeMap<Bytes, Row>;
 
 struct Row {

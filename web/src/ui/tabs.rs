@@ -6,7 +6,6 @@ use web_sys::KeyboardEvent;
 
 use super::focus;
 
-/// The name and the content of a tab.
 pub(super) type Tab = (&'static str, fn() -> AnyView);
 
 /// A row of tabs, which are initially closed. A click on the open tab closes it.
@@ -27,7 +26,7 @@ pub(super) fn Tabs(name: &'static str, tabs: &'static [Tab]) -> impl IntoView {
     };
     let tab = |(index, (name, _)): (usize, &Tab)| {
         let click = move |_| {
-            open_tab.update(|open| *open = Some(index).filter(|index| *open != Some(*index)))
+            open_tab.update(|open| *open = Some(index).filter(|index| *open != Some(*index)));
         };
         view! {
             <button

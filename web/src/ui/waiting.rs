@@ -9,7 +9,6 @@ use super::context::page;
 use crate::browser::time;
 use crate::rules::outcome::{self, PendingRequest};
 
-/// The interval at which the time is updated.
 const TICK_INTERVAL: Duration = Duration::from_millis(100);
 
 #[component]
