@@ -59,7 +59,7 @@ impl Calls {
     ) {
         let deadline = now.saturating_add(timeouts.total);
         let bytes = body.len();
-        let connect_timeout = timeouts.wait;
+        let connect_timeout = timeouts.connect;
         let call = Call { body, bytes, is_read, deadline, connect_timeout, connect_deadline: None };
         self.bytes += bytes;
         self.timers.insert((call.ends_at(), id));

@@ -23,7 +23,7 @@ pub struct Timeouts {
     /// The timeout of the whole call.
     pub total: u64,
     /// The timeout for connecting to a member, if none is connected; 0 fails at once.
-    pub wait: u64,
+    pub connect: u64,
 }
 
 /// An event of the link.

@@ -131,7 +131,7 @@ impl goldenscript::Runner for Runner {
                 self.client.handle(self.now, Input::Wake);
             }
             Command::Call { what, key, within, wait } => {
-                let timeouts = Timeouts { total: within.unwrap_or(1000), wait: *wait };
+                let timeouts = Timeouts { total: within.unwrap_or(1000), connect: *wait };
                 let request = request(what, key.as_deref().unwrap_or_default())?;
                 self.client.call(self.now, &request, timeouts);
             }
@@ -140,7 +140,7 @@ impl goldenscript::Runner for Runner {
                 let value_len = i64::try_from(crate::MESSAGE_BYTES)? - 22 + extra;
                 let value = Bytes::from(vec![0; usize::try_from(value_len)?]);
                 let put = Request::Put(PutRequest { value, ..PutRequest::default() });
-                self.client.call(self.now, &put, Timeouts { total: 1000, wait: 0 });
+                self.client.call(self.now, &put, Timeouts { total: 1000, connect: 0 });
             }
             Command::Abandon { call } => self.client.abandon(CallId(*call)),
             Command::Watch { key, rev } => {

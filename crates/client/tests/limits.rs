@@ -26,7 +26,7 @@ fn connected_client() -> Client {
 fn calls() {
     let mut client = connected_client();
     let get = Request::Range(RangeRequest::default());
-    let timeouts = Timeouts { total: 10, wait: 0 };
+    let timeouts = Timeouts { total: 10, connect: 0 };
     let first = client.call(0, &get, timeouts);
     for _ in 1..CALLS {
         client.call(0, &get, timeouts);
@@ -47,7 +47,7 @@ fn bytes_of_calls() {
     let mut client = connected_client();
     let value = Bytes::from(vec![0; MESSAGE_BYTES - 64]);
     let put = Request::Put(PutRequest { key: "k".into(), value, ..PutRequest::default() });
-    let timeouts = Timeouts { total: 10, wait: 0 };
+    let timeouts = Timeouts { total: 10, connect: 0 };
     let first = client.call(0, &put, timeouts);
     let Some(Output::Send { body, .. }) = client.poll() else { panic!("no request") };
     for _ in 0..CALL_BYTES.div_ceil(body.len()) - 1 {
@@ -157,7 +157,7 @@ fn bytes_of_one_revision() {
 fn answers_in_parts() {
     let mut client = connected_client();
     let get = Request::Range(RangeRequest::default());
-    let timeouts = Timeouts { total: 10, wait: 0 };
+    let timeouts = Timeouts { total: 10, connect: 0 };
     let call = client.call(0, &get, timeouts);
     let [Output::Send { session, .. }] = drain(&mut client)[..] else { panic!("no request") };
     let answer = ServerMessage::Response(Answer { id: call.0, result: Err(Error::NoLeader) })
@@ -170,7 +170,7 @@ fn answers_in_parts() {
     assert_eq!(drain(&mut client), [Output::Answer { call, result: Err(Error::NoLeader) }]);
 
     // When the connection is lost, the partial answer is discarded and the read is sent again.
-    let call = client.call(2, &get, Timeouts { total: 10, wait: 10 });
+    let call = client.call(2, &get, Timeouts { total: 10, connect: 10 });
     drain(&mut client);
     client.handle(3, Input::Piece { session, last: false, body: front });
     client.handle(3, Input::Down { reason: "gone" });

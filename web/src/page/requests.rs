@@ -28,7 +28,7 @@ use crate::rules::source::Source;
 
 /// The default timeouts. `total` is a little longer than etcd's request timeout, so that the
 /// member's own error arrives first. `wait` (for a reachable member) covers a member's restart.
-pub(crate) const TIMEOUTS: Timeouts = Timeouts { total: 10_000, wait: 1500 };
+pub(crate) const TIMEOUTS: Timeouts = Timeouts { total: 10_000, connect: 1500 };
 
 pub(crate) struct Answer {
     pub(crate) result: Result<Response, Error>,

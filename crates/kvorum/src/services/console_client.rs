@@ -18,10 +18,10 @@ use crate::net::task::TaskRequest;
 
 /// The timeout of a call. It exceeds etcd's request timeout of 7 s, so it expires only if the
 /// member does not answer at all. `wait: 0` fails a call at once if no member is connected.
-const CALL_TIMEOUT: Timeouts = Timeouts { total: 8_000, wait: 0 };
+const CALL_TIMEOUT: Timeouts = Timeouts { total: 8_000, connect: 0 };
 /// For calls whose duration depends on the size of the store. They last until the caller cancels
 /// them or the member disconnects.
-const NO_TIMEOUT: Timeouts = Timeouts { total: u64::MAX, wait: 0 };
+const NO_TIMEOUT: Timeouts = Timeouts { total: u64::MAX, connect: 0 };
 
 /// A client of one cluster, and the gRPC callers that wait for its answers.
 pub(super) struct ConsoleClient {
