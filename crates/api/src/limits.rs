@@ -97,7 +97,7 @@ pub const VOTERS: usize = 9;
 
 /// Once a cluster has this many voters, servers that join by invitation become learners, because
 /// each further voter slows writes down.
-pub const INVITED_VOTERS: usize = 5;
+pub const INVITE_AS_LEARNER_THRESHOLD: usize = 5;
 
 /// The default for `--max-learners`: the number of learners in a cluster.
 pub const LEARNERS: usize = 1;

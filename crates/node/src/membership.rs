@@ -339,7 +339,8 @@ impl Members {
         let mut member =
             ClusterMember { id, name, incarnation, peer_urls, is_permanent, ..<_>::default() };
         let is_guest = rules.is_guest(&member);
-        let has_enough_voters = !is_guest && self.voters(rules) >= limits::INVITED_VOTERS;
+        let has_enough_voters =
+            !is_guest && self.voters(rules) >= limits::INVITE_AS_LEARNER_THRESHOLD;
         let invitation = &mut self.invitations[index];
         member.learner =
             invitation.is_learner || has_enough_voters || (is_guest && !invitation.votes);
