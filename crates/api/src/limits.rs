@@ -62,7 +62,7 @@ pub const WATCHES: usize = 10_000_000;
 
 /// The number of console sessions that one member serves through relays. Directly connected clients
 /// are limited only by the member's memory and file handles.
-pub const SESSIONS: usize = 10_000;
+pub const RELAYED_SESSIONS: usize = 10_000;
 
 /// The number of events in one response to a watch that is catching up with history.
 pub const WATCH_BATCH_EVENTS: usize = 1000;

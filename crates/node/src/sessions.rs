@@ -32,7 +32,7 @@ impl Sessions {
             return Some(number);
         }
         if matches!(origin, Origin::Link(_)) {
-            if self.behind_links >= limits::SESSIONS {
+            if self.behind_links >= limits::RELAYED_SESSIONS {
                 return None;
             }
             self.behind_links += 1;
@@ -188,7 +188,7 @@ mod tests {
 
     #[test]
     fn only_sessions_behind_links_are_limited() {
-        let (mut sessions, limit) = (Sessions::default(), limits::SESSIONS as u64);
+        let (mut sessions, limit) = (Sessions::default(), limits::RELAYED_SESSIONS as u64);
         for session in 0..=2 * limit {
             assert!(sessions.number(Origin::Host, session).is_some());
         }
