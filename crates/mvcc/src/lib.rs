@@ -99,7 +99,7 @@ pub use key_version::{KeyVersion, Revision};
 pub use lease::LeaseKeysCursor;
 pub use lease_list::LeaseList;
 pub use range::RangeCursor;
-pub use store::{Changes, LayerSize, Store};
+pub use store::{ChangeCounts, LayerSize, Store};
 pub use txn::TxnCursor;
 pub use watch::{Step, Watchers};
 pub use write::WriteTxn;

@@ -40,12 +40,12 @@ pub struct Store {
     pub(crate) uncommitted: u32,
     /// The size of `recent` before the write in progress.
     size_before_write: LayerSize,
-    changes: Changes,
+    changes: ChangeCounts,
 }
 
 /// The number of changes since this store was opened, including those that were rolled back.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Changes {
+pub struct ChangeCounts {
     /// Versions that were written.
     pub puts: u64,
     /// Keys that were deleted.
@@ -81,7 +81,7 @@ impl Store {
             counts: Counts::empty(),
             uncommitted: 0,
             size_before_write: LayerSize::default(),
-            changes: Changes::default(),
+            changes: ChangeCounts::default(),
         }
     }
 
@@ -111,7 +111,7 @@ impl Store {
     }
 
     /// The number of changes since this store was opened.
-    pub fn changes(&self) -> Changes {
+    pub fn changes(&self) -> ChangeCounts {
         self.changes
     }
 

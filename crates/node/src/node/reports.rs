@@ -15,7 +15,7 @@ impl Node {
     /// The counters for metrics. They are cheap to read.
     pub fn counts(&self) -> Counts {
         let store = &self.state.store;
-        let mvcc::Changes { puts, deletes } = store.changes();
+        let mvcc::ChangeCounts { puts, deletes } = store.changes();
         Counts {
             committed: self.raft.as_ref().map_or(0, RaftNode::commit),
             applied: self.state.applied,
