@@ -72,7 +72,7 @@ impl FrozenLayer {
 
     /// Whether `self` and `other` share the same changes in memory.
     #[must_use]
-    pub fn is(&self, other: &Self) -> bool {
+    pub fn shares_changes_with(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.changes, &other.changes)
     }
 

@@ -241,7 +241,10 @@ where
                 }
                 self.free_unused_pages()?;
                 self.reserve_ahead(&layer)?;
-                let flush = self.partial_flush.clone().filter(|flush| flush.layer().is(&layer));
+                let flush = self
+                    .partial_flush
+                    .clone()
+                    .filter(|flush| flush.layer().shares_changes_with(&layer));
                 self.flush_layer(flush.unwrap_or_else(|| Flush::new(layer)), false)
             }
             Job::Purge => {
