@@ -97,7 +97,7 @@ impl Watchers {
 
     /// Cancels all watches as compacted. A replica calls this when its history gets a gap up to
     /// `compact_revision`, since watches would miss the events in the gap.
-    pub fn interrupt(&mut self, compact_revision: i64) {
+    pub fn cancel_all(&mut self, compact_revision: i64) {
         let all = self
             .sessions
             .iter()

@@ -95,7 +95,7 @@ impl State {
         followed.apply_part(&part, is_fresh)?;
         self.store.follow(&part)?;
         if followed.is_incomplete() && !self.followed.is_incomplete() {
-            self.watchers.interrupt(part.compact_revision);
+            self.watchers.cancel_all(part.compact_revision);
         }
         self.followed = followed;
         if part.finished {
