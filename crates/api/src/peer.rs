@@ -199,7 +199,7 @@ pub struct Hello {
     pub accepted: Option<Boot>,
     /// Whether the sender knows that the receiver has accepted it. If so, no reply is needed.
     #[prost(bool, tag = "11")]
-    pub sure: bool,
+    pub knows_accepted: bool,
     /// The feature level of the sender's build, which says what logs and stores it can read.
     #[prost(uint32, tag = "12")]
     pub level: u32,

@@ -158,7 +158,7 @@ impl Greeting<'_> {
             answer: answer(handshake.peer_challenge, self.identity),
             accepted,
             // Report the handshake as done only if the peer has also answered on this link.
-            sure: accepts_us && handshake.answered,
+            knows_accepted: accepts_us && handshake.answered,
             level: self.level,
         };
         Some(self.send(link, name, &PeerBody::Hello(hello)))
@@ -470,7 +470,7 @@ impl Greeting<'_> {
             return vec![self.accept_boot(&name, member, boot)];
         }
         // Both sides keep sending hellos until each has confirmed the handshake.
-        match is_new || !answered || !accepts_us || !hello.sure {
+        match is_new || !answered || !accepts_us || !hello.knows_accepted {
             true => self.greet(&name, (boot, link)).into_iter().collect(),
             false => Vec::new(),
         }

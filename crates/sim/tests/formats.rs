@@ -112,7 +112,7 @@ fn messages_between_members_keep_their_encoding() {
         seen_counter: 6,
         answer: Some(Proof { challenge: 7, proof: 8 }),
         accepted: Some(boot),
-        sure: true,
+        knows_accepted: true,
         level: 9,
         peer_urls: vec!["p".into()],
         joins: true,
