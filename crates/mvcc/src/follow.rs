@@ -12,7 +12,7 @@ use api::{Error, Result};
 
 use crate::base::Damage;
 use crate::encode;
-use crate::history::read_key;
+use crate::history::decode_row_key;
 use crate::key_version::{KeyVersion, Revision, is_tombstone};
 use crate::store::Store;
 
@@ -81,7 +81,7 @@ impl Store {
 }
 
 fn decode_row(row: &HistoryRow) -> Result<(Revision, KeyValue), Damage> {
-    let at = read_key(&row.key)?;
+    let at = decode_row_key(&row.key)?;
     Ok((at, encode::read_row(at, row.value.clone())?))
 }
 
@@ -140,7 +140,7 @@ mod tests {
             let mut store = Store::new();
             for from in (0..rows.len()).step_by(size) {
                 let end = (from + size).min(rows.len());
-                let main = |index: usize| read_key(&rows[index].key).unwrap().main;
+                let main = |index: usize| decode_row_key(&rows[index].key).unwrap().main;
                 let more = end < rows.len() && main(end) == main(end - 1);
                 let in_revision = |index: &usize| main(*index) == main(from);
                 let before = (0..from).rev().take_while(in_revision).count() as u32;

@@ -81,7 +81,7 @@ pub fn history_row(at: Revision, row: &KeyValue) -> HistoryRow {
 }
 
 /// Decodes the revision from the key of a row. Fails if the key is malformed.
-pub fn read_key(key: &[u8]) -> Result<Revision, Damage> {
+pub fn decode_row_key(key: &[u8]) -> Result<Revision, Damage> {
     let number = |offset| Some(i64::from_be_bytes(*key.get(offset..)?.first_chunk()?));
     let revision = || Some((number(0)?, u32::try_from(number(9)?).ok()?));
     let (main, sub) = revision().ok_or_else(|| Damage("a row has no revision".into()))?;

@@ -1,7 +1,7 @@
 //! Restores a backup into a new directory.
 
 use bytes::Bytes;
-use mvcc::history::{self, read_key};
+use mvcc::history::{self, decode_row_key};
 use mvcc::job::{Done, FIRST_GENERATION, Job, Source};
 use thiserror::Error;
 use wal::{Batch, Record};
@@ -89,7 +89,7 @@ where
     let mut checksum = 0;
     for row in backup.rows {
         let (key, value) = row.map_err(|error| invalid(&error))?;
-        let at = read_key(&key).map_err(|damage| invalid(&damage.0))?;
+        let at = decode_row_key(&key).map_err(|damage| invalid(&damage.0))?;
         let row_bytes = key.len() + value.len();
         (bytes, revision) = (bytes + row_bytes as u64, at.main);
         checksum = crc32c::crc32c_append(crc32c::crc32c_append(checksum, &key), &value);

@@ -17,7 +17,7 @@ use archive::{
     Catalog, ChangesName, EndMarker, Moment, Name, Part, PartSplitter, RestorePoint, Retention,
     StateName, Unversioned,
 };
-use mvcc::history::read_key;
+use mvcc::history::decode_row_key;
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 
@@ -143,7 +143,7 @@ impl Series {
             return Ok(false);
         }
         let Some(last) = last else { return Ok(true) };
-        let at = read_key(&last.key).map_err(|damage| anyhow!("{}", damage.0))?;
+        let at = decode_row_key(&last.key).map_err(|damage| anyhow!("{}", damage.0))?;
         if at.main <= self.member.state().purged {
             // Assume a match: the row may have been compacted, so it cannot be compared.
             return Ok(true);

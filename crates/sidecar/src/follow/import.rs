@@ -16,7 +16,7 @@ use api::history::HistoryRow;
 use api::kv::KeyValue;
 use api::{Error, Message as _, Result};
 use mvcc::Revision;
-use mvcc::history::{history_row, read_key};
+use mvcc::history::{decode_row_key, history_row};
 
 use super::batcher::{Batcher, ChangeBatch};
 use super::load::Loaded;
@@ -48,7 +48,7 @@ impl Replica {
         };
         let (mut batcher, mut newest) = (Batcher::default(), revision);
         for row in rows {
-            let at = read_key(&row.key)
+            let at = decode_row_key(&row.key)
                 .map_err(|error| Error::Invalid(format!("kvorum: {}", error.0)))?;
             newest = at.main.max(newest);
             if at.main > revision + 1 {
@@ -97,7 +97,7 @@ impl Replica {
     ) -> Result<Vec<(Revision, HistoryRow)>> {
         let (mut keys, revision) = self.keys().await?;
         for row in rows {
-            if read_key(&row.key).is_ok_and(|at| at.main > compact_revision) {
+            if decode_row_key(&row.key).is_ok_and(|at| at.main > compact_revision) {
                 break;
             }
             if let Ok(pair) = KeyValue::decode(row.value.clone()) {

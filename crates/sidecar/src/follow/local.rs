@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, StoredAuth};
 use api::kv::KeyValue;
 use api::{Bytes, Message as _, Result};
-use mvcc::history::read_key;
+use mvcc::history::decode_row_key;
 
 use super::replica::Replica;
 
@@ -54,7 +54,7 @@ impl Replica {
         let rows = self.history(part).await?.rows.into_iter();
         let pair = |row: api::history::HistoryRow| {
             let pair = KeyValue::decode(row.value).unwrap_or_default();
-            let mod_revision = read_key(&row.key).map_or(0, |at| at.main);
+            let mod_revision = decode_row_key(&row.key).map_or(0, |at| at.main);
             KeyValue { mod_revision, ..pair }
         };
         Ok(rows.map(pair).collect())
