@@ -2,7 +2,7 @@
 
 use api::cluster::Invitation;
 use api::identity::Incarnation;
-use node::{Changes, Config, DEFAULT_TOKEN, Logins, StorageLimits, Timing};
+use node::{Config, DEFAULT_TOKEN, Logins, MembershipConfig, StorageLimits, Timing};
 use wasm_bindgen::prelude::*;
 
 /// The default size of the cache. A tab has less memory than a server.
@@ -112,15 +112,15 @@ impl Options {
         invitation_key.or_else(|| u128::from_str_radix(&self.key()?, 16).ok())
     }
 
-    fn changes(&self) -> Changes {
+    fn changes(&self) -> MembershipConfig {
         let invitation = self.invitation().and_then(|text| Some(Invitation::read(&text)?.0));
         let joins = invitation.is_some() || self.joins().unwrap_or(false);
-        Changes {
+        MembershipConfig {
             joins,
             invitation,
             is_permanent: self.permanent().unwrap_or(false),
             gives_up_place: self.gives_up_place().unwrap_or(false),
-            ..Changes::default()
+            ..MembershipConfig::default()
         }
     }
 

@@ -65,7 +65,7 @@ pub struct Config {
     /// The names in `initial` of the members that do not vote.
     pub learners: Vec<String>,
     /// Settings for joining the cluster, and for membership changes.
-    pub changes: Changes,
+    pub changes: MembershipConfig,
     /// The id for the data directory, used if it is empty. The host draws it at random.
     pub incarnation: Incarnation,
     /// A random id for this boot (one run of the member), chosen by the host.
@@ -89,7 +89,7 @@ pub struct Config {
 
 /// Settings for joining the cluster, and for membership changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Changes {
+pub struct MembershipConfig {
     /// Whether a member with an empty directory joins a running cluster, and never forms one
     /// (`--initial-cluster-state existing`).
     pub joins: bool,
@@ -111,7 +111,7 @@ pub struct Changes {
     pub max_learners: u32,
 }
 
-impl Default for Changes {
+impl Default for MembershipConfig {
     fn default() -> Self {
         let max_learners = api::limits::LEARNERS as u32;
         Self {

@@ -72,8 +72,8 @@ mod window;
 pub use auth::{Hashing, SignedTokens};
 pub use cipher::Cipher;
 pub use config::{
-    Changes, Config, DEFAULT_TOKEN, LinkId, LinkKind, Logins, StartError, StorageLimits, Timing,
-    Urls,
+    Config, DEFAULT_TOKEN, LinkId, LinkKind, Logins, MembershipConfig, StartError, StorageLimits,
+    Timing, Urls,
 };
 pub use glance::{FrameSummary, glance};
 pub use identity::{DirectoryOwner, generation, owner};

@@ -3,7 +3,7 @@
 
 use api::identity::Incarnation;
 use api::report::MemberReport;
-use node::{Changes, Input, Logins, Node, Output, Timing, Urls};
+use node::{Input, Logins, MembershipConfig, Node, Output, Timing, Urls};
 use storage::{Crash, Fault, FreeSpace, Journal, Opened, Progress, StoreWorker};
 
 use crate::clock::{Event, HostClock};
@@ -24,7 +24,7 @@ pub(crate) struct Machine {
     pub(crate) cluster_key: Option<u128>,
     pub(crate) initial: Vec<String>,
     /// The member's options for membership changes.
-    pub(crate) changes: Changes,
+    pub(crate) changes: MembershipConfig,
     /// The feature level of the installed build: the version of the replicated commands that it
     /// supports.
     pub(crate) level: u32,
@@ -82,7 +82,7 @@ impl Machine {
             token: token.into(),
             cluster_key: None,
             initial: initial.to_vec(),
-            changes: Changes::default(),
+            changes: MembershipConfig::default(),
             level: node::LEVEL,
             disk,
             durable: Durable::default(),
@@ -188,7 +188,7 @@ impl Cluster {
     }
 
     /// Sets the member's options for membership changes, from its next start on.
-    pub fn set_changes(&mut self, name: &str, changes: Changes) {
+    pub fn set_changes(&mut self, name: &str, changes: MembershipConfig) {
         self.with_machine(name, |machine| machine.changes = changes);
     }
 

@@ -56,7 +56,7 @@ use std::error::Error;
 
 use api::session::ServerMessage;
 use goldenscript::{ArgumentConsumer, Command, Context};
-use node::{Changes, StorageLimits};
+use node::{MembershipConfig, StorageLimits};
 use storage::Crash;
 
 use crate::cluster::{Cluster, Links, Settings};
@@ -296,7 +296,7 @@ impl Runner {
                 let (strict, alone) = (!has("hasty"), has("alone"));
                 let max_learners = if has("three-learners") { 3 } else { 1 };
                 let (is_permanent, gives_up_place) = (!has("guest"), has("in-memory"));
-                let changes = Changes {
+                let changes = MembershipConfig {
                     joins,
                     invitation,
                     is_permanent,

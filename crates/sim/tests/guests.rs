@@ -7,7 +7,7 @@ use std::env;
 use api::cluster::{Invitation, MemberAddRequest};
 use api::kv::PutRequest;
 use api::session::{Call, ClientMessage, Request, ServerMessage};
-use node::Changes;
+use node::MembershipConfig;
 use sim::random::Random;
 use sim::{Cluster, Links, Settings};
 use storage::Crash;
@@ -41,11 +41,11 @@ impl Fixture {
         }
         for name in &guests {
             cluster.add(name, name, "default", "token", std::slice::from_ref(name));
-            let guest_options = Changes {
+            let guest_options = MembershipConfig {
                 joins: true,
                 is_permanent: false,
                 invitation: Some(INVITATION_KEY),
-                ..Changes::default()
+                ..MembershipConfig::default()
             };
             cluster.set_changes(name, guest_options);
         }

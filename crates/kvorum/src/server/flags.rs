@@ -9,7 +9,8 @@ use anyhow::{Context, Result, bail};
 use api::cluster::Invitation;
 use clap::{ArgAction, ValueEnum};
 use node::{
-    Changes, DEFAULT_TOKEN, DirectoryOwner, Logins, SignedTokens, StorageLimits, Timing, Urls,
+    DEFAULT_TOKEN, DirectoryOwner, Logins, MembershipConfig, SignedTokens, StorageLimits, Timing,
+    Urls,
 };
 use sidecar::parse_duration;
 
@@ -218,7 +219,7 @@ pub(crate) struct Settings {
     first_start_error: Option<anyhow::Error>,
     pub(crate) relays: Vec<ListenUrl>,
     /// How the member takes part in membership changes.
-    pub(crate) changes: Changes,
+    pub(crate) changes: MembershipConfig,
     /// The token that distinguishes clusters whose members have the same names.
     pub(crate) token: String,
     /// The cluster's name at a hub, and its key if it is private.
@@ -296,7 +297,7 @@ impl ServerArgs {
                 Some(link) => vec![link.hub.clone()],
                 None => self.relay.clone(),
             },
-            changes: Changes {
+            changes: MembershipConfig {
                 invitation: self.join.as_ref().map(|link| link.key),
                 is_permanent: true,
                 gives_up_place: false,

@@ -4,7 +4,7 @@
 use api::Error;
 use api::cluster::{Invitation, MemberAddRequest};
 use api::session::Request;
-use node::Changes;
+use node::MembershipConfig;
 use storage::Crash;
 
 use super::Failure;
@@ -42,8 +42,9 @@ impl Simulation {
         for guest in GUESTS {
             self.cluster.add(guest, guest, NAME, "token", &[guest.to_owned()]);
             self.cluster.slow_turns(guest, self.plan.turn_ms);
-            let changes = Changes { joins: true, invitation: key, ..Changes::default() };
-            self.cluster.set_changes(guest, Changes { is_permanent: false, ..changes });
+            let changes =
+                MembershipConfig { joins: true, invitation: key, ..MembershipConfig::default() };
+            self.cluster.set_changes(guest, MembershipConfig { is_permanent: false, ..changes });
             self.start(guest)?;
         }
         self.wait_for(LEADER_TIMEOUT_MS, "leader with guests", Cluster::has_leader)?;

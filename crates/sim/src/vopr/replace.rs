@@ -3,7 +3,7 @@
 use api::Error;
 use api::cluster::{Invitation, MemberAddRequest, MemberRemoveRequest};
 use api::session::Request;
-use node::Changes;
+use node::MembershipConfig;
 use storage::Crash;
 
 use super::Failure;
@@ -65,8 +65,10 @@ impl Simulation {
         let members = self.members.clone();
         self.cluster.add(NEW, NEW, NAME, "token", &members);
         self.cluster.slow_turns(NEW, self.plan.turn_ms);
-        self.cluster
-            .set_changes(NEW, Changes { joins: true, invitation: key, ..Changes::default() });
+        self.cluster.set_changes(
+            NEW,
+            MembershipConfig { joins: true, invitation: key, ..MembershipConfig::default() },
+        );
         self.start(NEW)?;
         self.maybe_restart_member()?;
         self.wait_for(
