@@ -93,7 +93,7 @@ impl Options {
             shown_name: String::new(),
             initial: self.members().ok_or_else(|| missing("members"))?,
             learners: Vec::new(),
-            changes: self.changes(),
+            membership: self.membership(),
             incarnation: Incarnation(u128::from(random()?) << 64 | u128::from(random()?)),
             nonce: random()?,
             seed: random()?,
@@ -112,7 +112,7 @@ impl Options {
         invitation_key.or_else(|| u128::from_str_radix(&self.key()?, 16).ok())
     }
 
-    fn changes(&self) -> MembershipConfig {
+    fn membership(&self) -> MembershipConfig {
         let invitation = self.invitation().and_then(|text| Some(Invitation::read(&text)?.0));
         let joins = invitation.is_some() || self.joins().unwrap_or(false);
         MembershipConfig {

@@ -65,7 +65,7 @@ pub struct Config {
     /// The names in `initial` of the members that do not vote.
     pub learners: Vec<String>,
     /// Settings for joining the cluster, and for membership changes.
-    pub changes: MembershipConfig,
+    pub membership: MembershipConfig,
     /// The id for the data directory, used if it is empty. The host draws it at random.
     pub incarnation: Incarnation,
     /// A random id for this boot (one run of the member), chosen by the host.

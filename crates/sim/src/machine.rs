@@ -24,7 +24,7 @@ pub(crate) struct Machine {
     pub(crate) cluster_key: Option<u128>,
     pub(crate) initial: Vec<String>,
     /// The member's options for membership changes.
-    pub(crate) changes: MembershipConfig,
+    pub(crate) membership: MembershipConfig,
     /// The feature level of the installed build: the version of the replicated commands that it
     /// supports.
     pub(crate) level: u32,
@@ -82,7 +82,7 @@ impl Machine {
             token: token.into(),
             cluster_key: None,
             initial: initial.to_vec(),
-            changes: MembershipConfig::default(),
+            membership: MembershipConfig::default(),
             level: node::LEVEL,
             disk,
             durable: Durable::default(),
@@ -137,7 +137,7 @@ impl Cluster {
             shown_name: String::new(),
             initial: machine.initial.clone(),
             learners: self.settings.learners.clone(),
-            changes: machine.changes,
+            membership: machine.membership,
             incarnation: Incarnation(incarnation),
             nonce,
             seed: self.settings.seed,
@@ -188,8 +188,8 @@ impl Cluster {
     }
 
     /// Sets the member's options for membership changes, from its next start on.
-    pub fn set_changes(&mut self, name: &str, changes: MembershipConfig) {
-        self.with_machine(name, |machine| machine.changes = changes);
+    pub fn set_changes(&mut self, name: &str, membership: MembershipConfig) {
+        self.with_machine(name, |machine| machine.membership = membership);
     }
 
     /// Empties the directory of a machine that does not run.

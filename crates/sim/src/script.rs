@@ -296,7 +296,7 @@ impl Runner {
                 let (strict, alone) = (!has("hasty"), has("alone"));
                 let max_learners = if has("three-learners") { 3 } else { 1 };
                 let (is_permanent, gives_up_place) = (!has("guest"), has("in-memory"));
-                let changes = MembershipConfig {
+                let membership = MembershipConfig {
                     joins,
                     invitation,
                     is_permanent,
@@ -305,7 +305,7 @@ impl Runner {
                     force_new_cluster: alone,
                     max_learners,
                 };
-                self.cluster.set_changes(&name, changes);
+                self.cluster.set_changes(&name, membership);
             }
             "install" => self.cluster.set_level(&name, next_arg(&mut args)?.parse()?),
             "wipe" => self.cluster.wipe(&name),

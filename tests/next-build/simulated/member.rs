@@ -46,7 +46,7 @@ pub(crate) fn start(
         shown_name: String::new(),
         initial: all.to_vec(),
         learners: Vec::new(),
-        changes: <_>::default(),
+        membership: <_>::default(),
         incarnation: Incarnation(u128::from(nonce)),
         nonce,
         seed: nonce,

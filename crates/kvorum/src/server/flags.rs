@@ -219,7 +219,7 @@ pub(crate) struct Settings {
     first_start_error: Option<anyhow::Error>,
     pub(crate) relays: Vec<ListenUrl>,
     /// How the member takes part in membership changes.
-    pub(crate) changes: MembershipConfig,
+    pub(crate) membership: MembershipConfig,
     /// The token that distinguishes clusters whose members have the same names.
     pub(crate) token: String,
     /// The cluster's name at a hub, and its key if it is private.
@@ -297,7 +297,7 @@ impl ServerArgs {
                 Some(link) => vec![link.hub.clone()],
                 None => self.relay.clone(),
             },
-            changes: MembershipConfig {
+            membership: MembershipConfig {
                 invitation: self.join.as_ref().map(|link| link.key),
                 is_permanent: true,
                 gives_up_place: false,
@@ -437,7 +437,7 @@ impl ServerArgs {
 impl Settings {
     /// Whether this is the first start of a member that forms a cluster.
     pub(super) fn is_new(&self) -> bool {
-        !self.changes.joins
+        !self.membership.joins
             && disk::is_empty(&self.data_dir)
             && !disk::has_etcd_files(&self.data_dir)
     }

@@ -297,7 +297,7 @@ fn config(settings: &Settings) -> Result<Config> {
         shown_name: settings.shown_name.clone(),
         initial: settings.initial.keys().cloned().collect(),
         learners: Vec::new(),
-        changes: settings.changes,
+        membership: settings.membership,
         incarnation: Incarnation(random_u128()?),
         nonce: random()?,
         seed: random()?,
@@ -337,7 +337,7 @@ fn connect_peers(
         has_relayed: settings.is_mixed(),
         connects_to_relays: settings.is_mixed(),
     };
-    let me = peers::LocalMember { name: settings.name.clone(), joins: settings.changes.joins };
+    let me = peers::LocalMember { name: settings.name.clone(), joins: settings.membership.joins };
     tokio::spawn(peers::dial_members(me, peers, tls.clone(), node.clone(), stop.clone()));
     for url in &settings.relays {
         let urls = vec![url.clone()];

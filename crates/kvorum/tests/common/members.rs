@@ -96,7 +96,7 @@ impl Member {
             shown_name: String::new(),
             initial: self.cluster.clone(),
             learners: Vec::new(),
-            changes: <_>::default(),
+            membership: <_>::default(),
             incarnation: Incarnation(u128::from(random()) << 64 | u128::from(random())),
             nonce: random(),
             seed: random(),

@@ -15,7 +15,7 @@ const WAIT_ELECTION_TIMEOUTS: u64 = 2;
 impl Node {
     /// Whether this member takes part in forming a cluster.
     fn is_forming(&self) -> bool {
-        let is_new = self.identity.formation().is_none() && !self.config.changes.joins;
+        let is_new = self.identity.formation().is_none() && !self.config.membership.joins;
         is_new && matches!(self.phase, Phase::Forming) && self.config.initial.len() > 1
     }
 

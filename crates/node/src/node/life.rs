@@ -62,7 +62,7 @@ impl Node {
         let Config { seed, timing, .. } = self.config;
         let mut conf = self.state.members.conf();
         self.state.flushed_conf.clone_from(&conf);
-        let force_new_cluster = self.config.changes.force_new_cluster;
+        let force_new_cluster = self.config.membership.force_new_cluster;
         if force_new_cluster {
             conf = ConfState { voters: vec![me.0], ..ConfState::default() };
         }

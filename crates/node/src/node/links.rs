@@ -363,9 +363,9 @@ impl Node {
                 .raft
                 .as_ref()
                 .is_some_and(|raft| raft.is_leader() && raft.has_committed_in_term()),
-            joins: self.config.changes.joins,
-            invitation: self.config.changes.invitation,
-            is_permanent: self.config.changes.is_permanent,
+            joins: self.config.membership.joins,
+            invitation: self.config.membership.invitation,
+            is_permanent: self.config.membership.is_permanent,
             shown_name: &self.config.shown_name,
             rules: self.rules(),
             members: &self.state.members,

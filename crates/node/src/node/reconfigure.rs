@@ -313,7 +313,7 @@ impl Node {
     }
 
     fn check_started(&self, started: usize, voters: usize) -> Result<()> {
-        match self.config.changes.strict && started < voters / 2 + 1 {
+        match self.config.membership.strict && started < voters / 2 + 1 {
             true => Err(Error::MemberNotEnoughStarted),
             false => Ok(()),
         }
@@ -327,7 +327,7 @@ impl Node {
         }
         // The connected members must be a majority of the enlarged cluster, because the new member
         // is not connected yet.
-        let strict = self.config.changes.strict;
+        let strict = self.config.membership.strict;
         match strict && voters > 1 && self.connected_count() < voters.div_ceil(2) + 1 {
             true => Err(Error::Unhealthy),
             false => Ok(()),
@@ -343,7 +343,7 @@ impl Node {
         let (votes, voters) = (member.votes, self.voter_count(None));
         if !member.learner && !self.rules().is_guest(member) {
             self.check_started(self.started_count(Some(id)), voters - 1)?;
-            let strict = self.config.changes.strict;
+            let strict = self.config.membership.strict;
             if strict && is_up && self.connected_count() - 1 < (voters - 1) / 2 + 1 {
                 return Err(Error::Unhealthy);
             }
@@ -392,7 +392,7 @@ impl Node {
 
     /// With `--force-new-cluster`, removes all other members, one at a time.
     pub(super) fn remove_others(&mut self) {
-        if !self.config.changes.force_new_cluster || self.raft.is_none() {
+        if !self.config.membership.force_new_cluster || self.raft.is_none() {
             return;
         }
         let Some((_, me)) = self.me() else { return };
@@ -410,7 +410,7 @@ impl Node {
             // Do not finish yet: entries that are not applied may add more members.
             (None, _) if !is_up_to_date => {}
             (None, _) => {
-                self.config.changes.force_new_cluster = false;
+                self.config.membership.force_new_cluster = false;
                 self.raft.as_mut().into_iter().for_each(|raft| raft.set_force_new_cluster(false));
             }
         }

@@ -110,12 +110,12 @@ impl Node {
             Phase::Starting | Phase::Forming => {
                 let awaited = self.greeting().awaited();
                 let text = match awaited.as_slice() {
-                    [] if self.config.changes.invitation.is_some() => {
+                    [] if self.config.membership.invitation.is_some() => {
                         "kvorum: this member has an invitation, and is waiting for its cluster \
                          to admit it"
                             .into()
                     }
-                    [] if self.config.changes.joins => {
+                    [] if self.config.membership.joins => {
                         let name = &self.config.name;
                         format!(
                             "kvorum: this member waits to be added to its cluster: etcdctl member \
@@ -282,7 +282,7 @@ impl Node {
                 check_urls(&add.peer_urls)?;
                 // Put the limit into the entry, so that all members enforce the same one, whatever
                 // their own flags say. 0 means the default.
-                add.max_learners = match self.config.changes.max_learners {
+                add.max_learners = match self.config.membership.max_learners {
                     max if add.is_learner && max != LEARNERS as u32 => max,
                     _ => 0,
                 };

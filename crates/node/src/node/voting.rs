@@ -48,7 +48,7 @@ impl Node {
     fn server_among_guests(&self, rules: Rules) -> Option<StatusChange> {
         let me = self.me().map(|(_, me)| me);
         let is_server = |member: &&ClusterMember| match Some(member.id) == me {
-            true => self.config.changes.is_permanent,
+            true => self.config.membership.is_permanent,
             false => {
                 let peer = self.peers.by_name.get(&member.name).filter(|peer| peer.is_up());
                 peer.is_some_and(|peer| peer.is_permanent)
@@ -88,7 +88,7 @@ impl Node {
     /// Requests the removal of this member, if it is a guest whose data does not outlive its
     /// process.
     pub(super) fn request_own_removal(&mut self) {
-        let is_ephemeral = self.config.changes.gives_up_place;
+        let is_ephemeral = self.config.membership.gives_up_place;
         let Some((_, me)) = self.me().filter(|_| is_ephemeral) else { return };
         let rules = self.rules();
         let is_guest = self.state.members.get(me).is_some_and(|member| rules.is_guest(member));

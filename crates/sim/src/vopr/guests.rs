@@ -42,9 +42,9 @@ impl Simulation {
         for guest in GUESTS {
             self.cluster.add(guest, guest, NAME, "token", &[guest.to_owned()]);
             self.cluster.slow_turns(guest, self.plan.turn_ms);
-            let changes =
+            let membership =
                 MembershipConfig { joins: true, invitation: key, ..MembershipConfig::default() };
-            self.cluster.set_changes(guest, MembershipConfig { is_permanent: false, ..changes });
+            self.cluster.set_changes(guest, MembershipConfig { is_permanent: false, ..membership });
             self.start(guest)?;
         }
         self.wait_for(LEADER_TIMEOUT_MS, "leader with guests", Cluster::has_leader)?;

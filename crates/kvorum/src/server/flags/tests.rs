@@ -55,7 +55,7 @@ fn an_invitation_link_gives_the_relay_cluster_and_key() {
     let joined = joined.expect("a valid link");
     assert_eq!((&*joined.cluster, joined.cluster_key), ("default", None));
     assert_eq!(join(&joined.relays), "http://h:1");
-    assert!(joined.changes.joins && joined.changes.invitation.is_some());
+    assert!(joined.membership.joins && joined.membership.invitation.is_some());
     assert!(joined.initial["a"].is_empty(), "an invited member must have no peer URL");
     let link = format!("--join=http://h:1/#join={key}");
     let dialed = settings(&["--name=a", &link, "--initial-advertise-peer-urls=http://a:1"]);

@@ -113,7 +113,7 @@ impl SingleMember {
             shown_name: String::new(),
             initial: vec!["a".into()],
             learners: Vec::new(),
-            changes: <_>::default(),
+            membership: <_>::default(),
             incarnation: Incarnation(1),
             nonce: 1,
             seed: 1,
