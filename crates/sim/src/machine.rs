@@ -188,7 +188,7 @@ impl Cluster {
     }
 
     /// Sets the member's options for membership changes, from its next start on.
-    pub fn set_changes(&mut self, name: &str, membership: MembershipConfig) {
+    pub fn set_membership(&mut self, name: &str, membership: MembershipConfig) {
         self.with_machine(name, |machine| machine.membership = membership);
     }
 

@@ -305,7 +305,7 @@ impl Runner {
                     force_new_cluster: alone,
                     max_learners,
                 };
-                self.cluster.set_changes(&name, membership);
+                self.cluster.set_membership(&name, membership);
             }
             "install" => self.cluster.set_level(&name, next_arg(&mut args)?.parse()?),
             "wipe" => self.cluster.wipe(&name),

@@ -47,7 +47,7 @@ impl Fixture {
                 invitation: Some(INVITATION_KEY),
                 ..MembershipConfig::default()
             };
-            cluster.set_changes(name, guest_options);
+            cluster.set_membership(name, guest_options);
         }
         Self { cluster, servers, guests, last_id: 0 }
     }

@@ -44,7 +44,8 @@ impl Simulation {
             self.cluster.slow_turns(guest, self.plan.turn_ms);
             let membership =
                 MembershipConfig { joins: true, invitation: key, ..MembershipConfig::default() };
-            self.cluster.set_changes(guest, MembershipConfig { is_permanent: false, ..membership });
+            self.cluster
+                .set_membership(guest, MembershipConfig { is_permanent: false, ..membership });
             self.start(guest)?;
         }
         self.wait_for(LEADER_TIMEOUT_MS, "leader with guests", Cluster::has_leader)?;

@@ -65,7 +65,7 @@ impl Simulation {
         let members = self.members.clone();
         self.cluster.add(NEW, NEW, NAME, "token", &members);
         self.cluster.slow_turns(NEW, self.plan.turn_ms);
-        self.cluster.set_changes(
+        self.cluster.set_membership(
             NEW,
             MembershipConfig { joins: true, invitation: key, ..MembershipConfig::default() },
         );
