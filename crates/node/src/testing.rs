@@ -310,7 +310,7 @@ pub struct RaftView {
     /// Whether the member leads.
     pub leads: bool,
     /// Whether the member is the only voter. There may be learners.
-    pub alone: bool,
+    pub is_only_voter: bool,
     /// The last index that the member knows to be committed.
     pub commit: u64,
     /// Index and term of the last entry that is no longer in its log.

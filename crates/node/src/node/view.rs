@@ -20,7 +20,7 @@ impl Node {
             id: self.me()?.1.0,
             term: raft.term(),
             leads: raft.is_leader(),
-            alone: raft.voters().len() == 1,
+            is_only_voter: raft.voters().len() == 1,
             commit: raft.commit(),
             anchor: (raft.anchor().index, raft.anchor().term),
             last: raft.log().last(),

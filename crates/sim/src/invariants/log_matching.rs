@@ -44,7 +44,7 @@ impl Logs {
     /// Checks that the node's new entries match all known entries with the same index and term.
     pub fn check(&mut self, state: &NodeState<'_>, truth: &CommittedLog) -> Check {
         let machine = state.machine;
-        if state.view.alone
+        if state.view.is_only_voter
             && self.logs.get(machine).is_none_or(|(process, _)| *process != state.process_id)
         {
             self.logs.remove(machine);
