@@ -119,7 +119,7 @@ impl Options {
             joins,
             invitation,
             is_permanent: self.permanent().unwrap_or(false),
-            gives_up_place: self.gives_up_place().unwrap_or(false),
+            is_ephemeral: self.gives_up_place().unwrap_or(false),
             ..MembershipConfig::default()
         }
     }

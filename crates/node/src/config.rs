@@ -100,7 +100,7 @@ pub struct MembershipConfig {
     pub is_permanent: bool,
     /// Whether a guest removes itself from the cluster on shutdown, because its data does not
     /// outlive its process.
-    pub gives_up_place: bool,
+    pub is_ephemeral: bool,
     /// Whether the member, as the leader, rejects changes that could lose the quorum
     /// (`--strict-reconfig-check`).
     pub strict: bool,
@@ -118,7 +118,7 @@ impl Default for MembershipConfig {
             joins: false,
             invitation: None,
             is_permanent: true,
-            gives_up_place: false,
+            is_ephemeral: false,
             strict: true,
             force_new_cluster: false,
             max_learners,

@@ -295,12 +295,12 @@ impl Runner {
                 let joins = has("joins") || invitation.is_some();
                 let (strict, alone) = (!has("hasty"), has("alone"));
                 let max_learners = if has("three-learners") { 3 } else { 1 };
-                let (is_permanent, gives_up_place) = (!has("guest"), has("in-memory"));
+                let (is_permanent, is_ephemeral) = (!has("guest"), has("in-memory"));
                 let membership = MembershipConfig {
                     joins,
                     invitation,
                     is_permanent,
-                    gives_up_place,
+                    is_ephemeral,
                     strict,
                     force_new_cluster: alone,
                     max_learners,

@@ -300,7 +300,7 @@ impl ServerArgs {
             membership: MembershipConfig {
                 invitation: self.join.as_ref().map(|link| link.key),
                 is_permanent: true,
-                gives_up_place: false,
+                is_ephemeral: false,
                 joins: self.join.is_some() || self.initial_cluster_state == ClusterState::Existing,
                 strict: self.strict_reconfig_check,
                 force_new_cluster: self.force_new_cluster,

@@ -88,7 +88,7 @@ impl Node {
     /// Requests the removal of this member, if it is a guest whose data does not outlive its
     /// process.
     pub(super) fn request_own_removal(&mut self) {
-        let is_ephemeral = self.config.membership.gives_up_place;
+        let is_ephemeral = self.config.membership.is_ephemeral;
         let Some((_, me)) = self.me().filter(|_| is_ephemeral) else { return };
         let rules = self.rules();
         let is_guest = self.state.members.get(me).is_some_and(|member| rules.is_guest(member));
