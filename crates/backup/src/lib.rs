@@ -16,7 +16,7 @@ mod status;
 
 pub use export::Export;
 pub use import::{Import, Invalid};
-pub use restore::{Contents, restore, write};
+pub use restore::{Metadata, restore, write};
 pub use status::{KvHash, Status, check};
 
 /// The names of etcd's buckets, and of some keys in them.

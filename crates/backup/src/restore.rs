@@ -12,7 +12,7 @@ const ROWS_PER_PART: usize = 1000;
 
 /// The data of a database other than its rows.
 #[derive(Clone, Debug, Default)]
-pub struct Contents {
+pub struct Metadata {
     /// The compact revision, or 0.
     pub compact_revision: i64,
     /// All leases.
@@ -33,7 +33,7 @@ pub fn restore(
     output: impl FnMut(&[u8]) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let metadata = || {
-        Ok(Contents {
+        Ok(Metadata {
             compact_revision: compact_revision.map_or_else(|| backup.compact_revision(), Ok)?,
             leases: backup.leases()?,
             auth: backup.auth()?,
@@ -53,7 +53,7 @@ fn damaged(error: Invalid) -> Error {
 /// # Errors
 /// Fails if a row cannot be read, or `output` fails.
 pub fn write<R: Iterator<Item = Result<HistoryRow, Invalid>>>(
-    metadata: &Contents,
+    metadata: &Metadata,
     rows: impl Fn() -> R,
     append_hash: bool,
     mut output: impl FnMut(&[u8]) -> Result<(), Error>,

@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use anyhow::{Result, anyhow, bail};
 use api::{Code, Error};
 use archive::{Catalog, Moment, Name, Rebuilt, RestorePoint};
-use backup::Contents;
+use backup::Metadata;
 use clap::{Parser, Subcommand};
 use ctl::File as _;
 use sidecar::archive::{Archive, format_time, parse_moment};
@@ -196,7 +196,7 @@ fn write_backup(
     has_hash: bool,
 ) -> Result<()> {
     let Rebuilt { compact_revision, rows, unversioned, .. } = rebuilt;
-    let contents = Contents {
+    let contents = Metadata {
         compact_revision: marked_revision.unwrap_or(compact_revision),
         leases: unversioned.leases,
         auth: unversioned.auth,
