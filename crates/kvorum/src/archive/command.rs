@@ -196,7 +196,7 @@ fn write_backup(
     has_hash: bool,
 ) -> Result<()> {
     let Rebuilt { compact_revision, rows, unversioned, .. } = rebuilt;
-    let contents = Metadata {
+    let metadata = Metadata {
         compact_revision: marked_revision.unwrap_or(compact_revision),
         leases: unversioned.leases,
         auth: unversioned.auth,
@@ -206,7 +206,7 @@ fn write_backup(
     let write = || {
         let mut file = files::create(&path).map_err(internal_error)?;
         let rows = || rows.iter().cloned().map(Ok);
-        backup::write(&contents, rows, has_hash, |bytes| {
+        backup::write(&metadata, rows, has_hash, |bytes| {
             file.append(bytes).map_err(internal_error)
         })?;
         file.finish().map_err(internal_error)
