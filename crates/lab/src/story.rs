@@ -137,7 +137,7 @@ impl Story {
     /// durable index of each member.
     pub(crate) fn record_member(&mut self, at: u64, current: MemberSample, durable: &[u64]) {
         let before = self.recording.latest(&current.member.name).cloned();
-        let runs = |sample: &MemberSample| sample.member.lifecycle != ProcessState::Down;
+        let runs = |sample: &MemberSample| sample.member.process_state != ProcessState::Down;
         if let Some(before) = before.as_ref().filter(|before| runs(before) && runs(&current)) {
             self.role(at, before, &current, durable.len());
             self.dropped(at, before, &current);

@@ -289,7 +289,7 @@ impl World {
             detail.leader = None;
             let member = Member {
                 name: name.into(),
-                lifecycle: ProcessState::Down,
+                process_state: ProcessState::Down,
                 term: known.member.term,
                 log: Log { last, synced: last, terms: terms(&detail.entries), ..Log::default() },
                 ..Member::default()
@@ -324,7 +324,7 @@ impl World {
         let member = Member {
             name: name.into(),
             role,
-            lifecycle,
+            process_state: lifecycle,
             term: report.term,
             revision: report.revision,
             log: Log {

@@ -22,7 +22,7 @@ pub fn member(
         let log = Log { last, ..was.log };
         return Member {
             name: name.into(),
-            lifecycle: ProcessState::Down,
+            process_state: ProcessState::Down,
             role: Role::Follower,
             log,
             ..was
@@ -35,7 +35,7 @@ pub fn member(
             State::Candidate => Role::Candidate,
             _ => Role::Follower,
         },
-        lifecycle: if frozen { ProcessState::Frozen } else { ProcessState::Up },
+        process_state: if frozen { ProcessState::Frozen } else { ProcessState::Up },
         term: report.term,
         revision: report.revision,
         log: Log {
@@ -51,7 +51,7 @@ pub fn member(
 /// The facts for lessons.
 pub fn facts(scene: &Scene) -> Facts {
     let mut facts = Facts::default();
-    let up = || scene.members.iter().filter(|member| member.lifecycle == ProcessState::Up);
+    let up = || scene.members.iter().filter(|member| member.process_state == ProcessState::Up);
     // There may be two leaders, because a disconnected one may still lead an older term.
     let leader = up().filter(|member| member.role == Role::Leader).max_by_key(|m| m.term);
     facts.set_if("leader", leader.map(|member| member.name.as_str()));
@@ -62,7 +62,7 @@ pub fn facts(scene: &Scene) -> Facts {
     facts.set("running", up().count());
     facts.set("members", scene.members.len());
     facts.set("troubled links", scene.faults.len());
-    let frozen = scene.members.iter().filter(|member| member.lifecycle == ProcessState::Frozen);
+    let frozen = scene.members.iter().filter(|member| member.process_state == ProcessState::Frozen);
     facts.set("frozen", frozen.count());
     facts
 }
@@ -88,9 +88,12 @@ mod tests {
     #[test]
     fn a_crash_loses_unsynced_entries() {
         let runs = member("1", State::Leader, Some(&report(5, 4)), false, None);
-        assert_eq!((runs.role, runs.lifecycle, runs.log.last), (Role::Leader, ProcessState::Up, 5));
+        assert_eq!(
+            (runs.role, runs.process_state, runs.log.last),
+            (Role::Leader, ProcessState::Up, 5)
+        );
         let down = member("1", State::Stopped, None, false, Some(&runs));
-        assert_eq!((down.lifecycle, down.log.last, down.term), (ProcessState::Down, 4, 2));
+        assert_eq!((down.process_state, down.log.last, down.term), (ProcessState::Down, 4, 2));
     }
 
     #[test]

@@ -187,7 +187,7 @@ fn is_shown(kind: Kind) -> bool {
 
 /// Whether a change is visible in the diagram.
 fn is_visible((old, new): &(Member, Member)) -> bool {
-    (old.role, old.term, old.lifecycle) != (new.role, new.term, new.lifecycle)
+    (old.role, old.term, old.process_state) != (new.role, new.term, new.process_state)
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ pub struct Member {
     /// The member's role, in its own view.
     pub role: Role,
     /// Whether the member runs.
-    pub lifecycle: ProcessState,
+    pub process_state: ProcessState,
     /// Raft term.
     pub term: u64,
     /// The store's revision.

@@ -156,7 +156,7 @@ fn Node(name: String, static_scene: Memo<Scene>, picked: RwSignal<Option<Part>>)
 
 /// The name of a member's state in the style sheet.
 fn role(member: &Member) -> &'static str {
-    match (member.lifecycle, member.role) {
+    match (member.process_state, member.role) {
         (ProcessState::Down, _) => "down",
         (ProcessState::Frozen, _) => "frozen",
         (_, Role::Leader) => "leader",
@@ -173,7 +173,7 @@ fn long_text(member: &Member) -> String {
 }
 
 fn text(member: &Member) -> String {
-    let role = match (member.lifecycle, member.role) {
+    let role = match (member.process_state, member.role) {
         (ProcessState::Down, _) => return "not running".into(),
         (ProcessState::Frozen, _) => "frozen",
         (_, Role::Leader) => "leader",
@@ -204,8 +204,9 @@ fn Link(
     let is_down = Memo::new(move |_| {
         let pair = pair.read_value();
         let is_end = |m: &&Member| m.name == pair.0 || m.name == pair.1;
-        static_scene
-            .with(|s| s.members.iter().filter(is_end).any(|m| m.lifecycle == ProcessState::Down))
+        static_scene.with(|s| {
+            s.members.iter().filter(is_end).any(|m| m.process_state == ProcessState::Down)
+        })
     });
     let state = move || fault.get().map(fault_label).or(is_down.get().then_some("down"));
     let path = move || {

@@ -16,7 +16,7 @@ pub(super) fn Strips(scene: Memo<Scene>) -> impl IntoView {
         scene.with(|s| {
             let window = s.window(SHOWN_ENTRIES);
             let row = |m: &crate::rules::scene::Member| {
-                row(&m.name, m.lifecycle == ProcessState::Down, &m.log, &window)
+                row(&m.name, m.process_state == ProcessState::Down, &m.log, &window)
             };
             s.members.iter().map(row).collect_view()
         })

@@ -40,7 +40,7 @@ fn MemberActions(name: String) -> impl IntoView {
     let lifecycle = Memo::new(move |_| {
         player.view.with(|view| {
             let members = &view.scene.members;
-            members.iter().find(|m| m.name == *stored_name.read_value()).map(|m| m.lifecycle)
+            members.iter().find(|m| m.name == *stored_name.read_value()).map(|m| m.process_state)
         })
     });
     let detail = Memo::new(move |_| {
