@@ -80,7 +80,7 @@ async function afterKill(hub, browser, puts, promised) {
   await browser.start();
   const page = await browser.open('/');
   await page.leader();
-  for (const name of MEMBERS) await page.member(name, { place: /in this tab · keeps files/ });
+  for (const name of MEMBERS) await page.member(name, { place: /in this tab · on disk/ });
   return promised.broken(hub.etcdctl);
 }
 

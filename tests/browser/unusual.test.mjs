@@ -125,7 +125,7 @@ scene('a member whose data is there does not live in memory beside it', async (s
   await serve(hub, site);
   await page.page.reload();
   await page.leader();
-  for (const name of MEMBERS) await page.member(name, { place: /keeps files/ });
+  for (const name of MEMBERS) await page.member(name, { place: /on disk/ });
   assert.equal(await hub.etcdctl.value('k'), 'v');
 });
 

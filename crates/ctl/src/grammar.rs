@@ -42,7 +42,7 @@ pub(crate) struct Flag {
 /// The type of a flag's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// No value, or `=false`.
+    /// A switch: `--flag` means true, and `--flag=false` means false.
     Bool,
     Int,
     Text,
@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_may_stand_anywhere_and_have_two_forms() {
+    fn long_and_short_flags_are_accepted_in_any_position() {
         let input = parse("-w=json get --rev 3 a --limit=0x10 --prefix -- -b").unwrap();
         assert_eq!(input.command().name, "get");
         assert_eq!((input.number("rev"), input.number("limit")), (3, 16));

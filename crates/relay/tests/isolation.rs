@@ -28,8 +28,8 @@ enum Action {
 fn identity() -> impl Strategy<Value = MemberIdentity> {
     let name = prop_oneof![Just(STRANGER_NAME), Just("1")].prop_map(str::to_owned);
     let formed = prop_oneof![Just(None), Just(Some((ClusterId(2), RaftId(7))))];
-    // The stranger never uses a directory of the others, because a newer connection of the same
-    // directory correctly replaces the older one.
+    // The stranger never uses another member's incarnation (the id of its data directory): the
+    // relay would take that for a reconnection, and close the older connection.
     (name, 50_u128..52, 1_u64..3, formed).prop_map(|(name, inc, counter, formed)| MemberIdentity {
         name,
         incarnation: Incarnation(inc),
@@ -84,13 +84,12 @@ fn any_frame() -> impl Strategy<Value = Vec<u8>> {
         1 => Just(Frame::Rebind { hosted: others.into() }),
         1 => Just(Frame::Rebound { reason: String::new() }),
     ];
-    let damaged = (frame.prop_map(|f| f.encode()), any::<proptest::sample::Index>(), any::<u8>());
+    let damaged = (frame.prop_map(|f| f.encode()), any::<proptest::sample::Index>());
     prop_oneof![
-        3 => damaged.clone().prop_map(|(bytes, _, _)| bytes),
-        1 => damaged.prop_map(|(mut bytes, at, xor)| {
-            let at = at.index(bytes.len());
+        3 => damaged.clone().prop_map(|(bytes, _)| bytes),
+        1 => damaged.prop_map(|(mut bytes, length)| {
             // Only truncate: changed bytes could make it a valid frame of another client.
-            bytes.truncate(at + usize::from(xor % 2));
+            bytes.truncate(length.index(bytes.len() + 1));
             bytes
         }),
         1 => proptest::collection::vec(any::<u8>(), 0..40),
@@ -232,7 +231,7 @@ fn with_request_session(input: Input, outputs: &[Output]) -> Input {
     Input::Frame { conn: *conn, bytes: Frame::Server { session, body }.encode().into() }
 }
 
-/// Removes session numbers. They depend on the stranger's sessions, and only their order matters.
+/// Sets session numbers to 0, because they depend on how many sessions the stranger has opened.
 fn without_session_numbers(outputs: Vec<Output>) -> Vec<Output> {
     let normalize = |output| match output {
         Output::Send { conn, frame } => match Frame::decode(&frame) {

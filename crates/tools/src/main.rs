@@ -35,7 +35,7 @@ struct Args {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Build the page, the node's wasm and the native program.
+    /// Build the page, the wasm module that runs a member, and the native program.
     Build(build::Options),
     /// Build the page into a directory, for the program's build script.
     #[command(hide = true)]
@@ -58,7 +58,7 @@ enum Command {
     Vopr(vopr::Options),
     /// Send the same random requests to the real etcd and to Kvorum, and compare the answers.
     DiffEtcd(diff_etcd::Options),
-    /// Measure the put throughput of members in JavaScript, and that of their files alone.
+    /// Benchmark puts in browsers, Node and Durable Objects, beside raw writes to their storage.
     Figures,
     /// Check format, lints, docs, dependency rules and licences, without changing the sources.
     Verify,

@@ -1,4 +1,5 @@
-//! `cargo xtask vopr`: runs clusters in the simulator (`crates/sim`).
+//! `cargo xtask vopr`: runs clusters in the simulator (`crates/sim`). The name is that of
+//! TigerBeetle's simulator.
 
 use std::process::{Command, ExitCode};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -16,7 +17,8 @@ pub(crate) struct Options {
     /// Run one seed after the other for this long.
     #[arg(long, value_name = "MINUTES")]
     minutes: Option<u64>,
-    /// Check that the simulator detects each deliberate bug, or those with this word in their name.
+    /// Inject known bugs (mutants), and check that the simulator detects each. With a word, inject
+    /// only those whose name contains it.
     #[arg(long, value_name = "WORD", num_args = 0..=1, default_missing_value = "")]
     mutants: Option<String>,
 }

@@ -20,7 +20,7 @@ pub struct Facts {
     pub is_linked_to_leader: bool,
     /// The newest status report since the member last started.
     pub report: Option<MemberReport>,
-    /// The cluster that owns the cluster name, according to the hub.
+    /// The cluster id, if any, to which the hub has bound this cluster's name.
     pub binding: Binding,
     /// Whether the member's data is or was in this browser.
     pub is_home: bool,
@@ -210,7 +210,7 @@ fn hosted_state(lifecycle: &Lifecycle, report: Option<&MemberReport>) -> StateTe
     }
 }
 
-const LOST: &str = "Its data was in memory, because this browser refused files, and is gone.";
+const LOST: &str = "Its data is lost: it was in memory, as this browser cannot store files.";
 
 /// The state of a member according to its report.
 pub(super) fn reported(report: &MemberReport) -> StateText {
@@ -243,7 +243,11 @@ fn unhosted_state(facts: &Facts) -> StateText {
     }
     if facts.is_locked_elsewhere {
         return if facts.binding == Binding::Unknown {
-            state_text(State::Stopped, "unknown", Some("Unknown without the hub.".into()))
+            state_text(
+                State::Stopped,
+                "unknown",
+                Some("This page is not connected to the hub.".into()),
+            )
         } else {
             state_text(State::Stopped, "stopped", None)
         };
@@ -281,7 +285,7 @@ fn as_sentence(reason: &str) -> String {
 /// A short text for where a member keeps its data.
 pub fn storage_label(lifecycle: Option<&Lifecycle>) -> Option<&'static str> {
     match lifecycle?.storage.as_ref()? {
-        Storage::Files => Some("keeps files"),
+        Storage::Files => Some("on disk"),
         Storage::Memory(_) => Some("in memory only"),
     }
 }
@@ -378,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn data_in_another_browser_cannot_run_here() {
+    fn a_member_whose_data_is_in_another_browser_cannot_run_here() {
         let card = card(&Facts { is_home: false, ..facts() });
         assert_eq!(attributes(&card), ("stopped", Some("away")));
         assert!(!card.can_run_here && !card.can_move_to_own_tab);

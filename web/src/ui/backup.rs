@@ -1,4 +1,4 @@
-//! Saves a backup, and offers a new one from time to time if the user wants that.
+//! Saves backups, and shows an hourly reminder (an *offer*) to save another, if the user wants it.
 
 use js_sys::Date;
 use leptos::prelude::*;
@@ -8,7 +8,7 @@ use crate::browser::storage;
 use crate::page::Page;
 use crate::rules::{archive, quota};
 
-/// The backups of this page. Copies share the same state.
+/// Saves backups, and records when one was last offered. Clones share their state.
 #[derive(Clone, Copy)]
 pub(super) struct Backups {
     page: Page,
@@ -65,7 +65,7 @@ pub(super) fn BackupRow() -> impl IntoView {
         <div class="deed" data-deed="backup">
             <p>
                 <strong>"Back up"</strong>
-                " everything, history, leases and users included, as a file that etcd reads."
+                " all data, including history, leases and users, to an etcd snapshot file."
             </p>
             <Show when=move || backups.page.source.runs_members()>
                 <label class="check">
@@ -88,7 +88,7 @@ pub(super) fn BackupOffer() -> impl IntoView {
             backups.page.status_line("archived until").is_some_and(|line| !line.contains(';'));
         let revision =
             backups.page.revision().filter(|_| backups.page.has_leader.get() && !is_archived);
-        revision.is_some_and(|now| archive::is_offer_due(&backups.last_offer(), Date::now(), now))
+        revision.is_some_and(|rev| archive::is_offer_due(&backups.last_offer(), Date::now(), rev))
     };
     let later = move |_| backups.remember(archive::encode_offer(Date::now(), 0));
     view! {

@@ -78,7 +78,7 @@ pub(super) async fn memory(args: &MemoryArgs) -> Result<()> {
     let mut server = Server::start(None, &["--backend-cache-bytes=67108864"]).await?;
     let elapsed = fill(&server, keys, VALUE_BYTES, 0).await?;
     println!("{keys} keys, {} MiB of keys and values, put in {elapsed:.1?}", args.mib);
-    println!("| | memory MiB | at most |\n| --- | ---: | ---: |");
+    println!("| | current MiB | peak MiB |\n| --- | ---: | ---: |");
     let show = |when: &str, memory: Memory| {
         println!("| {when} | {} | {} |", mib(memory.current), mib(memory.peak));
     };

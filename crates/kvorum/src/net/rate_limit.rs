@@ -49,17 +49,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_burst_passes_and_then_the_rate_counts() {
-        let (limit, second) = (RateLimit::new(), BYTES_PER_SECOND as usize);
+    fn only_bytes_beyond_the_burst_are_delayed() {
+        let (limit, bytes_per_second) = (RateLimit::new(), BYTES_PER_SECOND as usize);
         let now = Instant::now();
         for _ in 0..BURST.as_secs() {
-            assert_eq!(limit.delay_after(now, second), Duration::ZERO);
+            assert_eq!(limit.delay_after(now, bytes_per_second), Duration::ZERO);
         }
-        assert_eq!(limit.delay_after(now, second), Duration::from_secs(1));
+        assert_eq!(limit.delay_after(now, bytes_per_second), Duration::from_secs(1));
         assert!(!limit.is_idle());
         let later = now + Duration::from_secs(60);
         assert_eq!(
-            limit.delay_after(later, second),
+            limit.delay_after(later, bytes_per_second),
             Duration::ZERO,
             "a pause restores the whole burst"
         );
