@@ -273,7 +273,7 @@ impl Page {
             is_linked_to_leader: self.is_linked_to_leader(name),
             report: self.report(name),
             binding: self.binding.get(),
-            is_home: self.is_home(name),
+            belongs_here: self.belongs_here(name),
             is_storage_denied: self.is_storage_denied.get(),
             may_host: self.cannot_host.with(Option::is_none),
         })
@@ -287,10 +287,10 @@ impl Page {
             .any(|peer| peer.name == name && peer.link == LinkState::Up)
     }
 
-    fn is_home(self, name: &str) -> bool {
+    fn belongs_here(self, name: &str) -> bool {
         let Binding::Bound(cluster) = self.binding.get() else { return false };
         let initial = self.address.with_value(|address| address.initial.clone());
-        self.directories.with(|all| plan::is_home(name, &initial, cluster, all))
+        self.directories.with(|all| plan::belongs_here(name, &initial, cluster, all))
     }
 
     /// The members that this page runs.

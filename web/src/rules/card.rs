@@ -23,7 +23,7 @@ pub struct Facts {
     /// The cluster id, if any, to which the hub has bound this cluster's name.
     pub binding: Binding,
     /// Whether the member's data is or was in this browser.
-    pub is_home: bool,
+    pub belongs_here: bool,
     /// Whether this browser denies the page access to files.
     pub is_storage_denied: bool,
     /// Whether this page may run members at all.
@@ -253,7 +253,7 @@ fn unhosted_state(facts: &Facts) -> StateText {
         };
     }
     match facts.binding {
-        Binding::Bound(_) if !facts.is_home => without_local_data(facts.is_storage_denied),
+        Binding::Bound(_) if !facts.belongs_here => without_local_data(facts.is_storage_denied),
         _ => state_text(State::Stopped, "not running", None),
     }
 }
@@ -314,7 +314,7 @@ mod tests {
 
     fn facts() -> Facts {
         let binding = Binding::Bound(OURS);
-        Facts { binding, is_home: true, may_host: true, ..Facts::default() }
+        Facts { binding, belongs_here: true, may_host: true, ..Facts::default() }
     }
 
     fn hosting(phase: Phase) -> Facts {
@@ -383,14 +383,14 @@ mod tests {
 
     #[test]
     fn a_member_whose_data_is_in_another_browser_cannot_run_here() {
-        let card = card(&Facts { is_home: false, ..facts() });
+        let card = card(&Facts { belongs_here: false, ..facts() });
         assert_eq!(attributes(&card), ("stopped", Some("away")));
         assert!(!card.can_run_here && !card.can_move_to_own_tab);
     }
 
     #[test]
     fn data_that_was_in_memory_is_lost() {
-        let gone = Facts { is_home: false, is_storage_denied: true, ..facts() };
+        let gone = Facts { belongs_here: false, is_storage_denied: true, ..facts() };
         assert_eq!(attributes(&card(&gone)), ("stopped", Some("lost")));
         let crashed = card(&hosting(Phase::Lost));
         assert_eq!(attributes(&crashed), ("stopped", Some("lost")));

@@ -81,7 +81,7 @@ pub fn holds_part_of(directories: &Directories, cluster: ClusterId) -> bool {
 
 /// Whether a member's data is or was in this browser. An initial member without a directory counts
 /// if this browser has the directory of any other initial member.
-pub fn is_home(
+pub fn belongs_here(
     member: &str,
     initial: &[String],
     cluster: ClusterId,
@@ -130,7 +130,9 @@ pub fn verdict(
     membership: Option<Membership>,
 ) -> Verdict {
     match binding {
-        Binding::Bound(cluster) if is_home(member, initial, cluster, directories) => Verdict::Start,
+        Binding::Bound(cluster) if belongs_here(member, initial, cluster, directories) => {
+            Verdict::Start
+        }
         Binding::Bound(_) if membership == Some(Membership::Free) => Verdict::Start,
         Binding::Bound(_) => Verdict::Release,
         Binding::Free => Verdict::Start,

@@ -57,7 +57,7 @@ mod tests {
 
     fn cards(running: usize, away: usize) -> Vec<(String, Card)> {
         let binding = Binding::Bound(ClusterId(7));
-        let gone = Facts { binding, is_home: true, ..Facts::default() };
+        let gone = Facts { binding, belongs_here: true, ..Facts::default() };
         let report = Some(MemberReport::default());
         let runs = Facts { is_connected: true, report, ..gone.clone() };
         let all = std::iter::repeat_n(runs, running).chain(std::iter::repeat_n(gone, away));
