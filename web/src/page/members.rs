@@ -127,7 +127,7 @@ impl Page {
         });
     }
 
-    /// Starts or releases the members in [`Phase::Held`]. Also terminates members that were started
+    /// Starts or releases the members in [`Phase::WaitingForHub`]. Also terminates members that were started
     /// before the hub was reached, and turn out to belong to another cluster.
     pub(super) async fn reconcile_members(self) {
         self.list_directories().await;
@@ -137,7 +137,7 @@ impl Page {
         }
         let (binding, directories) =
             (self.binding.get_untracked(), self.directories.get_untracked());
-        for name in self.members_in_phase(&Phase::Held) {
+        for name in self.members_in_phase(&Phase::WaitingForHub) {
             let address = self.address();
             let is_requested = address.member.as_ref() == Some(&name) && address.joins(&name);
             let invited = self.invitation_keys.with_value(|keys| keys.contains_key(&name));

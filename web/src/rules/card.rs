@@ -182,7 +182,9 @@ pub fn card(facts: &Facts) -> Card {
 /// The state of a member whose lock this page holds.
 fn hosted_state(lifecycle: &Lifecycle, report: Option<&MemberReport>) -> StateText {
     match &lifecycle.phase {
-        Phase::Held => state_text(State::Waiting, "waiting", Some("Waiting for the hub.".into())),
+        Phase::WaitingForHub => {
+            state_text(State::Waiting, "waiting", Some("Waiting for the hub.".into()))
+        }
         Phase::Starting => state_text(State::Waiting, "starting", None),
         Phase::Running => match report {
             Some(report) => reported(report),

@@ -2,12 +2,12 @@
 //! no other tab can run it. A running member regularly sends a *report* of its status.
 //!
 //! ```text
-//!           start            first report           stop / hand over
-//!  Held ───────────► Starting ──────────► Running ───────────► Leaving ──left──► Stopped
-//!                     ▲   │                 │ │                   (in memory: Paused)
-//!                     │   └──── crash ──────┤ └─ halted ─► Halted
-//!                     │                     ▼
-//!                     └──── a pause ───── Crashed      (in memory: Lost)
+//!                  start       first report       stop / hand over
+//!  WaitingForHub ───► Starting ──────────► Running ───────────► Leaving ──left──► Stopped
+//!                      ▲   │                 │ │                   (in memory: Paused)
+//!                      │   └──── crash ──────┤ └─ halted ─► Halted
+//!                      │                     ▼
+//!                      └──── a pause ───── Crashed      (in memory: Lost)
 //! ```
 //!
 //! Only the page with the lock may start the Worker. None of these transitions releases the lock.
@@ -31,7 +31,7 @@ pub enum Storage {
 pub enum Phase {
     /// The page holds the lock, but waits for the hub to tell which cluster owns the cluster name.
     #[default]
-    Held,
+    WaitingForHub,
     /// The member's Worker is started, but the member has not reported yet.
     Starting,
     /// The member runs and reports.
@@ -131,7 +131,7 @@ impl Lifecycle {
 
     /// Whether the member is starting.
     pub fn is_starting(&self) -> bool {
-        matches!(self.phase, Phase::Held | Phase::Starting)
+        matches!(self.phase, Phase::WaitingForHub | Phase::Starting)
     }
 
     /// Whether the member accepts requests.
