@@ -127,8 +127,8 @@ impl Page {
         });
     }
 
-    /// Starts or releases the members in [`Phase::WaitingForHub`]. Also terminates members that were started
-    /// before the hub was reached, and turn out to belong to another cluster.
+    /// Starts or releases the members in [`Phase::WaitingForHub`]. Also terminates members that
+    /// were started before the hub was reached, and turn out to belong to another cluster.
     pub(super) async fn reconcile_members(self) {
         self.list_directories().await;
         if self.source == Source::UntrustedHub && self.cluster_key.with_value(String::is_empty) {

@@ -296,7 +296,7 @@ async fn an_empty_member_restores_the_archive_only_with_the_flag() {
     let mut other = other.with(&flags);
     other.start();
     let started = Instant::now();
-    while !other.printed().contains("has the history of another cluster") {
+    while !other.printed().contains("holds the history of another cluster") {
         assert!(started.elapsed() < WAIT, "{}", other.printed());
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
