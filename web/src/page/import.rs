@@ -72,7 +72,7 @@ impl Import {
                     )
                 })?;
                 done += batch.len();
-                self.progress.set(Progress::Busy(format!("{done} of {total} keys imported.")));
+                self.progress.set(Progress::Busy(format!("Importing: {done} of {total} keys…")));
             }
             Ok(())
         };
