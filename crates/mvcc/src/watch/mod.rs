@@ -88,7 +88,7 @@ struct WatchLimits {
     watches: usize,
     /// The number of events at which an answer ends, once the current revision is complete.
     batch_events: usize,
-    /// The same limit for the estimated bytes of events.
+    /// The estimated bytes of events at which an answer ends, as for `batch_events`.
     batch_bytes: usize,
     /// Limits one call of [`Watchers::changed`]: both the events that it sends, and the changes and
     /// watches that it examines. Watches that are not served fall behind.
