@@ -81,7 +81,7 @@ scene('a cluster is exported at one revision and imported as a new one', async (
   await choose(copy, file);
   await copy.says('[data-deed=import] [role=alert]', /not new: it is at revision/);
   await copy.put('many/00042', 'changed');
-  await deed(copy, 'import').getByLabel(/over keys of the same names/).check();
+  await deed(copy, 'import').getByLabel(/overwriting existing keys/).check();
   await choose(copy, file);
   await copy.says('[data-deed=import] [role=status]', new RegExp(`${count + 1} keys imported`));
   await copy.row('many/00042', 'value 42');

@@ -45,7 +45,7 @@ scene('the page saves the data of Durable Objects, and puts it back', async (sta
   await tab.says('[data-deed=export] [role=status]', /1 key at revision 2/);
 
   await workerd.ask('/v3/kv/put', { key: btoa('k'), value: btoa('changed') });
-  await deed('import').getByLabel(/over keys of the same names/).check();
+  await deed('import').getByLabel(/overwriting existing keys/).check();
   await tab.page.setInputFiles('[data-deed=import] input[type=file]', await saved('.jsonl'));
   await tab.says('[data-deed=import] [role=status]', /1 key imported/);
   const { kvs } = await workerd.serves('2', 'k');

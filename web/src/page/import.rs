@@ -110,8 +110,8 @@ impl Import {
         match answer.header().revision {
             1 => Ok(()),
             revision => Err(format!(
-                "This cluster is not new: it is at revision {revision}. A file becomes a new \
-                 cluster and overwrites none."
+                "This cluster is not new: it is at revision {revision}. Import into a new \
+                 cluster, or allow overwriting keys."
             )),
         }
     }

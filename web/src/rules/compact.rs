@@ -12,7 +12,7 @@ pub fn is_unknown(result: Result<(), &Error>) -> bool {
 /// The result, as text.
 pub fn text(revision: i64, result: Result<(), &Error>) -> Result<String, String> {
     match result {
-        Ok(()) => Ok(format!("Compacted at revision {revision}: what is older is dropped.")),
+        Ok(()) => Ok(format!("Compacted at revision {revision}: older revisions are dropped.")),
         // Count this as a success: an earlier attempt that timed out may have compacted.
         Err(Error::Compacted) => Ok(format!(
             "Compacted at revision {revision} already; older versions are being dropped."
@@ -27,7 +27,7 @@ mod tests {
 
     #[test]
     fn a_compaction_reports_its_revision() {
-        let done = "Compacted at revision 8: what is older is dropped.";
+        let done = "Compacted at revision 8: older revisions are dropped.";
         assert_eq!(text(8, Ok(())), Ok(done.into()));
     }
 

@@ -74,7 +74,7 @@ fn RestoreRow() -> impl IntoView {
         >
             <p>
                 <strong>"Restore"</strong>
-                " such a file, of this cluster or of any etcd: choose it, or drop it here."
+                " a backup of Kvorum or of etcd: choose the file, or drop it here."
             </p>
             <FileButton name="Restore" accept=".db" progress chosen=read/>
             <ProgressLines progress/>
@@ -148,12 +148,12 @@ fn ImportRow() -> impl IntoView {
         <div class="deed" data-deed="import">
             <p>
                 <strong>"Import"</strong>
-                " such a file, as a new cluster or into this one."
+                " an exported file, as a new cluster or into this one."
             </p>
             <Show when=move || !is_new.get()>
                 <label class="check">
                     <input type="checkbox" bind:checked=import.overwrite/>
-                    <span>"Into this cluster, over keys of the same names"</span>
+                    <span>"Into this cluster, overwriting existing keys"</span>
                 </label>
             </Show>
             <Show when=imports_here fallback=|| view! { <NewName/> }>
@@ -179,7 +179,7 @@ fn CompactRow() -> impl IntoView {
         <div class="deed" data-deed="compact">
             <p>
                 <strong>"Compact"</strong>
-                " the history: what was overwritten or deleted is dropped. Older revisions cannot \
+                " the history: old versions and deleted keys are dropped. Older revisions cannot \
                 be read any more."
             </p>
             <ProgressButton progress=compact.progress name="Compact" start=move || compact.start()/>
@@ -211,13 +211,13 @@ fn NewName() -> impl IntoView {
     };
     if source == Source::Server {
         return view! {
-            <p class="soft">"This one is not new: import into a server that has no data yet."</p>
+            <p class="soft">"This cluster has data. Allow overwriting its keys."</p>
         }
         .into_any();
     }
     view! {
         <form class="deed-name" on:submit=open>
-            <label for="import-name">"This one is not new. Name of the new cluster"</label>
+            <label for="import-name">"This cluster has data. Name of the new cluster"</label>
             <input id="import-name" class="mono" type="text" autocomplete="off" spellcheck="false"
                 autocapitalize="off" aria-describedby="import-name-error" bind:value=name/>
             <button type="submit">"Open it"</button>
