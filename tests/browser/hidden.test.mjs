@@ -140,5 +140,5 @@ async function startWorker(tab, name) {
 
 /** Of the control Worker in the last seconds, in milliseconds. */
 async function longestGap(tab) {
-  return Math.round(Math.max(0, ...await gapsOf(tab.workers.get('control'), STARVED_AGO_MS)));
+  return Math.round(Math.max(0, ...await gapsOf(await tab.worker('control'), STARVED_AGO_MS)));
 }

@@ -7,7 +7,8 @@ import { until } from './until.mjs';
 
 export async function controlWorker(tab) {
   await tab.page.evaluate(() => {
-    window.idle = new Worker('/browser.js', { type: 'module', name: 'control' });
+    window.controlName = `${crypto.randomUUID()} control`;
+    window.idle = new Worker('/browser.js', { type: 'module', name: window.controlName });
   });
   const control = await tab.worker('control');
   await control.evaluate(() => {

@@ -12,8 +12,10 @@ const SITE = 'firefox-site';
 
 // Firefox's driver cannot run code in a Worker, and the page's Content-Security-Policy forbids `eval`. So
 // the code is written to a file in the site, and this listener in each Worker imports that file.
+// Two Workers on one channel would answer each other's answers without end. So each tab's control Worker
+// (see control.mjs) uses its whole name, which is unique.
 const LISTENER = `
-self.testChannel = new BroadcastChannel('test ' + self.name.split(' ').at(-1));
+self.testChannel = new BroadcastChannel('test ' + (self.name.endsWith(' control') ? self.name : self.name.split(' ').at(-1)));
 self.testChannel.onmessage = async ({ data: { script, arg } }) => {
   const result = script && await import(script).then((module) => module.default(arg))
     .then((value) => ({ value }), (error) => ({ error: String(error) }));
@@ -34,7 +36,7 @@ async function evaluate({ page }, site, name, work, arg) {
   const script = `/test-${crypto.randomUUID()}.js`;
   await writeFile(join(site, script), `export default ${work};`);
   return page.evaluate(([worker, request]) => new Promise((resolve, reject) => {
-    const channel = new BroadcastChannel(`test ${worker}`);
+    const channel = new BroadcastChannel(`test ${worker === 'control' ? window.controlName : worker}`);
     // Ping until the Worker answers, because a new Worker may not be listening yet.
     let pinging = setInterval(() => channel.postMessage({}), 50);
     channel.onmessage = ({ data }) => {
