@@ -247,6 +247,8 @@ impl Watches {
     fn unsubscribe(&mut self, number: u64, client: ClientWatch) {
         let Some(watch) = self.watches.get_mut(&number) else { return };
         watch.clients.retain(|other| *other != client);
+        let (stream, _) = client;
+        let is_used_by_stream = watch.clients.iter().any(|(other, _)| *other == stream);
         if watch.clients.is_empty() {
             watch.task.abort();
             if let Some(shared) = &watch.shared
@@ -256,9 +258,14 @@ impl Watches {
             }
             self.watches.remove(&number);
         }
-        // Restart a pending progress request, so that it does not wait for the removed watch.
-        let (stream, _) = client;
-        if self.progress.remove(&stream).is_some() {
+        // The stream's pending progress request must not wait for a watch that it no longer uses.
+        // If it waited only for this watch, no response would complete it, so request it again.
+        if !is_used_by_stream
+            && let Some((waiting, _)) = self.progress.get_mut(&stream)
+            && waiting.remove(&number)
+            && waiting.is_empty()
+        {
+            self.progress.remove(&stream);
             self.request_progress(stream);
         }
     }
