@@ -121,7 +121,7 @@ async function served(cluster, follow) {
       else await cluster.call('/v3/auth/status', {});
       return;
     } catch (error) {
-      if (follow && error.message === NO_USER) return;
+      if (follow && (error.message === NO_USER || error.message.includes('replica differs'))) return;
       if (error.code !== Code.Unavailable || performance.now() > until) throw error;
     }
     await sleep(ASK_AGAIN_MS);

@@ -2,6 +2,8 @@
 
 /** gRPC's code for a server that cannot be reached. */
 const UNAVAILABLE = 14;
+/** gRPC's code for a call that the server does not have. */
+const UNIMPLEMENTED = 12;
 /** Reading pauses while more than this many characters are buffered. */
 const BUFFER_CHARS = 2 * 1024 * 1024;
 
@@ -79,7 +81,8 @@ class Exchange {
       const message = `kvorum: the followed cluster at ${url} does not answer: ${reason}`;
       this.#failure = error instanceof Failure ? error : new Failure(UNAVAILABLE, message);
       const isDone = this.#abort.signal.aborted && this.#isAnswered;
-      if (this.#failure.code === UNAVAILABLE && !isDone) onUnavailable();
+      const isLearner = this.#failure.message.endsWith('not supported for learner');
+      if (this.#failure.code === UNAVAILABLE && !isDone || isLearner) onUnavailable();
     }).finally(() => {
       this.#hasEnded = true;
       this.#wake();
@@ -124,7 +127,11 @@ class Exchange {
   /** @param {string} line @param {Response} response */
   #add(line, { ok, status }) {
     if (line.trim() === '') return;
-    if (!line.startsWith('{')) throw new Error(`HTTP ${status}: ${line.slice(0, 200)}`);
+    if (!line.startsWith('{')) {
+      const message = `HTTP ${status}: ${line.slice(0, 200)}`;
+      // The gateways of etcd 3.4 and 3.5 answer in plain text if they lack a call.
+      throw status === 404 ? new Failure(UNIMPLEMENTED, message) : new Error(message);
+    }
     const answer = JSON.parse(line);
     if (!ok || answer.error) {
       // The form of errors differs between calls, and between versions of etcd.

@@ -9,6 +9,9 @@ use prost::Message;
 use crate::history::{GrantedLease, HistoryRow, StoredAuth};
 use crate::kv::ResponseHeader;
 
+/// Begins the note, in a replica's status, that its users could not be brought up to date.
+pub const USERS_OUTDATED: &str = "its users and roles may be older than the followed cluster's";
+
 /// A part of the followed cluster's history, with the changes of its leases, users and roles.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct FollowRequest {
@@ -46,6 +49,21 @@ pub struct FollowRequest {
     /// If the first row continues a revision: how many of its changes earlier requests have sent.
     #[prost(uint32, tag = "11")]
     pub before: u32,
+    /// Set if the request does not come from the feed of changes. `incomplete` is then ignored: the
+    /// sender does not know whether the feed is filling a gap.
+    #[prost(message, optional, tag = "12")]
+    pub out_of_band: Option<OutOfBand>,
+}
+
+/// Changes of a replica's own state. A field that is not set leaves the state as it is.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct OutOfBand {
+    /// Whether a cutover has begun, so that the followed cluster may refuse writes.
+    #[prost(bool, optional, tag = "1")]
+    pub is_finishing: Option<bool>,
+    /// A revision at which the replica differs from the followed cluster; 0 if they are equal.
+    #[prost(int64, optional, tag = "2")]
+    pub differs_at: Option<i64>,
 }
 
 /// The answer to a [`FollowRequest`].
@@ -58,15 +76,43 @@ pub struct FollowResponse {
 
 /// Asks a replica to stop following, so that its own cluster accepts writes.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
-pub struct FinishRequest {}
+pub struct FinishRequest {
+    /// Whether to do without the followed cluster, which then is not fenced.
+    #[prost(bool, tag = "1")]
+    pub force: bool,
+}
 
 /// The answer to a [`FinishRequest`].
-#[derive(Clone, Copy, PartialEq, Eq, Message)]
+#[derive(Clone, PartialEq, Eq, Message)]
 pub struct FinishResponse {
     /// The standard header, with the last revision of the followed cluster.
     #[prost(message, required, tag = "1")]
     pub header: ResponseHeader,
-    /// The id of the formerly followed cluster, which from now on accepts no writes.
+    /// The id of the formerly followed cluster.
     #[prost(uint64, tag = "2")]
     pub cluster: u64,
+    /// Whether nothing keeps that cluster from accepting writes.
+    #[prost(bool, tag = "3")]
+    pub is_unfenced: bool,
+    /// The result of the comparison before the cutover, as in [`VerifyResponse::text`].
+    #[prost(string, tag = "4")]
+    pub comparison: String,
+}
+
+/// Asks a replica to compare its data with that of the followed cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct VerifyRequest {}
+
+/// The answer to a [`VerifyRequest`].
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct VerifyResponse {
+    /// The standard header.
+    #[prost(message, required, tag = "1")]
+    pub header: ResponseHeader,
+    /// Whether the data is equal; `None` if it could not be compared.
+    #[prost(bool, optional, tag = "2")]
+    pub is_equal: Option<bool>,
+    /// The result in words, with the revision and the method, or with the reason.
+    #[prost(string, tag = "3")]
+    pub text: String,
 }

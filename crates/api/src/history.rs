@@ -98,6 +98,9 @@ pub struct StoredAuth {
     /// The roles, by name.
     #[prost(message, repeated, tag = "4")]
     pub roles: Vec<Role>,
+    /// Whether a replica has copied them, so that they may be older than its keys.
+    #[prost(bool, tag = "5")]
+    pub is_from_replica: bool,
 }
 
 /// A change, as etcd stores it.

@@ -37,7 +37,9 @@ use crate::cluster::{
     MemberUpdateRequest, MemberUpdateResponse,
 };
 use crate::error::Error;
-use crate::follow::{FinishRequest, FinishResponse, FollowRequest, FollowResponse};
+use crate::follow::{
+    FinishRequest, FinishResponse, FollowRequest, FollowResponse, VerifyRequest, VerifyResponse,
+};
 use crate::history::{
     ArchiveRangeRequest, ArchiveRangeResponse, HistoryPartRequest, HistoryPartResponse,
 };
@@ -228,6 +230,8 @@ calls! {
     Finish(FinishRequest) -> FinishResponse = 61,
     /// Reads keys at a point in the archived history.
     ArchiveRange(ArchiveRangeRequest) -> ArchiveRangeResponse = 62,
+    /// Compares a replica with the cluster that it follows.
+    Verify(VerifyRequest) -> VerifyResponse = 63,
 }
 
 impl Request {

@@ -83,6 +83,15 @@ pub struct MemberState {
     /// Whether authentication is enabled in the replicated state.
     #[prost(bool, tag = "7")]
     pub has_auth: bool,
+    /// The id of the cluster that is or was followed, or 0.
+    #[prost(uint64, tag = "8")]
+    pub followed: u64,
+    /// Whether a cutover has begun, and has neither completed nor been undone.
+    #[prost(bool, tag = "9")]
+    pub is_finishing: bool,
+    /// A revision at which the data differs from that of the followed cluster, or 0.
+    #[prost(int64, tag = "10")]
+    pub differs_at: i64,
 }
 
 /// A message of a client.

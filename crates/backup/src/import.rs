@@ -84,6 +84,7 @@ impl Import {
             revision: revision.map_or(1, u64::from_be_bytes),
             users: self.messages(USERS)?,
             roles: self.messages(ROLES)?,
+            is_from_replica: false,
         })
     }
 

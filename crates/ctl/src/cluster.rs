@@ -1,8 +1,7 @@
-//! Cluster-wide commands: `member`, `alarm`, `follow`, `move-leader` and `downgrade`.
+//! Cluster-wide commands: `member`, `alarm`, `move-leader` and `downgrade`.
 
 use api::Bytes;
 use api::cluster::*;
-use api::follow::FinishRequest;
 use api::lease::LeaseGrantRequest;
 use api::maintenance::*;
 
@@ -181,22 +180,6 @@ pub(crate) async fn alarm<H: Host>(shell: Shell<'_, H>, action: Action) -> Resul
         };
         answer.alarms.iter().map(line).collect::<String>().into()
     })
-}
-
-pub(crate) async fn finish_following<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
-    if !shell.input.args.is_empty() {
-        return Err(Failure::args("follow finish command accepts no arguments"));
-    }
-    let client = shell.connect().await?;
-    // No timeout: this waits until the followed cluster's last changes have been copied.
-    let answer = client.call_untimed::<methods::FollowFinish>(FinishRequest {}).await?;
-    let text = format!(
-        "This cluster accepts writes from now on, after revision {}.\nCluster {:x} now rejects \
-         them: it has the alarm CORRUPT. Point its clients here, then stop it.\n",
-        answer.header.revision, answer.cluster
-    );
-    client.host.print(text.as_bytes());
-    Ok(())
 }
 
 pub(crate) async fn move_leader<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {

@@ -15,6 +15,7 @@ mod datascale;
 mod diff;
 mod elect;
 mod endpoint;
+mod follow;
 mod go;
 mod grammar;
 mod help;
@@ -67,6 +68,7 @@ pub(crate) enum Action {
     EndpointStatus,
     EndpointHashKv,
     FollowFinish,
+    FollowVerify,
     AlarmList,
     AlarmDisarm,
     Defrag,
@@ -202,7 +204,8 @@ async fn dispatch<H: Host>(
         Action::EndpointHealth => endpoint::health(shell).await,
         Action::EndpointStatus => endpoint::status(shell).await,
         Action::EndpointHashKv => endpoint::hash_kv(shell).await,
-        Action::FollowFinish => cluster::finish_following(shell).await,
+        Action::FollowFinish => follow::finish(shell).await,
+        Action::FollowVerify => follow::verify(shell).await,
         Action::Defrag => endpoint::defrag(shell).await,
         Action::SnapshotSave => snapshot::save(shell).await,
         Action::Archive => Err(Failure::error("reading an archive requires the kvorum binary")),

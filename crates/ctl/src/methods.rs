@@ -4,7 +4,7 @@
 use api::Message;
 use api::auth::*;
 use api::cluster::*;
-use api::follow::{FinishRequest, FinishResponse};
+use api::follow::{FinishRequest, FinishResponse, VerifyRequest, VerifyResponse};
 use api::kv::*;
 use api::lease::*;
 use api::maintenance::*;
@@ -66,6 +66,16 @@ impl Method for FollowFinish {
     type Request = FinishRequest;
     type Response = FinishResponse;
     const PATH: &'static str = "/kvorumpb.Follow/Finish";
+}
+
+/// `Follow/Verify`, which etcd does not have.
+#[derive(Clone, Copy, Debug)]
+pub enum FollowVerify {}
+
+impl Method for FollowVerify {
+    type Request = VerifyRequest;
+    type Response = VerifyResponse;
+    const PATH: &'static str = "/kvorumpb.Follow/Verify";
 }
 
 // The identifier after the path is the variant of `session::Request`, if there is one.

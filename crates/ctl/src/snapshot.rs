@@ -3,8 +3,8 @@
 use api::maintenance::SnapshotRequest;
 
 use crate::host::{Cluster, File, Host, Stream};
-use crate::methods;
 use crate::shell::{Client, Failure, Shell, error_text, text};
+use crate::{follow, methods};
 
 pub(crate) async fn save<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let [path] = &*shell.input.args else {
@@ -25,6 +25,7 @@ pub(crate) async fn save<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     if !version.is_empty() {
         client.host.print(format!("Server version {version}\n").as_bytes());
     }
+    follow::warn_of_outdated_users(&client).await;
     Ok(())
 }
 

@@ -379,13 +379,22 @@ const COMMANDS: &[Command] = &[
         "follow",
         "Manage a cluster that follows another one (not in etcd)",
         &[],
-        &[command(
-            "finish",
-            "",
-            "Block writes on the followed cluster, and accept them on this one",
-            &[],
-            FollowFinish,
-        )],
+        &[
+            command(
+                "finish",
+                "",
+                "Block writes on the followed cluster, and accept them on this one",
+                &[switch("force", "the followed cluster is gone for good: do without it")],
+                FollowFinish,
+            ),
+            command(
+                "verify",
+                "",
+                "Compare the data with the followed cluster's",
+                &[],
+                FollowVerify,
+            ),
+        ],
     ),
     group(
         "snapshot",

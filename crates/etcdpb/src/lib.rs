@@ -57,7 +57,7 @@ pub mod v3electionpb {
 
 /// Calls that etcd does not have.
 pub mod kvorumpb {
-    pub use api::follow::{FinishRequest, FinishResponse};
+    pub use api::follow::{FinishRequest, FinishResponse, VerifyRequest, VerifyResponse};
 
     #[allow(missing_docs, unreachable_pub, unused_qualifications, clippy::all)]
     #[allow(clippy::use_self, clippy::redundant_closure_for_method_calls)]

@@ -26,7 +26,9 @@ impl Store {
         let next = rows.get(applied_rows).map(|(at, _)| at.main);
         // A request with only leases or a compaction must leave an incomplete revision as it is.
         let advances = next.is_some() || part.revision > self.revision;
-        if advances {
+        // After the last request the store takes writes of its own, which must not complete half
+        // a transaction.
+        if advances || part.finished {
             let continues = applied_rows == 0 && next == Some(self.revision + 1);
             self.truncate_pending(if continues { part.before } else { 0 })?;
         }
@@ -191,6 +193,17 @@ mod tests {
             store.range(&all).unwrap()
         };
         assert_eq!(pairs(&store), pairs(&source));
+    }
+
+    #[test]
+    fn an_incomplete_revision_is_dropped_when_following_ends() {
+        let (rows, mut store) = (rows(&source()), Store::new());
+        store.follow(&part(&rows[..4], true)).unwrap();
+        store.follow(&FollowRequest { finished: true, ..<_>::default() }).unwrap();
+        store.put(&put("z", "own")).unwrap();
+        let all = RangeRequest { key: "a".into(), range_end: "zz".into(), ..<_>::default() };
+        let keys: Vec<_> = store.range(&all).unwrap().kvs.into_iter().map(|kv| kv.key).collect();
+        assert_eq!(keys, ["a", "b", "c", "z"]);
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //! (the component that talks to the followed cluster) forwards the writes of clients to the
 //! followed cluster.
 
-use api::follow::FollowRequest;
+use api::follow::{FollowRequest, OutOfBand};
 use api::session::Request;
 use api::{Code, Error, Message, Result};
 
@@ -13,20 +13,26 @@ use api::{Code, Error, Message, Result};
 pub(crate) struct Followed {
     /// The followed cluster's id; 0 if this cluster has never followed one.
     #[prost(uint64, tag = "1")]
-    cluster: u64,
+    pub(crate) cluster: u64,
     /// Whether this cluster has stopped following it.
     #[prost(bool, tag = "2")]
     finished: bool,
     /// Whether a part of its history is still missing here.
     #[prost(bool, tag = "3")]
     incomplete: bool,
+    /// Whether a cutover has begun, and has neither completed nor been undone.
+    #[prost(bool, tag = "4")]
+    pub(crate) is_finishing: bool,
+    /// A revision at which the store was found to differ from that of the followed cluster, or 0.
+    #[prost(int64, tag = "5")]
+    pub(crate) differs_at: i64,
 }
 
 impl Followed {
     /// A sample with all fields set.
     #[cfg(feature = "testing")]
     pub(crate) fn sample() -> Self {
-        Self { cluster: 7, finished: true, incomplete: true }
+        Self { cluster: 7, finished: true, incomplete: true, is_finishing: true, differs_at: 8 }
     }
 
     pub(crate) fn is_following(self) -> bool {
@@ -50,6 +56,18 @@ impl Followed {
                 self.cluster
             ))),
             false => Ok(()),
+        }
+    }
+
+    /// Rejects reads and watches of a store that differs from the followed cluster's.
+    pub(crate) fn check_equal(self) -> Result<()> {
+        match self.differs_at {
+            0 => Ok(()),
+            revision => Err(Error::Unavailable(format!(
+                "kvorum: this replica differs from cluster {:x} at revision {revision}, and serves \
+                 no clients: `kvorum ctl endpoint status` says what to do",
+                self.cluster
+            ))),
         }
     }
 
@@ -105,8 +123,23 @@ impl Followed {
                 self.cluster, part.cluster
             )));
         }
-        let FollowRequest { cluster, finished, incomplete, .. } = *part;
-        *self = Self { cluster, finished, incomplete };
+        let FollowRequest { cluster, finished, incomplete, out_of_band, .. } = *part;
+        let mut next = Self { cluster, finished, ..*self };
+        match out_of_band {
+            Some(OutOfBand { is_finishing, differs_at }) => {
+                next.is_finishing = is_finishing.unwrap_or(self.is_finishing) && !finished;
+                next.differs_at = differs_at.unwrap_or(self.differs_at);
+            }
+            None => {
+                // Keep data that differs as it is: it may be the only good copy.
+                self.check_equal()?;
+                next.incomplete = incomplete;
+            }
+        }
+        if finished {
+            next.check_read().and(next.check_equal())?;
+        }
+        *self = next;
         Ok(())
     }
 }

@@ -28,6 +28,7 @@ const ADDED: &[fn(&Request) -> bool] = &[
     |request| matches!(request, Request::MemberAdd(add) if add.invitation.is_some()),
     needs_level_4,
     |request| matches!(request, Request::Follow(_)),
+    |request| matches!(request, Request::Follow(part) if part.out_of_band.is_some()),
 ];
 
 /// Whether a request is larger than older builds accept, sets `max_learners`, or is an invitation

@@ -36,7 +36,7 @@ pub trait Host: Send + Sync {
     /// Passes a message to the node.
     fn send(&self, message: FromSidecar);
 
-    /// Stops the member, because its data would differ from that of the followed cluster.
+    /// Stops the member, because it cannot follow with its settings or its data.
     fn halt(&self, reason: String);
 
     /// Sets the metric for the replica's lag in revisions; `None` if the lag is unknown.
@@ -83,7 +83,10 @@ impl Sidecar {
         let reader = self.archiving.as_ref().map(Archiving::reader);
         self.member.spawn(async move {
             let result = match (request, replica, reader) {
-                (Request::Finish(_), Some(replica), _) => replica.finish().await.map(Into::into),
+                (Request::Finish(finish), Some(replica), _) => {
+                    replica.finish(finish).await.map(Into::into)
+                }
+                (Request::Verify(_), Some(replica), _) => Ok(replica.verify().await.into()),
                 (Request::ArchiveRange(range), _, Some(reader)) => {
                     reader.range(range).await.map(Into::into)
                 }

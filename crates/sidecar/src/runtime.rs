@@ -28,7 +28,7 @@ pub(crate) fn random<const N: usize>() -> anyhow::Result<[u8; N]> {
 
 #[cfg(not(target_arch = "wasm32"))]
 mod platform {
-    use std::time::UNIX_EPOCH;
+    use std::time::{Instant, UNIX_EPOCH};
 
     pub(crate) use getrandom::fill as fill_random;
     pub(crate) use tokio::spawn;
@@ -36,7 +36,11 @@ mod platform {
 
     /// Milliseconds since 1970.
     pub(crate) fn now_ms() -> u64 {
-        u64::try_from(UNIX_EPOCH.elapsed().unwrap_or_default().as_millis()).unwrap_or(u64::MAX)
+        let (real, runtime) = (Instant::now(), tokio::time::Instant::now().into_std());
+        // The two clocks agree, unless a test has paused the runtime's and lets it skip its sleeps.
+        let skipped = runtime.saturating_duration_since(real);
+        let now = UNIX_EPOCH.elapsed().unwrap_or_default() + skipped;
+        u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Parses the script command `follow`, which passes changes of an upstream cluster to a replica.
 
 use api::Bytes;
-use api::follow::FollowRequest;
+use api::follow::{FollowRequest, OutOfBand};
 use api::history::GrantedLease;
 use api::kv::KeyValue;
 use goldenscript::{Argument, ArgumentConsumer};
@@ -10,13 +10,19 @@ use mvcc::history::history_row;
 
 use crate::request::Result;
 
-/// Parses `follow REV KEY=VALUE KEY … [lease=ID] [compact=REV] [finished=yes]`: puts (`KEY=VALUE`)
-/// and deletions (`KEY`) at one revision of an upstream cluster with the id 7.
+/// Parses `follow REV KEY=VALUE KEY … [lease=ID] [compact=REV] [finished=yes] [incomplete=yes]
+/// [differs=REV]`: puts (`KEY=VALUE`) and deletions (`KEY`) at one revision of an upstream cluster
+/// with the id 7.
 pub(crate) fn parse(args: &mut ArgumentConsumer<'_>) -> Result<FollowRequest> {
     let mut part = FollowRequest { cluster: 7, ..FollowRequest::default() };
     part.revision = args.next_pos().ok_or("missing revision")?.parse()?;
     part.compact_revision = args.take_key("compact").map_or(Ok(0), str::parse)?;
     part.finished = args.take_key("finished").is_some();
+    part.incomplete = args.take_key("incomplete").is_some();
+    if let Some(revision) = args.take_key("differs") {
+        let differs_at = Some(revision.parse()?);
+        part.out_of_band = Some(OutOfBand { differs_at, is_finishing: None });
+    }
     if let Some(id) = args.take_key("lease") {
         part.granted.push(GrantedLease { id: id.parse()?, ttl: 5 });
     }

@@ -97,6 +97,11 @@ impl Members {
         Ok(Self { inner: self.inner.clone(), token: token.transpose()? })
     }
 
+    /// Sends later requests to the next endpoint. Open streams stay where they are.
+    pub(crate) fn try_next_endpoint(&self) {
+        self.inner.state().connection = None;
+    }
+
     /// Detects the server's protocol from the first result on a connection. Returns true if the
     /// server supports only JSON, in which case the call must be repeated.
     async fn detect_protocol(&self, index: usize, answer: Result<(), &Status>) -> bool {

@@ -1,7 +1,7 @@
 //! `--follow`: its flags, and the gRPC transport to the followed cluster. The replication logic is
 //! in the crate `sidecar`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
@@ -59,7 +59,7 @@ pub(crate) struct FollowArgs {
 
 impl FollowArgs {
     /// The cluster to follow; `None` if the flags name none.
-    pub(super) fn source(&self) -> Result<Option<Source>> {
+    pub(super) fn source(&self, data_dir: &Path) -> Result<Option<Source>> {
         if self.follow.is_empty() {
             return Ok(None);
         }
@@ -73,6 +73,9 @@ impl FollowArgs {
             has_certificate: certificate.is_some(),
             has_progress_requests: true,
             memory_bytes: u64::MAX,
+            data_dir: Some(
+                std::path::absolute(data_dir)?.components().as_path().display().to_string(),
+            ),
         };
         Source::new(members, settings).map(Some).map_err(|why| anyhow!("--follow-user: {why}"))
     }
@@ -108,6 +111,10 @@ impl Upstream for Members {
 
     fn snapshot(&self, token: &str) -> Box<dyn Answers<SnapshotResponse>> {
         Box::new(as_user(self, token).open::<methods::Snapshot>(SnapshotRequest {}))
+    }
+
+    fn fail_over(&self) {
+        self.try_next_endpoint();
     }
 
     fn connection_error(&self) -> Option<String> {

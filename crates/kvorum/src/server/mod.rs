@@ -109,7 +109,7 @@ where
     let (_, peer_listeners) = listen::bind("--listen-peer-urls", listen_peer).await?;
     let heartbeat = Duration::from_millis(settings.timing.heartbeat_ms);
     let metrics = Metrics::new(settings.measures_calls).with_heartbeat(heartbeat);
-    let follow = args.follow.source()?;
+    let follow = args.follow.source(&settings.data_dir)?;
     let sidecar_tasks = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
     let (node, mut end) = start_member(&mut settings, open, sidecar_tasks, metrics.clone())?;
     let (sidecar, mut halted) = sidecar_host::start(&node, follow, archive);

@@ -1,6 +1,6 @@
 //! The Cluster and Maintenance services, and Kvorum's own service Follow.
 
-use api::follow::{FinishRequest, FinishResponse};
+use api::follow::{FinishRequest, FinishResponse, VerifyRequest, VerifyResponse};
 use api::{Bytes, Error};
 use backup::Export;
 use etcdpb::etcdserverpb as pb;
@@ -95,6 +95,10 @@ impl pb::cluster_server::Cluster for Services {
 #[tonic::async_trait]
 impl Follow for Services {
     async fn finish(&self, request: Request<FinishRequest>) -> Result<Response<FinishResponse>> {
+        self.answer(request).await
+    }
+
+    async fn verify(&self, request: Request<VerifyRequest>) -> Result<Response<VerifyResponse>> {
         self.answer(request).await
     }
 }

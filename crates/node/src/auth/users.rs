@@ -52,12 +52,13 @@ impl Users {
     /// Exports users and roles for a backup.
     pub(crate) fn stored(&self) -> StoredAuth {
         let (users, roles) = (self.users.clone(), self.roles.clone());
-        StoredAuth { enabled: self.enabled, revision: self.revision(), users, roles }
+        let (enabled, revision) = (self.enabled, self.revision());
+        StoredAuth { enabled, revision, users, roles, is_from_replica: false }
     }
 
     /// Imports users and roles from a backup.
     pub(crate) fn restored(stored: StoredAuth) -> Self {
-        let StoredAuth { enabled, revision, mut users, mut roles } = stored;
+        let StoredAuth { enabled, revision, mut users, mut roles, .. } = stored;
         users.sort_by(|a, b| a.name.cmp(&b.name));
         roles.sort_by(|a, b| a.name.cmp(&b.name));
         Self { enabled, change_count: revision.saturating_sub(1), users, roles }

@@ -97,6 +97,9 @@ impl State {
         if followed.is_incomplete() && !self.followed.is_incomplete() {
             self.watchers.cancel_all(part.compact_revision);
         }
+        if followed.differs_at != 0 {
+            self.watchers.cancel_all(self.store.revision() + 1);
+        }
         self.followed = followed;
         if part.finished {
             // Leases did not expire while following. Reset their timers to the whole TTL.

@@ -150,6 +150,7 @@ impl Node {
         }
         check::request(&request, &self.config.limits.requests)?;
         self.state.followed.check(&request)?;
+        self.check_equal(caller, &request)?;
         // Refuse replication requests from remote clients. Only the sidecar (which follows another
         // cluster) makes them, from within this process.
         let is_for_host = match &request {
@@ -182,7 +183,7 @@ impl Node {
             Request::Status(_) => self.answer(caller, Ok(Response::Status(self.status()))),
             Request::Defragment(_) => self.defragment(caller),
             Request::MoveLeader(to) => return self.move_leader(caller, to.target_id),
-            Request::Finish(_) | Request::ArchiveRange(_) => {
+            Request::Finish(_) | Request::Verify(_) | Request::ArchiveRange(_) => {
                 return self.ask_sidecar(caller, request);
             }
             _ if has_password(&request) => return self.hash_password(caller, request, auth),
@@ -212,7 +213,8 @@ impl Node {
         let WatchRequest::Create(create) = request else {
             return self.request_watch(session, &request);
         };
-        if let Err(error) = self.state.followed.check_read() {
+        let followed = self.state.followed;
+        if let Err(error) = followed.check_read().and(followed.check_equal()) {
             return self.answer(Caller::watch(session), Err(error));
         }
         if self.authorize_watch(session, credentials.as_ref(), &create).is_ok() {
@@ -450,7 +452,8 @@ impl Node {
             Ok(None) => self.state.paged_reads.push_back((caller, read)),
             Ok(Some(Response::LeaseTimeToLive(lease))) => self.ask_for_ttl(caller, lease),
             Ok(Some(Response::HistoryPart(mut part))) => {
-                part.auth = Some(self.state.users.stored());
+                let auth = part.auth.insert(self.state.users.stored());
+                auth.is_from_replica = self.state.followed.is_following();
                 self.answer(caller, Ok(part.into()));
             }
             Ok(Some(answer)) => match read {
@@ -528,7 +531,7 @@ fn is_read(request: &Request) -> bool {
         // A login reads the stored password.
         Request::Authenticate(_) => true,
         Request::Status(_) | Request::Defragment(_) | Request::MoveLeader(_) => false,
-        Request::Finish(_) | Request::ArchiveRange(_) => false,
+        Request::Finish(_) | Request::Verify(_) | Request::ArchiveRange(_) => false,
         _ => !request.is_change() && !is_leader_request(request),
     }
 }

@@ -98,12 +98,28 @@ impl Node {
             && message.credentials_mut().is_some_and(|slot| !slot.as_ref().is_some_and(is_own))
     }
 
+    /// Refuses to read keys for a client if they differ from those of the followed cluster. The
+    /// sidecar may read them, to compare them again.
+    pub(super) fn check_equal(&self, caller: Caller, request: &Request) -> Result<()> {
+        let reads_keys =
+            matches!(request, Request::Range(_) | Request::RangePart(_) | Request::Txn(_));
+        let is_sidecar =
+            || self.state.sessions.find(caller.session) == Some((Origin::Host, SESSION));
+        match self.state.followed.check_equal() {
+            Err(error) if reads_keys && !is_sidecar() => Err(error),
+            _ => Ok(()),
+        }
+    }
+
     /// Hands a request to the sidecar that only the sidecar can answer.
     pub(super) fn ask_sidecar(&mut self, caller: Caller, request: Request) -> Result<()> {
         let SidecarTasks { follows, archives } = self.sidecar.tasks;
         let refusal = match request {
-            Request::Finish(_) if !follows || !self.state.followed.is_following() => {
+            Request::Finish(_) | Request::Verify(_) if !self.state.followed.is_following() => {
                 "kvorum: this server does not follow another cluster"
+            }
+            Request::Finish(_) | Request::Verify(_) if !follows => {
+                "kvorum: start this server with --follow, even if the followed cluster is gone"
             }
             Request::ArchiveRange(_) if !archives => "kvorum: this server has no archive",
             request => {
@@ -131,6 +147,9 @@ impl Node {
             purged: store.base().map_or(-1, |base| base.summary().purge.target),
             restored_from: self.sidecar.restored_from,
             has_auth: self.state.users.is_enabled(),
+            followed: followed.cluster,
+            is_finishing: followed.is_finishing,
+            differs_at: followed.differs_at,
         };
         let before = std::mem::replace(&mut self.sidecar.sent, state);
         (before != state).then(|| Output::Sidecar(state.into()))

@@ -6,16 +6,17 @@ use std::pin::pin;
 use std::time::Duration;
 
 use api::follow::FollowRequest;
-use api::kv::{RangeRequest, RangeResponse};
+use api::maintenance::StatusResponse;
+use api::sidecar::MemberState;
 use api::watch::{WatchCreateRequest, WatchResponse};
 use api::{Bytes, Code, Error, prefix_range};
 use futures_util::FutureExt as _;
+use tokio::sync::watch;
 
 use super::batcher::{Batcher, ChangeBatch};
-use super::local::Local;
 use super::replica::Replica;
 use super::source::{Answers, Settings};
-use crate::runtime::sleep;
+use crate::runtime::{sleep, timeout};
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The additional delay before a retry if this cluster ran out of space.
@@ -28,21 +29,53 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A watch of the followed cluster.
-type Watch = Box<dyn Answers<WatchResponse>>;
+struct Watch {
+    answers: Box<dyn Answers<WatchResponse>>,
+    /// The revision up to which the watch has reported changes.
+    revision: i64,
+    /// Whether the watch covers all keys. Then each revision has an event.
+    has_all_keys: bool,
+    failovers: watch::Receiver<()>,
+}
 
-/// The followed cluster has compacted changes that were not replicated yet.
+/// The followed cluster, as the feed has found it.
+#[derive(Clone, Copy)]
+struct Cluster {
+    id: u64,
+    /// Whether its members may have the two faults of etcd's watches that 3.6 no longer has. They
+    /// answer a progress request ahead of earlier events. And they do not cancel a watch that has
+    /// reached the compact revision, but leave out the deletions at that revision.
+    is_old: bool,
+}
+
+impl Cluster {
+    /// Judges by the storage version, which etcd reports from 3.6 on, and raises only when all
+    /// members run that version. The version of one member says nothing about the others.
+    fn of(status: &StatusResponse) -> Self {
+        let version = status.storage_version.split('.').map_while(|part| part.parse::<u32>().ok());
+        Self { id: status.header.cluster_id, is_old: version.lt([3, 6]) }
+    }
+}
+
+/// The followed cluster no longer has, or does not send, changes that were not replicated yet.
 struct Gap;
 
 impl Replica {
-    /// Runs the feed whenever this member leads. Returns only on a permanent error, with its text.
+    /// Runs the feed whenever this member leads, and is not known to differ from the followed
+    /// cluster. Returns only on a permanent error, with its text.
     pub(super) async fn feed(&self) -> String {
         let mut logged = None;
+        let feeds = |state: &MemberState| state.leads && state.differs_at == 0;
         loop {
-            self.member.until(|state| state.leads).await;
+            self.member.until(feeds).await;
             let error = tokio::select! {
+                biased;
                 Err(error) = self.follow() => error,
-                () = self.member.until(|state| !state.leads) => continue,
+                () = self.member.until(|state| !feeds(state)) => continue,
             };
+            if !feeds(&self.member.state()) {
+                continue;
+            }
             if let Error::Other(Code::FailedPrecondition, text) = &error {
                 return text.trim_start_matches("kvorum: ").into();
             }
@@ -62,26 +95,42 @@ impl Replica {
 
     async fn follow(&self) -> Result<Infallible, Error> {
         self.member.catch_up().await?;
-        let local = self.local().await?;
-        let cluster = self.source.status().await?.header.cluster_id;
+        // Read the local revision first, so that the followed cluster must have reached it.
+        let revision = self.local().await?.revision;
         let mut newest = self.source.newest().await?;
+        let cluster = Cluster::of(&self.source.status().await?);
         // `reached` is 0 until a backup has been imported completely.
         let mut is_imported = self.reached() > 0;
-        if self.member.state().follows.is_some() {
-            self.check_history(cluster, newest, &local).await?;
+        let start =
+            FollowRequest { cluster: cluster.id, incomplete: !is_imported, ..<_>::default() };
+        self.propose(start).await?;
+        if newest < revision {
+            let reason = format!("the followed cluster has gone back to revision {newest}");
+            return Err(self.stop_serving(revision, &reason).await);
         }
-        self.propose(FollowRequest { cluster, incomplete: !is_imported, ..<_>::default() }).await?;
         loop {
             // Open the watch before taking the backup, so that its start cannot be compacted first.
-            let watch = self.watch(if is_imported { self.reached() } else { newest } + 1);
+            let mut watch =
+                self.watch(cluster, if is_imported { revision } else { newest }).await?;
             if !is_imported {
-                self.import_backup(cluster).await?;
+                self.import_backup(cluster.id, newest).await?;
             }
-            let Gap = tokio::select! {
-                gap = self.replicate_events(cluster, watch) => gap?,
-                error = self.poll(cluster) => return error,
-            };
-            tracing::warn!("cluster {cluster:x} has compacted changes that are not replicated yet");
+            if self.reached() < watch.revision {
+                // The backup is from a member that lags.
+                watch = self.watch(cluster, self.reached()).await?;
+            }
+            // Check the history only now: a later restore of the followed cluster ends the watch.
+            if !is_imported || self.can_resume(revision).await? {
+                let Gap = tokio::select! {
+                    biased;
+                    gap = self.replicate_events(cluster, watch) => gap?,
+                    error = self.poll(cluster.id) => return error,
+                };
+            }
+            tracing::warn!(
+                "cluster {:x} has compacted changes that are not replicated yet",
+                cluster.id
+            );
             (is_imported, newest) = (false, self.source.newest().await?);
         }
     }
@@ -94,78 +143,64 @@ impl Replica {
             if (request != FollowRequest { cluster, ..<_>::default() }) {
                 self.propose(request).await?;
             }
+            self.notice_undone_cutover().await?;
         }
     }
 
-    /// Fails if the followed cluster's history has diverged from the replicated history.
-    async fn check_history(&self, cluster: u64, newest: i64, local: &Local) -> Result<(), Error> {
-        let diverged = |reason: String| {
-            Error::Other(
-                Code::FailedPrecondition,
-                format!(
-                    "kvorum: the history of cluster {cluster:x} at {} is not the one that was \
-                     followed here: {reason}. Was it restored from a backup? To follow it again, \
-                     start with an empty data directory",
-                    self.source.settings.urls
-                ),
-            )
-        };
-        if local.revision <= 1 {
-            return Ok(());
-        }
-        let revision = local.revision;
-        if newest < revision {
-            return Err(diverged(format!("it is at revision {newest}, the replica at {revision}")));
-        }
-        let Some(ours) = self.newest_changes(revision).await?.pop() else { return Ok(()) };
-        let read = RangeRequest { key: ours.key.clone(), revision, ..<_>::default() };
-        let theirs = match self.source.call::<RangeResponse>(read).await {
-            Err(Error::Compacted) => return Ok(()),
-            theirs => theirs?.kvs.pop(),
-        };
-        match theirs == Some(ours.clone()) || theirs.is_none() && ours.version == 0 {
-            true => Ok(()),
-            false => Err(diverged(format!("they differ at revision {revision}"))),
-        }
-    }
-
-    fn watch(&self, start_revision: i64) -> Watch {
+    /// Opens a watch of the changes after `revision`, and waits until it is created.
+    async fn watch(&self, cluster: Cluster, revision: i64) -> Result<Watch, Error> {
         let Settings { prefix, has_progress_requests, .. } = &self.source.settings;
-        let prefix = if *has_progress_requests { prefix.clone() } else { Bytes::new() };
-        let ((key, range_end), fragment) = (prefix_range(&prefix), true);
+        let prefix =
+            if *has_progress_requests && !cluster.is_old { prefix.clone() } else { Bytes::new() };
+        let ((key, range_end), start_revision) = (prefix_range(&prefix), revision + 1);
         let create =
-            WatchCreateRequest { key, range_end, start_revision, fragment, ..<_>::default() };
-        self.source.watch(create)
+            WatchCreateRequest { key, range_end, start_revision, fragment: true, ..<_>::default() };
+        let (failovers, has_all_keys) = (self.source.failovers(), prefix.is_empty());
+        let mut answers = self.source.watch(create);
+        let created = timeout(STALL_TIMEOUT, answers.next()).await.flatten();
+        match created.ok_or_else(|| self.source.no_answer())? {
+            Ok(created) if created.canceled && created.compact_revision == 0 => {
+                Err(Error::Unavailable(created.cancel_reason))
+            }
+            Ok(_) => Ok(Watch { answers, revision, has_all_keys, failovers }),
+            Err(error) => Err(Error::Unavailable(error.to_string())),
+        }
     }
 
     /// Replicates the events of a watch, until it fails or falls behind a compaction.
-    async fn replicate_events(&self, cluster: u64, mut watch: Watch) -> Result<Gap, Error> {
-        let mut batcher = Batcher::default();
-        // The revision up to which the watch has reported all changes.
-        let mut revision = 0;
+    async fn replicate_events(&self, source: Cluster, mut watch: Watch) -> Result<Gap, Error> {
+        let (cluster, mut batcher) = (source.id, Batcher::default());
         let mut next = self.next_response(&mut watch).await;
         loop {
             let answer = next.ok_or_else(|| Error::Unavailable("the watch has ended".into()))??;
             let WatchResponse { canceled, compact_revision, cancel_reason, mut events, .. } =
                 answer;
             match (canceled, compact_revision) {
-                (false, _) => {}
+                (false, 0) => {}
                 (true, 0) => return Err(Error::Unavailable(cancel_reason)),
-                (true, _) => return Ok(Gap),
+                _ => return Ok(Gap),
             }
-            match events.last() {
-                _ if answer.fragment || answer.created => {}
-                Some(event) => revision = event.kv.mod_revision,
-                None => revision = answer.header.revision,
+            for event in &events {
+                if watch.has_all_keys && event.kv.mod_revision > watch.revision + 1 {
+                    return Ok(Gap);
+                }
+                watch.revision = event.kv.mod_revision;
+            }
+            if events.is_empty() && !watch.has_all_keys {
+                watch.revision = watch.revision.max(answer.header.revision);
             }
             events.retain(|event| event.kv.key.starts_with(&self.source.settings.prefix));
             batcher.add_events(events);
             // Batch the responses that have already arrived into the same request.
             if !batcher.is_full()
-                && let Some(ready) = watch.next().now_or_never()
+                && let Some(ready) = watch.answers.next().now_or_never()
             {
                 next = ready;
                 continue;
+            }
+            // The events are complete if no compaction has reached their first revision so far.
+            if source.is_old && self.source.is_compacted(self.reached()).await? {
+                return Ok(Gap);
             }
             while let Some(ChangeBatch { rows, more, before }) =
                 batcher.next_batch(!answer.fragment)
@@ -173,6 +208,7 @@ impl Replica {
                 let request = FollowRequest { cluster, rows, more, before, ..<_>::default() };
                 self.propose(request).await?;
             }
+            let revision = watch.revision;
             if !answer.fragment && revision > self.reached() {
                 // The changes up to `revision` are outside the prefix: only advance the revision.
                 self.propose(FollowRequest { cluster, revision, ..<_>::default() }).await?;
@@ -181,21 +217,29 @@ impl Replica {
         }
     }
 
-    /// The next response of a watch. A watch of a prefix does not report changes of other keys, so
-    /// it needs progress requests: at once if a client waits for a revision at this member, and
-    /// periodically for clients that wait at other members.
+    /// The next response of a watch that has news. A watch of a prefix does not report changes of
+    /// other keys, so it needs progress requests: at once if a client waits for a revision at this
+    /// member, and periodically for clients that wait at other members.
     async fn next_response(&self, watch: &mut Watch) -> Option<Result<WatchResponse, Error>> {
-        let Settings { prefix, has_progress_requests, .. } = &self.source.settings;
-        let needs_progress = *has_progress_requests && !prefix.is_empty();
+        let Watch { answers, revision, has_all_keys, failovers } = watch;
+        let has_news = |answer: &WatchResponse| {
+            let is_progress = answer.events.is_empty() && !answer.canceled;
+            !is_progress || !*has_all_keys && answer.header.revision > *revision
+        };
         let mut stalled = pin!(self.until_stalled());
         loop {
             tokio::select! {
-                answer = watch.next() => return answer,
+                biased;
+                answer = answers.next() => match answer {
+                    Some(Ok(answer)) if !has_news(&answer) => continue,
+                    answer => return answer,
+                },
                 error = &mut stalled => return Some(Err(error)),
-                () = self.progress_wanted.notified(), if needs_progress => {}
-                () = sleep(PROGRESS_INTERVAL), if needs_progress => {}
+                _ = failovers.changed() => return Some(Err(self.source.no_answer())),
+                () = self.progress_wanted.notified(), if !*has_all_keys => {}
+                () = sleep(PROGRESS_INTERVAL), if !*has_all_keys => {}
             }
-            watch.request_progress();
+            answers.request_progress();
         }
     }
 
@@ -207,7 +251,7 @@ impl Replica {
             if self.reached() < expected {
                 return Error::Unavailable("the watch has stopped reporting changes".into());
             }
-            expected = self.newest().await.unwrap_or(0);
+            expected = self.source.newest().await.unwrap_or(0);
         }
     }
 }

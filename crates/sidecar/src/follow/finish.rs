@@ -2,74 +2,205 @@
 //! followed cluster.
 //!
 //! ```text
-//!  followed cluster   writes … 120 │ alarm CORRUPT: writes stop, reads and watches continue
-//!  this cluster       … 118 … 120 ─┴─► 120, then writes of its own: 121 …
+//!  followed cluster   writes … 120          │ fence: writes stop, reads and watches continue
+//!  this cluster       … 118 … compare, intent ─ 120 ─► writes of its own: 121 …
 //! ```
+//!
+//! The *fence* is the alarm CORRUPT, raised under the id of this cluster. The followed cluster's log
+//! orders the alarms, so of two replicas at least the later one sees the other's fence, and gives
+//! up. The *intent* is logged here before, so that an interrupted cutover shows in the status.
 
-use api::follow::{FinishResponse, FollowRequest};
-use api::history::StoredAuth;
+use std::collections::BTreeSet;
+
+use api::follow::{FinishRequest, FinishResponse, FollowRequest, OutOfBand};
+use api::history::GrantedLease;
+use api::kv::ResponseHeader;
 use api::maintenance::{AlarmAction, AlarmRequest, AlarmResponse, AlarmType};
-use api::{Code, Error};
+use api::{Code, Error, Result};
 
+use super::compare::Comparison;
 use super::replica::Replica;
+use super::status::fenced_by_another;
 use super::unversioned::MAX_LEASES_PER_POLL;
+use super::users::Freshness;
 use crate::USER_LOG;
+
+/// The TTL, in seconds, of a lease that keys name, and whose own TTL was lost with its cluster.
+const UNKNOWN_LEASE_TTL: i64 = 60;
 
 impl Replica {
     /// Blocks writes in the followed cluster, replicates its last changes, and stops following.
-    pub(crate) async fn finish(&self) -> Result<FinishResponse, Error> {
-        let status = self.source.status().await?;
-        let cluster = status.header.cluster_id;
+    pub(crate) async fn finish(&self, request: FinishRequest) -> Result<FinishResponse> {
         if !self.source.settings.prefix.is_empty() {
-            let text = "kvorum: this cluster has only the keys of --follow-prefix";
-            return Err(Error::Other(Code::FailedPrecondition, text.into()));
+            return Err(refused("this cluster has only the keys of --follow-prefix".into()));
         }
-        // Do the slow and fallible steps first, to keep the write outage short.
-        self.wait_for_revision(self.source.newest().await?).await?;
-        let users = self.users().await?;
-        let alarm = AlarmRequest {
-            action: AlarmAction::Activate.into(),
-            member_id: status.header.member_id,
-            alarm: AlarmType::Corrupt.into(),
+        let _only_cutover = self.cutover.lock().await;
+        if self.member.state().follows == Some(false) {
+            return Err(refused("this server does not follow another cluster".into()));
+        }
+        self.member.catch_up().await?;
+        if request.force {
+            return self.finish_unfenced().await;
+        }
+        let cluster = self.member.state().followed;
+        let comparison = self.prepare_cutover(cluster).await?.to_string();
+        self.log_intent(true).await?;
+        let header = match self.cut_over(cluster).await {
+            Ok(header) => header,
+            Err(error) if !self.member.state().is_finishing => return Err(error),
+            Err(error) => {
+                return Err(Error::Unavailable(format!(
+                    "kvorum: the move is not complete, so neither cluster {cluster:x} nor this \
+                     cluster may accept writes now: {error}. Run this command again, or go back \
+                     with `etcdctl alarm disarm` at cluster {cluster:x}"
+                )));
+            }
         };
-        self.source.call::<AlarmResponse>(alarm).await?;
-        let finished = self.replicate_rest(cluster, users).await.map_err(|error| {
-            Error::Unavailable(format!(
-                "kvorum: neither cluster {cluster:x} nor this cluster accepts writes now: {error}. \
-                 Try again, or unblock cluster {cluster:x} with `etcdctl alarm disarm`"
-            ))
-        })?;
         tracing::warn!(
             target: USER_LOG,
             "this cluster now accepts writes, and cluster {cluster:x} rejects them: it has the \
              alarm CORRUPT"
         );
-        Ok(finished)
+        Ok(FinishResponse { header, cluster, is_unfenced: false, comparison })
     }
 
-    async fn replicate_rest(
-        &self,
-        cluster: u64,
-        users: Option<StoredAuth>,
-    ) -> Result<FinishResponse, Error> {
+    /// Does the slow and fallible steps, to keep the write outage short.
+    async fn prepare_cutover(&self, cluster: u64) -> Result<Comparison> {
+        let hint = |error: Error| {
+            let error = error.text();
+            Error::Unavailable(format!(
+                "{error}. If it is gone for good, use `follow finish --force`"
+            ))
+        };
+        if self.member.state().differs_at == 0 {
+            let newest = self.source.newest().await.map_err(hint)?;
+            self.check_cluster(cluster).await?;
+            self.check_no_other_fence(cluster, &self.fences().await?)?;
+            self.wait_for_revision(newest).await?;
+            let comparison = self.compare().await;
+            if !matches!(comparison, Comparison::Different { .. }) {
+                self.update_users(Freshness::Certain).await?;
+                return Ok(comparison);
+            }
+        }
+        Err(refused(format!(
+            "this replica differs from cluster {cluster:x}. {}. To go on with this replica's data \
+             instead, stop cluster {cluster:x}, and use `follow finish --force`",
+            self.advice()
+        )))
+    }
+
+    async fn check_cluster(&self, cluster: u64) -> Result<()> {
+        match self.source.status().await?.header.cluster_id {
+            id if id == cluster => Ok(()),
+            id => Err(refused(format!("this cluster follows cluster {cluster:x}, not {id:x}"))),
+        }
+    }
+
+    async fn cut_over(&self, cluster: u64) -> Result<ResponseHeader> {
+        self.alarm(AlarmAction::Activate).await?;
+        if let Err(refusal) = self.check_no_other_fence(cluster, &self.fences().await?) {
+            // This fails, and the fence stays, if another member has completed the cutover.
+            self.log_intent(false).await?;
+            self.alarm(AlarmAction::Deactivate).await?;
+            return Err(refusal);
+        }
         self.wait_for_revision(self.source.newest().await?).await?;
+        self.update_users(Freshness::Likely).await?;
         let mut request = self.poll_unversioned(cluster).await?;
         while request.granted.len() == MAX_LEASES_PER_POLL {
-            self.propose(request).await?;
+            self.propose_out_of_band(<_>::default(), request).await?;
             request = self.poll_unversioned(cluster).await?;
         }
-        request.auth = users.or(request.auth);
-        let header = self.propose(FollowRequest { finished: true, ..request }).await?.header;
-        Ok(FinishResponse { header, cluster })
+        if !self.fences().await?.contains(&self.member.state().cluster) {
+            self.log_intent(false).await?;
+            return Err(refused(format!(
+                "the alarm of cluster {cluster:x} was disarmed meanwhile"
+            )));
+        }
+        let last = FollowRequest { finished: true, ..request };
+        Ok(self.propose_out_of_band(<_>::default(), last).await?.header)
     }
 
-    /// Loads users, roles and passwords from a backup of the followed cluster, because no other
-    /// call returns them all. Returns `None` if they were never set up.
-    async fn users(&self) -> Result<Option<StoredAuth>, Error> {
-        let status = self.source.auth_status().await?;
-        if status.is_some_and(|status| !status.enabled && status.auth_revision <= 1) {
-            return Ok(None);
+    /// Stops following without the followed cluster.
+    async fn finish_unfenced(&self) -> Result<FinishResponse> {
+        let state = self.member.state();
+        let cluster = state.followed;
+        if state.reached == 0 {
+            return Err(refused(format!(
+                "this cluster has only a part of the data of cluster {cluster:x}"
+            )));
         }
-        Ok(Some(self.source.load().await?.auth))
+        if state.differs_at == 0 && self.source.newest().await.is_ok() {
+            return Err(refused(format!(
+                "cluster {cluster:x} still answers: use `follow finish` without --force, which \
+                 fences it and loses no write"
+            )));
+        }
+        // Keys arrive before their leases. Without a lease, such a key would never expire.
+        let mut leases: BTreeSet<i64> = self.keys().await?.values().map(|key| key.lease).collect();
+        for known in self.local().await?.leases {
+            leases.remove(&known.id);
+        }
+        let granted = leases.into_iter().filter(|id| *id != 0);
+        let granted = granted.map(|id| GrantedLease { id, ttl: UNKNOWN_LEASE_TTL }).collect();
+        let last = FollowRequest { finished: true, granted, ..<_>::default() };
+        let serves = OutOfBand { differs_at: Some(0), is_finishing: None };
+        let header = self.propose_out_of_band(serves, last).await?.header;
+        tracing::warn!(
+            target: USER_LOG,
+            "this cluster now accepts writes, after revision {}; nothing fences cluster {cluster:x}",
+            header.revision
+        );
+        Ok(FinishResponse { header, cluster, is_unfenced: true, comparison: String::new() })
     }
+
+    /// Withdraws the intent if the followed cluster has no fence of this replica, as after `alarm
+    /// disarm`.
+    pub(super) async fn notice_undone_cutover(&self) -> Result<()> {
+        let state = self.member.state();
+        // A cutover that runs at this member may be about to raise its fence.
+        let Ok(_no_cutover) = self.cutover.try_lock() else { return Ok(()) };
+        if state.is_finishing && !self.fences().await?.contains(&state.cluster) {
+            self.log_intent(false).await?;
+        }
+        Ok(())
+    }
+
+    async fn log_intent(&self, is_finishing: bool) -> Result<()> {
+        let intent = OutOfBand { is_finishing: Some(is_finishing), differs_at: None };
+        self.propose_out_of_band(intent, <_>::default()).await?;
+        self.update_status(|_| {});
+        Ok(())
+    }
+
+    /// The ids under which the followed cluster has the alarm CORRUPT.
+    async fn fences(&self) -> Result<Vec<u64>> {
+        let all = self.source.call::<AlarmResponse>(AlarmRequest::default()).await?.alarms;
+        let fences = all.iter().filter(|alarm| alarm.alarm() == AlarmType::Corrupt);
+        Ok(fences.map(|alarm| alarm.member_id).collect())
+    }
+
+    fn check_no_other_fence(&self, cluster: u64, fences: &[u64]) -> Result<()> {
+        let own = self.member.state().cluster;
+        match fences.iter().find(|id| **id != own) {
+            None => Ok(()),
+            Some(id) => Err(refused(format!(
+                "{}. Two clusters must not continue the same history. If no other replica accepts \
+                 writes, run `etcdctl alarm disarm` there, and try again",
+                fenced_by_another(cluster, *id)
+            ))),
+        }
+    }
+
+    /// Raises or clears this replica's fence.
+    async fn alarm(&self, action: AlarmAction) -> Result<()> {
+        let (member_id, alarm) = (self.member.state().cluster, AlarmType::Corrupt.into());
+        let request = AlarmRequest { action: action.into(), member_id, alarm };
+        self.source.call::<AlarmResponse>(request).await.map(drop)
+    }
+}
+
+fn refused(text: String) -> Error {
+    Error::Other(Code::FailedPrecondition, format!("kvorum: {text}"))
 }

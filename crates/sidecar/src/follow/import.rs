@@ -9,7 +9,7 @@
 //!
 //! This cluster serves no reads until the import is complete.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::follow::FollowRequest;
 use api::history::HistoryRow;
@@ -19,8 +19,9 @@ use mvcc::Revision;
 use mvcc::history::{decode_row_key, history_row};
 
 use super::batcher::{Batcher, ChangeBatch};
+use super::compare::key_differs;
 use super::load::Loaded;
-use super::local::Local;
+use super::local::{Local, Version};
 use super::replica::Replica;
 use crate::USER_LOG;
 
@@ -28,12 +29,22 @@ use crate::USER_LOG;
 const FIRST_TOMBSTONE_SUB: u32 = 1 << 30;
 
 impl Replica {
-    /// Brings this cluster to the state of a backup.
-    pub(super) async fn import_backup(&self, cluster: u64) -> Result<()> {
-        let Loaded { rows, compact_revision, leases: granted, auth } = self.source.load().await?;
-        let Local { revision, leases, .. } = self.local().await?;
-        let mut tombstones = match compact_revision > revision {
-            true => self.missing_tombstones(&rows, compact_revision).await?,
+    /// Brings this cluster to the state of a backup. The followed cluster has reached `newest`.
+    pub(super) async fn import_backup(&self, cluster: u64, newest: i64) -> Result<()> {
+        let Local { revision, leases, compact_revision: compacted, .. } = self.local().await?;
+        let compacted = self.source.first_readable(compacted.max(1), newest).await?;
+        let Loaded { rows, revision: last, compact_revision, leases: granted, auth } =
+            self.source.load().await?;
+        // An older state of the followed cluster does not fit to what earlier imports have left.
+        if revision > 1 && (last < revision || compact_revision.max(1) < compacted) {
+            self.source.fail_over();
+            return Err(Error::Unavailable(format!(
+                "kvorum: the backup is from a member that lags: it is at revision {last}, and its \
+                 cluster at {newest}"
+            )));
+        }
+        let mut tombstones = match compact_revision > revision && revision > 1 {
+            true => self.missing_tombstones(&rows, revision, compact_revision).await?,
             false => Vec::new(),
         };
         tracing::info!(target: USER_LOG, "importing the data of cluster {cluster:x}");
@@ -46,11 +57,12 @@ impl Replica {
             incomplete: true,
             ..<_>::default()
         };
-        let (mut batcher, mut newest) = (Batcher::default(), revision);
+        // End the watches even if no row follows: they may miss changes that were compacted.
+        self.propose(request(ChangeBatch { rows: Vec::new(), more: false, before: 0 })).await?;
+        let mut batcher = Batcher::default();
         for row in rows {
             let at = decode_row_key(&row.key)
                 .map_err(|error| Error::Invalid(format!("kvorum: {}", error.0)))?;
-            newest = at.main.max(newest);
             if at.main > revision + 1 {
                 // Add the tombstones before any later row: their revision is `revision + 1`.
                 tombstones.drain(..).for_each(|(at, row)| batcher.add(at, row));
@@ -68,10 +80,10 @@ impl Replica {
         }
         let live: BTreeSet<i64> = granted.iter().map(|lease| lease.id).collect();
         let ended = leases.iter().map(|lease| lease.id).filter(|id| !live.contains(id)).collect();
-        let revision = newest.max(compact_revision);
+        let auth_revision = auth.revision;
         self.propose(FollowRequest {
             cluster,
-            revision,
+            revision: last,
             compact_revision,
             granted,
             ended,
@@ -79,7 +91,9 @@ impl Replica {
             ..<_>::default()
         })
         .await?;
-        tracing::info!(target: USER_LOG, "following cluster {cluster:x} from revision {revision}");
+        self.imported_users(auth_revision);
+        self.comparison_wanted.notify_one();
+        tracing::info!(target: USER_LOG, "following cluster {cluster:x} from revision {last}");
         Ok(())
     }
 
@@ -89,19 +103,24 @@ impl Replica {
         prefix.is_empty() || key().starts_with(prefix)
     }
 
-    /// Synthesizes tombstones for local keys whose deletion the followed cluster has compacted.
+    /// Synthesizes tombstones for local keys whose deletion the followed cluster has compacted. Fails
+    /// if a key that has not changed there since the local `revision` is different here.
     async fn missing_tombstones(
         &self,
         rows: &[HistoryRow],
+        revision: i64,
         compact_revision: i64,
     ) -> Result<Vec<(Revision, HistoryRow)>> {
-        let (mut keys, revision) = self.keys().await?;
-        for row in rows {
-            if decode_row_key(&row.key).is_ok_and(|at| at.main > compact_revision) {
-                break;
-            }
-            if let Ok(pair) = KeyValue::decode(row.value.clone()) {
-                keys.remove(&pair.key);
+        let is_compacted = |row: &&HistoryRow| {
+            decode_row_key(&row.key).is_ok_and(|at| at.main <= compact_revision)
+        };
+        let rows = rows.iter().take_while(is_compacted).filter(|row| self.is_followed(row));
+        let theirs: BTreeMap<_, _> = rows.map(Version::of).collect();
+        let mut ours = self.keys().await?;
+        for (key, theirs) in theirs {
+            let ours = ours.remove(&key);
+            if theirs.is_some_and(|theirs| theirs.revision <= revision) && ours != theirs {
+                return Err(self.stop_serving(revision, &key_differs(&key)).await);
             }
         }
         let main = revision + 1;
@@ -110,6 +129,6 @@ impl Replica {
             let at = Revision { main, sub };
             (at, history_row(at, &row))
         };
-        Ok((FIRST_TOMBSTONE_SUB..).zip(keys).map(deletion).collect())
+        Ok((FIRST_TOMBSTONE_SUB..).zip(ours.into_keys()).map(deletion).collect())
     }
 }

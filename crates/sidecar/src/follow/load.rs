@@ -7,7 +7,7 @@ use api::kv::{RangeRequest, RangeResponse};
 use api::{Bytes, Code, Error, Message as _, Result, prefix_range};
 use backup::Import;
 use mvcc::Revision;
-use mvcc::history::history_row;
+use mvcc::history::{decode_row_key, history_row};
 
 use super::source::Source;
 use super::unversioned::with_auth_enabled;
@@ -20,6 +20,8 @@ const PART_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 pub(super) struct Loaded {
     /// The changes, in the order of their revisions.
     pub(super) rows: Vec<HistoryRow>,
+    /// The newest revision that the rows or the compaction show.
+    pub(super) revision: i64,
     pub(super) compact_revision: i64,
     pub(super) leases: Vec<GrantedLease>,
     pub(super) auth: StoredAuth,
@@ -29,11 +31,11 @@ impl Source {
     /// Loads a backup. If that does not fit in memory and only a prefix is followed, loads the
     /// current keys with that prefix instead, without their history.
     pub(super) async fn load(&self) -> Result<Loaded> {
-        let bytes = u64::try_from(self.status().await?.db_size).unwrap_or(0);
-        match self.check_size(bytes) {
-            Ok(()) => self.load_backup().await,
-            Err(error) if self.settings.prefix.is_empty() => Err(error),
-            Err(_) => self.load_keys().await,
+        match self.load_backup().await {
+            Err(Error::Other(Code::FailedPrecondition, _)) if !self.settings.prefix.is_empty() => {
+                self.load_keys().await
+            }
+            loaded => loaded,
         }
     }
 
@@ -49,14 +51,16 @@ impl Source {
         Err(Error::Other(Code::FailedPrecondition, text))
     }
 
-    async fn load_backup(&self) -> Result<Loaded> {
+    /// Loads a backup. It is the state of one member, which may lag behind the others.
+    pub(super) async fn load_backup(&self) -> Result<Loaded> {
+        self.check_size(u64::try_from(self.status().await?.db_size).unwrap_or(0))?;
         let broken = |reason: String| {
             Error::Unavailable(format!("kvorum: the backup of the followed cluster: {reason}"))
         };
         let mut stream = self.snapshot();
         let (mut file, mut remaining) = (Vec::new(), u64::MAX);
         while let Some(Some(part)) = timeout(PART_TIMEOUT, stream.next()).await {
-            let part = part?;
+            let part = part.map_err(|error| broken(error.to_string()))?;
             if remaining == u64::MAX {
                 // On the first part, allocate the whole file. `remaining_bytes` does not count its
                 // trailing SHA-256.
@@ -93,15 +97,20 @@ impl Source {
             .collect();
         let auth = with_auth_enabled(StoredAuth::default(), self.fetch_auth_enabled().await?);
         // Leave the leases empty: the replica polls for them periodically.
-        Ok(Loaded { rows, compact_revision: range.revision, leases: Vec::new(), auth })
+        let revision = range.revision;
+        Ok(Loaded { rows, revision, compact_revision: revision, leases: Vec::new(), auth })
     }
 }
 
 fn read_backup(file: Bytes) -> anyhow::Result<Loaded> {
     let database = Import::open(backup::check(&file)?.unwrap_or(file))?;
+    let rows: Vec<HistoryRow> = database.rows().collect::<Result<_, _>>()?;
+    let compact_revision = database.compact_revision()?.max(0);
+    let last = rows.last().and_then(|row| decode_row_key(&row.key).ok());
     Ok(Loaded {
-        rows: database.rows().collect::<Result<_, _>>()?,
-        compact_revision: database.compact_revision()?.max(0),
+        rows,
+        revision: last.map_or(1, |at| at.main).max(compact_revision),
+        compact_revision,
         leases: database.leases()?,
         auth: database.auth()?,
     })

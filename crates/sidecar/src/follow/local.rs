@@ -1,11 +1,11 @@
 //! Reads the local store of a read replica: the data that it has copied from the followed cluster.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hasher as _};
 
-use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, StoredAuth};
+use api::history::{GrantedLease, HistoryPartRequest, HistoryPartResponse, HistoryRow, StoredAuth};
 use api::kv::KeyValue;
 use api::{Bytes, Message as _, Result};
-use mvcc::history::decode_row_key;
 
 use super::replica::Replica;
 
@@ -15,6 +15,28 @@ pub(super) struct Local {
     pub(super) compact_revision: i64,
     pub(super) leases: Vec<GrantedLease>,
     pub(super) auth: StoredAuth,
+}
+
+/// A version of a key, without its value.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Version {
+    pub(super) revision: i64,
+    pub(super) lease: i64,
+    /// A hash of the whole key-value pair.
+    hash: u64,
+}
+
+impl Version {
+    /// The key of a row, and its version; `None` for a deletion.
+    pub(super) fn of(row: &HistoryRow) -> (Bytes, Option<Self>) {
+        let pair = KeyValue::decode(row.value.clone()).unwrap_or_default();
+        let mut hasher = DefaultHasher::new();
+        hasher.write(&pair.encode_to_vec());
+        let version =
+            Self { revision: pair.mod_revision, lease: pair.lease, hash: hasher.finish() };
+        // Copy the key, so that it does not keep the value in memory.
+        (Bytes::copy_from_slice(&pair.key), (pair.version > 0).then_some(version))
+    }
 }
 
 impl Replica {
@@ -30,33 +52,28 @@ impl Replica {
         Ok(Local { revision: header.revision, compact_revision, leases, auth })
     }
 
-    /// The keys that exist in this cluster, and its revision.
-    pub(super) async fn keys(&self) -> Result<(BTreeSet<Bytes>, i64)> {
-        let (mut keys, mut revision) = (BTreeSet::new(), 0);
+    /// The keys that exist in this cluster.
+    pub(super) async fn keys(&self) -> Result<BTreeMap<Bytes, Version>> {
+        let mut keys = BTreeMap::new();
         let mut next = Some(HistoryPartRequest::default());
         while let Some(part) = next {
             let part = self.history(part).await?;
-            for row in part.rows {
-                let pair = KeyValue::decode(row.value).unwrap_or_default();
-                match pair.version {
-                    0 => keys.remove(&pair.key),
-                    _ => keys.insert(pair.key),
+            for row in &part.rows {
+                match Version::of(row) {
+                    (key, None) => keys.remove(&key),
+                    (key, Some(version)) => keys.insert(key, version),
                 };
             }
-            (next, revision) = (part.next, part.header.revision);
+            next = part.next;
         }
-        Ok((keys, revision))
+        Ok(keys)
     }
 
-    /// The changes at this cluster's newest revision.
-    pub(super) async fn newest_changes(&self, revision: i64) -> Result<Vec<KeyValue>> {
-        let part = HistoryPartRequest { main: revision, revision, ..<_>::default() };
-        let rows = self.history(part).await?.rows.into_iter();
-        let pair = |row: api::history::HistoryRow| {
-            let pair = KeyValue::decode(row.value).unwrap_or_default();
-            let mod_revision = decode_row_key(&row.key).map_or(0, |at| at.main);
-            KeyValue { mod_revision, ..pair }
-        };
-        Ok(rows.map(pair).collect())
+    /// The keys that the revisions from `first` to `last` have changed, the newest change first. It
+    /// reads about a megabyte at most.
+    pub(super) async fn changed_keys(&self, first: i64, last: i64) -> Result<Vec<Bytes>> {
+        // Begin after revision 1, or the member would postpone its purges as for a backup.
+        let part = HistoryPartRequest { main: first.max(2), revision: last, ..<_>::default() };
+        Ok(self.history(part).await?.rows.iter().rev().map(|row| Version::of(row).0).collect())
     }
 }

@@ -10,17 +10,24 @@
 //!
 //! A write is answered once it has been replicated to this member. A linearizable read first asks
 //! the followed cluster for its revision, and waits until this member has reached it.
+//!
+//! The followed cluster is not trusted: its members may lag, be old, or be restored from a backup.
+//! `feed` and `import` check what it sends before they apply it, and `compare` checks the result.
 
 mod batcher;
+mod compare;
 mod feed;
 mod finish;
 mod import;
 mod load;
 mod local;
+mod operator;
 mod replica;
 mod router;
 mod source;
+mod status;
 mod unversioned;
+mod users;
 
 use std::sync::Arc;
 
@@ -40,7 +47,9 @@ pub(crate) fn start(source: Source, member: &Arc<Member>) -> Arc<Replica> {
                 target: crate::USER_LOG,
                 "this cluster has stopped following another one: --follow has no effect any more"
             ),
-            never = running.measure_lag() => match never {},
+            never = running.probe_source() => match never {},
+            never = running.compare_after_imports() => match never {},
+            never = running.poll_users() => match never {},
             reason = running.feed() => member.host.halt(reason),
         }
         member.update_status(|lines| lines.follow.clear());

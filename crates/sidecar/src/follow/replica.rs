@@ -1,26 +1,26 @@
-//! The state of a read replica, and how far it is behind the cluster that it follows.
+//! The state of a read replica, which its tasks share.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use api::follow::{FollowRequest, FollowResponse};
+use api::follow::{FollowRequest, FollowResponse, OutOfBand};
 use api::sidecar::MemberState;
 use api::{Bytes, Error, Result};
-use tokio::sync::{Notify, Semaphore, oneshot};
+use tokio::sync::{Notify, Semaphore, oneshot, watch};
 
+use super::operator::OperatorToken;
 use super::source::Source;
+use super::status::Status;
 use crate::member::{Member, lock};
-use crate::runtime::{sleep, timeout};
+use crate::runtime::timeout;
 
 /// How long a request waits for this member's state, for example to reach a revision.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(7);
 /// The limit on the total size of the client requests that are being routed (forwarded to the
 /// followed cluster, or held until this member can serve them).
 const ROUTED_BYTES: u64 = 64 * 1024 * 1024;
-const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A member whose cluster follows another one.
 pub(crate) struct Replica {
@@ -39,8 +39,16 @@ pub(crate) struct Replica {
     /// Makes the feed (the task that watches the followed cluster) send a progress request, because
     /// a client is waiting for a revision.
     pub(super) progress_wanted: Notify,
-    /// The lag as text, for error messages.
-    lag: Mutex<String>,
+    /// Starts a comparison with the followed cluster, after an import.
+    pub(super) comparison_wanted: Notify,
+    /// The auth revision of the users that this process has last loaded from a backup.
+    pub(super) loaded_users: tokio::sync::Mutex<Option<u64>>,
+    /// Held while `follow finish` runs at this member.
+    pub(super) cutover: tokio::sync::Mutex<()>,
+    /// Whether the followed cluster has not answered the last probe.
+    pub(super) is_source_down: watch::Sender<bool>,
+    pub(super) operator_token: OperatorToken,
+    pub(super) status: Mutex<Status>,
 }
 
 impl Replica {
@@ -55,13 +63,28 @@ impl Replica {
             permits: Arc::new(Semaphore::new(routed_bytes)),
             last_watch: <_>::default(),
             progress_wanted: Notify::new(),
-            lag: Mutex::new("is not connected yet".into()),
+            comparison_wanted: Notify::new(),
+            loaded_users: <_>::default(),
+            cutover: <_>::default(),
+            is_source_down: <_>::default(),
+            operator_token: <_>::default(),
+            status: <_>::default(),
         }
     }
 
     /// Proposes changes of the followed cluster to this cluster's raft log.
     pub(super) async fn propose(&self, request: FollowRequest) -> Result<FollowResponse> {
         self.member.call(request).await
+    }
+
+    /// Proposes a request that does not come from the feed, and may overlap with an import.
+    pub(super) async fn propose_out_of_band(
+        &self,
+        state: OutOfBand,
+        request: FollowRequest,
+    ) -> Result<FollowResponse> {
+        let cluster = self.member.state().followed;
+        self.propose(FollowRequest { cluster, out_of_band: Some(state), ..request }).await
     }
 
     /// The revision that this member has reached; 0 while it lacks a part of the history.
@@ -86,38 +109,26 @@ impl Replica {
     /// Waits until the member's state meets a condition, for at most [`WAIT_TIMEOUT`].
     pub(super) async fn wait_for(&self, condition: impl FnMut(&MemberState) -> bool) -> Result<()> {
         let met = timeout(WAIT_TIMEOUT, self.member.until(condition)).await;
-        met.ok_or_else(|| Error::Unavailable(format!("kvorum: this server {}", lock(&self.lag))))
+        met.ok_or_else(|| {
+            Error::Unavailable(format!("kvorum: this server {}", lock(&self.status).lag))
+        })
     }
 
-    /// The newest revision of the followed cluster. Concurrent callers share a request, but only if
-    /// it started after their call: an earlier request could miss a write that they have seen.
+    /// The newest revision of the followed cluster, for a client's read. Concurrent callers share a
+    /// request, but only if it started after their call: an earlier request could miss a write that
+    /// they have seen.
     pub(super) async fn newest(&self) -> Result<i64> {
         let begun = self.revision_requests.load(Ordering::SeqCst);
         let mut newest = self.newest.lock().await;
         if newest.0 <= begun {
             let number = self.revision_requests.fetch_add(1, Ordering::SeqCst) + 1;
-            *newest = (number, self.source.newest().await);
+            let revision = match self.has_auth() {
+                true => self.source.newest().await,
+                // Ask without a user, to notice if authentication was enabled a moment ago.
+                false => self.source.newest_for_anybody().await,
+            };
+            *newest = (number, revision);
         }
         newest.1.clone()
-    }
-
-    /// Measures how far behind this member is, for the metrics and the status.
-    pub(super) async fn measure_lag(&self) -> Infallible {
-        loop {
-            let behind = async {
-                self.source.fetch_auth_enabled().await?;
-                Ok::<_, Error>((self.newest().await? - self.reached()).max(0))
-            };
-            let behind = behind.await;
-            let lag = match &behind {
-                Ok(behind) => format!("is {behind} revisions behind"),
-                Err(error) => format!("does not know how far behind it is: {error}"),
-            };
-            let line = format!("follows {}: {lag}", self.source.settings.urls);
-            self.member.update_status(|lines| lines.follow = line);
-            self.member.host.set_follow_lag(behind.ok());
-            *lock(&self.lag) = lag;
-            sleep(MEASURE_INTERVAL).await;
-        }
     }
 }

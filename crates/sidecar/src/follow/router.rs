@@ -9,16 +9,20 @@ use api::session::{ClientMessage, Credentials, Request, Response, WatchCall};
 use api::sidecar::{SessionAnswer, SessionMessage};
 use api::watch::{WatchCreateRequest, WatchRequest};
 use api::{Bytes, Error, Message as _, Result};
+use futures_util::future::join;
 use mvcc::check;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use super::replica::Replica;
 use crate::member::lock;
-use crate::runtime::{elapsed_since, now_ms};
+use crate::runtime::{elapsed_since, now_ms, sleep};
 
 /// How long a permission is cached. A user can still read for this long after it is revoked.
 const PERMISSION_TTL: Duration = Duration::from_secs(2);
 const MAX_PERMISSIONS: usize = 10_000;
+/// How long a cluster that seems to be down gets to check a permission. A member without a majority
+/// can still do that.
+const PROBE_PATIENCE: Duration = Duration::from_secs(1);
 /// The memory overhead of the task that routes a request.
 const TASK_BYTES: usize = 3000;
 
@@ -88,7 +92,14 @@ impl Replica {
         }
         match message {
             ClientMessage::Request(call) => {
-                self.route_call(&call.request, token(call.credentials.as_ref())).await
+                let (had_auth, token) = (self.has_auth(), token(call.credentials.as_ref()));
+                match self.route_call(&call.request, token).await {
+                    // The request has revealed that authentication is enabled now.
+                    Ok(Route::Local) | Err(Error::UserEmpty) if !had_auth && self.has_auth() => {
+                        self.route_call(&call.request, token).await
+                    }
+                    route => route,
+                }
             }
             ClientMessage::Watch(WatchCall {
                 request: WatchRequest::Create(create),
@@ -99,6 +110,17 @@ impl Replica {
     }
 
     async fn route_call(&self, request: &Request, token: &str) -> Result<Route> {
+        if let Some(probe) = permission_probe(request) {
+            return self.route_maintenance(request, probe, token).await;
+        }
+        if let Request::Authenticate(login) = request {
+            return tokio::select! {
+                biased;
+                answer = self.log_in_operator(login) => Ok(Route::Answered(Box::new(answer?))),
+                route = self.forward(request, token) => route,
+            };
+        }
+        self.check_equal()?;
         let source = &self.source;
         let has_auth = self.has_auth();
         let covers = |range: &RangeRequest| source.covers(&range.key, &range.range_end);
@@ -118,19 +140,60 @@ impl Replica {
             {
                 !check::is_serializable(txn)
             }
-            request => match permission_probe(request) {
-                Some(probe) if has_auth => source.send(probe, token).await.map(|_| false)?,
-                Some(_) => false,
-                None => return self.forward(request, token).await,
-            },
+            request => return self.forward(request, token).await,
         };
         if is_linearizable {
-            self.wait_for_revision(self.newest().await?).await?;
+            let (reached, newest) = (self.reached(), self.newest().await?);
+            if newest < reached {
+                return Err(Error::Unavailable(format!(
+                    "kvorum: the followed cluster has gone back to revision {newest}, and this \
+                     replica is at {reached}"
+                )));
+            }
+            self.wait_for_revision(newest).await?;
+        }
+        Ok(Route::Local)
+    }
+
+    /// Routes a request about this member or its own cluster, once `probe` has shown that the
+    /// followed cluster allows it.
+    async fn route_maintenance(
+        &self,
+        request: &Request,
+        probe: Request,
+        token: &str,
+    ) -> Result<Route> {
+        let is_backup = matches!(request, Request::HistoryPart(part) if part.revision == 0);
+        let acts_on_source =
+            is_backup || matches!(request, Request::Finish(_) | Request::Verify(_));
+        if acts_on_source && !self.is_source_down() {
+            // The replica's own user is about to act, so do not rely on the last probe. If the
+            // cluster does not answer, that user can do nothing there.
+            let _ = self.source.fetch_auth_enabled().await;
+        }
+        if self.has_auth() && !self.is_operator(token) {
+            let is_for_any_user = matches!(probe, Request::Status(_));
+            let answer = tokio::select! {
+                biased;
+                answer = self.source.send(probe, token) => answer,
+                _ = join(self.until_source_is_down(), sleep(PROBE_PATIENCE)) => {
+                    Err(self.only_for_operator())
+                }
+            };
+            match answer {
+                // The first releases of etcd 3.6 want root for a status. The user is logged in.
+                Err(Error::PermissionDenied) if is_for_any_user => {}
+                answer => drop(answer?),
+            }
+        }
+        if is_backup {
+            self.update_users_for_backup().await;
         }
         Ok(Route::Local)
     }
 
     async fn route_watch(&self, watch: &WatchCreateRequest, token: &str) -> Result<Route> {
+        self.check_equal()?;
         if !self.source.covers(&watch.key, &watch.range_end) {
             let text = "kvorum: this server follows only the keys that begin with";
             let prefix = String::from_utf8_lossy(&self.source.settings.prefix);
@@ -206,7 +269,8 @@ fn permission_probe(request: &Request) -> Option<Request> {
         | Request::ArchiveRange(_)
         | Request::Defragment(_)
         | Request::MoveLeader(_)
-        | Request::Finish(_) => Some(root),
+        | Request::Finish(_)
+        | Request::Verify(_) => Some(root),
         _ => request.changes_members().then_some(root),
     }
 }

@@ -5,17 +5,23 @@ use std::time::Duration;
 
 use api::auth::{AuthStatusRequest, AuthStatusResponse, AuthenticateRequest, AuthenticateResponse};
 use api::kv::{RangeRequest, RangeResponse};
-use api::maintenance::{SnapshotResponse, StatusRequest, StatusResponse};
+use api::maintenance::{
+    HashKvRequest, HashKvResponse, SnapshotResponse, StatusRequest, StatusResponse,
+};
 use api::session::{Request, Response};
 use api::watch::{WatchCreateRequest, WatchResponse};
 use api::{Bytes, Code, Error, Result, prefix_end};
 use async_trait::async_trait;
+use tokio::sync::watch;
 
 use crate::member::{lock, typed};
 use crate::runtime::timeout;
 
 /// The timeout of a call, the same as in etcd's server.
 const CALL_TIMEOUT: Duration = Duration::from_secs(7);
+/// The token for an anonymous client, if the transport has a certificate. etcd takes the
+/// certificate's user only for a request without a token, and no login gives this one.
+const NO_USER: &str = "anonymous";
 
 /// The transport to the followed cluster. An empty token makes an anonymous call.
 #[async_trait]
@@ -28,6 +34,10 @@ pub trait Upstream: Send + Sync {
 
     /// Opens the stream of a backup.
     fn snapshot(&self, token: &str) -> Box<dyn Answers<SnapshotResponse>>;
+
+    /// Sends later requests to the next member, because the current one does not answer. A transport
+    /// that moves on by itself after a call was dropped needs no such notice.
+    fn fail_over(&self) {}
 
     /// The reason why no member can be reached now, if it is known.
     fn connection_error(&self) -> Option<String> {
@@ -60,6 +70,8 @@ pub struct Settings {
     pub has_progress_requests: bool,
     /// The limit on the followed cluster's data that an import may hold in memory.
     pub memory_bytes: u64,
+    /// The data directory of this member, for messages.
+    pub data_dir: Option<String>,
 }
 
 /// The followed cluster.
@@ -69,9 +81,11 @@ pub struct Source {
     /// Whether authentication is enabled in the cluster; `None` until the first check.
     auth_enabled: Mutex<Option<bool>>,
     /// The login of the replica's own user.
-    login: Option<AuthenticateRequest>,
+    pub(super) login: Option<AuthenticateRequest>,
     /// The token of that user's last login.
     token: Mutex<String>,
+    /// Changes at each [`fail_over`](Self::fail_over).
+    failovers: watch::Sender<()>,
 }
 
 impl Source {
@@ -88,6 +102,7 @@ impl Source {
             settings,
             auth_enabled: Mutex::default(),
             token: Mutex::default(),
+            failovers: <_>::default(),
         })
     }
 
@@ -127,30 +142,75 @@ impl Source {
             *lock(&self.token) = login.token;
             answer = self.call_with_timeout(request, &self.token()).await;
         }
-        typed(answer?)
+        typed(answer.map_err(transient)?)
+    }
+
+    /// Asks for the hash of the history. This takes as long as reading all of it.
+    pub(super) async fn hash(&self, revision: i64, limit: Duration) -> Result<HashKvResponse> {
+        let token = self.token();
+        let answer = timeout(limit, self.upstream.call(HashKvRequest { revision }.into(), &token));
+        typed(answer.await.ok_or_else(|| self.no_answer())?.map_err(transient)?)
     }
 
     pub(super) async fn status(&self) -> Result<StatusResponse> {
         self.call(StatusRequest {}).await
     }
 
-    /// Sends a client's request, with the client's own token.
+    /// Sends a client's request, with the client's own token. It never runs as the user of the
+    /// replica's certificate.
     pub(super) async fn send(&self, request: Request, token: &str) -> Result<Response> {
         let is_login = matches!(request, Request::Authenticate(_));
-        if token.is_empty()
-            && !is_login
-            && self.settings.has_certificate
-            && self.auth_enabled() != Some(false)
-        {
-            // Reject an anonymous client, which would otherwise act as the certificate's user.
-            return Err(Error::UserEmpty);
+        let enables_auth = is_login || matches!(request, Request::AuthEnable(_));
+        let answer = match token.trim().is_empty() && !is_login && self.settings.has_certificate {
+            false => self.call_with_timeout(request, token).await,
+            true => match self.call_with_timeout(request.clone(), NO_USER).await {
+                // etcd 3.4 refuses an unknown token even while authentication is disabled.
+                Err(Error::InvalidAuthToken) if !self.ask_auth_enabled().await? => {
+                    self.call_with_timeout(request, "").await
+                }
+                Err(Error::InvalidAuthToken) => Err(Error::UserEmpty),
+                answer => answer,
+            },
+        };
+        if answer.as_ref().map_or_else(|error| *error == Error::UserEmpty, |_| enables_auth) {
+            *lock(&self.auth_enabled) = Some(true);
         }
-        self.call_with_timeout(request, token).await
+        answer
     }
 
     /// The newest revision of the followed cluster.
     pub(super) async fn newest(&self) -> Result<i64> {
         Ok(self.call::<RangeResponse>(smallest_key()).await?.header.revision)
+    }
+
+    /// Like [`newest`](Self::newest), but fails if an anonymous client may not read.
+    pub(super) async fn newest_for_anybody(&self) -> Result<i64> {
+        Ok(self.send(smallest_key().into(), "").await?.header().revision)
+    }
+
+    /// Whether the followed cluster has compacted the history beyond a revision.
+    pub(super) async fn is_compacted(&self, revision: i64) -> Result<bool> {
+        match self.call::<RangeResponse>(RangeRequest { revision, ..smallest_key() }).await {
+            Err(Error::Compacted) => Ok(true),
+            answer => answer.map(|_| false),
+        }
+    }
+
+    /// Finds the compact revision by bisection: the first revision from `low` to `high` that can be
+    /// read, or else `high`. A watch would name it, but if nothing is compacted, etcd decodes the
+    /// whole history for that watch, and holds up all writes meanwhile.
+    pub(super) async fn first_readable(&self, mut low: i64, mut high: i64) -> Result<i64> {
+        if !self.is_compacted(low).await? {
+            return Ok(low);
+        }
+        while low + 1 < high {
+            let middle = low.midpoint(high);
+            match self.is_compacted(middle).await? {
+                true => low = middle,
+                false => high = middle,
+            }
+        }
+        Ok(high)
     }
 
     /// The cached result of [`fetch_auth_enabled`](Self::fetch_auth_enabled).
@@ -166,41 +226,91 @@ impl Source {
         }
     }
 
+    /// Finds out whether authentication is enabled, if possible by a read: etcd writes each
+    /// `AuthStatus` to its log.
     pub(super) async fn fetch_auth_enabled(&self) -> Result<bool> {
-        let enabled = match self.settings.has_certificate {
-            true => match self.auth_status().await? {
-                Some(status) => status.enabled,
-                None => {
-                    match self.call_with_timeout(AuthenticateRequest::default().into(), "").await {
-                        Err(Error::AuthNotEnabled) => false,
-                        Ok(_) | Err(Error::AuthFailed) => true,
-                        Err(error) => return Err(error),
-                    }
-                }
-            },
-            // Without a certificate, an anonymous read is a cheaper probe: it is denied exactly if
-            // authentication is enabled.
-            false => {
-                let read = RangeRequest { serializable: true, ..smallest_key() };
-                match self.call_with_timeout(read.into(), "").await {
-                    Err(Error::UserEmpty | Error::PermissionDenied) => true,
-                    answer => answer.map(|_| false)?,
-                }
-            }
+        let read = RangeRequest { serializable: true, ..smallest_key() };
+        let token = if self.settings.has_certificate { NO_USER } else { "" };
+        let enabled = match self.call_with_timeout(read.into(), token).await {
+            Err(Error::UserEmpty | Error::PermissionDenied) => true,
+            Err(Error::InvalidAuthToken) => self.ask_auth_enabled().await?,
+            answer => answer.map(|_| false).map_err(transient)?,
         };
         *lock(&self.auth_enabled) = Some(enabled);
         Ok(enabled)
     }
 
+    async fn ask_auth_enabled(&self) -> Result<bool> {
+        match self.auth_status().await {
+            Ok(Some(status)) => Ok(status.enabled),
+            Err(Error::UserEmpty | Error::PermissionDenied) => Ok(true),
+            Err(error) => Err(error),
+            Ok(None) => {
+                match self.call_with_timeout(AuthenticateRequest::default().into(), "").await {
+                    Err(Error::AuthNotEnabled) => Ok(false),
+                    Ok(_) | Err(Error::AuthFailed) => Ok(true),
+                    Err(error) => Err(error),
+                }
+            }
+        }
+    }
+
+    /// Leaves a member that is frozen, or has no majority. Reads that wait for it are repeated.
+    pub(super) fn fail_over(&self) {
+        self.upstream.fail_over();
+        self.failovers.send_replace(());
+    }
+
+    /// A receiver that changes at the next [`fail_over`](Self::fail_over).
+    pub(super) fn failovers(&self) -> watch::Receiver<()> {
+        self.failovers.subscribe()
+    }
+
     async fn call_with_timeout(&self, request: Request, token: &str) -> Result<Response> {
-        timeout(CALL_TIMEOUT, self.upstream.call(request, token)).await.unwrap_or_else(|| {
-            let reason =
-                self.upstream.connection_error().unwrap_or_else(|| "the request timed out".into());
-            let urls = &self.settings.urls;
-            Err(Error::Unavailable(format!(
-                "kvorum: the followed cluster at {urls} does not answer: {reason}"
-            )))
-        })
+        let call = async {
+            if !request.is_read() {
+                return self.upstream.call(request, token).await;
+            }
+            let mut failovers = self.failovers();
+            loop {
+                tokio::select! {
+                    biased;
+                    answer = self.upstream.call(request.clone(), token) => return answer,
+                    _ = failovers.changed() => {}
+                }
+            }
+        };
+        timeout(CALL_TIMEOUT, call).await.ok_or_else(|| self.no_answer())?.map_err(normalized)
+    }
+
+    pub(super) fn no_answer(&self) -> Error {
+        let reason =
+            self.upstream.connection_error().unwrap_or_else(|| "the request timed out".into());
+        let urls = &self.settings.urls;
+        Error::Unavailable(format!(
+            "kvorum: the followed cluster at {urls} does not answer: {reason}"
+        ))
+    }
+}
+
+/// Translates the errors of authentication, which the Maintenance service of etcd 3.4 and 3.5
+/// returns with its internal texts.
+fn normalized(error: Error) -> Error {
+    match error.text() {
+        "auth: invalid auth token" => Error::InvalidAuthToken,
+        "auth: user name is empty" => Error::UserEmpty,
+        "auth: permission denied" => Error::PermissionDenied,
+        "auth: revision in header is old" => Error::AuthOldRevision,
+        _ => error,
+    }
+}
+
+/// Marks a refusal by one member, such as a learner, as one to retry. Only the replica's own
+/// refusals stop it.
+fn transient(error: Error) -> Error {
+    match error {
+        Error::Other(Code::FailedPrecondition, text) => Error::Unavailable(text),
+        error => error,
     }
 }
 

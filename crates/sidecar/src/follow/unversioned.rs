@@ -10,27 +10,30 @@ use api::history::{GrantedLease, StoredAuth};
 use api::lease::{
     LeaseLeasesRequest, LeaseLeasesResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
 };
-use api::watch::WatchCreateRequest;
 
 use super::replica::Replica;
-use crate::runtime::timeout;
+use crate::runtime::sleep;
 
-/// How long to wait for a watch to report that its start revision is compacted.
-const COMPACTED_TIMEOUT: Duration = Duration::from_millis(500);
 /// The maximum number of new leases that one poll replicates.
 pub(super) const MAX_LEASES_PER_POLL: usize = 1000;
+
+/// The followed cluster is asked for its leases this many times, until a member answers that does
+/// not lag.
+const LEASE_LIST_TRIES: u32 = 20;
+const LEASE_LIST_DELAY: Duration = Duration::from_millis(100);
 
 impl Replica {
     /// Builds a request with the differences between the followed cluster and the replica.
     pub(super) async fn poll_unversioned(&self, cluster: u64) -> Result<FollowRequest, Error> {
         let local = self.local().await?;
         let mut request = FollowRequest { cluster, ..<_>::default() };
-        let compact_revision = self.source_compact_revision().await?;
-        if compact_revision > local.compact_revision && compact_revision <= local.revision {
+        let known = local.compact_revision.max(1);
+        let compact_revision = self.source.first_readable(known, local.revision).await?;
+        // Keep the history while the feed has a gap: the followed cluster may have been restored.
+        if compact_revision > known && !self.source.is_compacted(local.revision).await? {
             request.compact_revision = compact_revision;
         }
-        let theirs = self.source.call::<LeaseLeasesResponse>(LeaseLeasesRequest {}).await?;
-        let theirs: BTreeSet<i64> = theirs.leases.iter().map(|lease| lease.id).collect();
+        let theirs = self.source_leases(local.revision).await?;
         let ours: BTreeSet<i64> = local.leases.iter().map(|lease| lease.id).collect();
         request.ended = ours.difference(&theirs).copied().collect();
         for &id in theirs.difference(&ours) {
@@ -39,7 +42,8 @@ impl Replica {
             }
             let lookup = LeaseTimeToLiveRequest { id, keys: false };
             let lease = self.source.call::<LeaseTimeToLiveResponse>(lookup).await?;
-            if lease.ttl >= 0 {
+            // Keep a lease that has expired but is not revoked yet: its keys still exist.
+            if lease.granted_ttl > 0 {
                 request.granted.push(GrantedLease { id, ttl: lease.granted_ttl });
             }
         }
@@ -50,19 +54,17 @@ impl Replica {
         Ok(request)
     }
 
-    /// The compact revision of the followed cluster; 0 if there was no compaction. etcd reports it
-    /// only when it cancels a watch of compacted history.
-    async fn source_compact_revision(&self) -> Result<i64, Error> {
-        // Watch only the smallest key (the default), because no events are needed.
-        let create = WatchCreateRequest { start_revision: 1, ..<_>::default() };
-        let mut watch = self.source.watch(create);
-        while let Some(Some(answer)) = timeout(COMPACTED_TIMEOUT, watch.next()).await {
-            let answer = answer?;
-            if answer.canceled {
-                return Ok(answer.compact_revision);
+    /// The ids of the followed cluster's leases. A member lists them without asking its leader, so
+    /// it must have reached `revision`, or it could omit the lease of a replicated key.
+    async fn source_leases(&self, revision: i64) -> Result<BTreeSet<i64>, Error> {
+        for _ in 0..LEASE_LIST_TRIES {
+            let list = self.source.call::<LeaseLeasesResponse>(LeaseLeasesRequest {}).await?;
+            if list.header.revision >= revision {
+                return Ok(list.leases.iter().map(|lease| lease.id).collect());
             }
+            sleep(LEASE_LIST_DELAY).await;
         }
-        Ok(0)
+        Err(Error::Unavailable("kvorum: the member that lists the leases lags behind".into()))
     }
 }
 
@@ -70,7 +72,7 @@ impl Replica {
 /// The real users can only be read from a backup.
 pub(super) fn with_auth_enabled(mut auth: StoredAuth, enabled: bool) -> StoredAuth {
     use api::auth::{ROOT, Role, User};
-    (auth.enabled, auth.revision) = (enabled, auth.revision + 1);
+    auth.enabled = enabled;
     if !auth.users.iter().any(|user| user.name == ROOT) {
         let roles = vec![ROOT.to_owned()];
         auth.users.push(User { name: ROOT.into(), roles, ..User::default() });

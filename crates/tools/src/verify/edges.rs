@@ -56,6 +56,7 @@ const TEST_EDGES: &[(&str, &[&str])] = &[
     ("gateway", &["api"]),
     ("storage", &["api"]),
     ("node", &["sim", "storage"]),
+    ("sidecar", &["node", "storage"]),
     ("kvorum", &["sim"]),
     ("worker", &["mvcc", "sim", "wal"]),
 ];

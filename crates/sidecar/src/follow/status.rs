@@ -1,0 +1,146 @@
+//! Probes the followed cluster, and describes the replica's state for `endpoint status`.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use api::follow::USERS_OUTDATED;
+use api::sidecar::MemberState;
+use api::{Code, Result};
+
+use super::replica::Replica;
+use crate::member::lock;
+use crate::runtime::{sleep, timeout};
+
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// A member that needs longer for a probe is frozen or has no majority, and the next one is tried.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The parts of the status that are not in the replicated state.
+pub(super) struct Status {
+    /// The lag as text, also for error messages.
+    pub(super) lag: String,
+    /// The result of the last comparison.
+    pub(super) comparison: String,
+    /// The reason why the users could not be brought up to date.
+    pub(super) users: Option<String>,
+    /// The ids under which the followed cluster has the alarm CORRUPT.
+    alarms: Vec<u64>,
+}
+
+impl Default for Status {
+    fn default() -> Self {
+        Self {
+            lag: "is not connected yet".into(),
+            comparison: "not compared".into(),
+            users: None,
+            alarms: Vec::new(),
+        }
+    }
+}
+
+impl Replica {
+    /// Measures how far behind this member is, and leaves a member that does not answer.
+    pub(super) async fn probe_source(&self) -> Infallible {
+        loop {
+            let probe = timeout(PROBE_TIMEOUT, self.probe()).await;
+            let probe = probe.unwrap_or_else(|| Err(self.source.no_answer()));
+            let is_down = probe.as_ref().is_err_and(|error| {
+                !matches!(
+                    error.code(),
+                    Code::InvalidArgument | Code::PermissionDenied | Code::Unauthenticated
+                )
+            });
+            if is_down {
+                self.source.fail_over();
+            }
+            self.is_source_down.send_replace(is_down);
+            self.member.host.set_follow_lag(probe.as_ref().ok().map(|(behind, _)| *behind));
+            self.update_status(|status| match probe {
+                Ok((behind, alarms)) => {
+                    (status.lag, status.alarms) = (format!("is {behind} revisions behind"), alarms);
+                }
+                Err(error) => status.lag = format!("does not know how far behind it is: {error}"),
+            });
+            sleep(PROBE_INTERVAL).await;
+        }
+    }
+
+    /// Returns the lag in revisions, and the ids of the alarms CORRUPT.
+    async fn probe(&self) -> Result<(i64, Vec<u64>)> {
+        let source = &self.source;
+        let (_, newest, status) =
+            tokio::try_join!(source.fetch_auth_enabled(), source.newest(), source.status())?;
+        // Take the alarms from the status, because etcd writes each request for them to its log.
+        let alarms = status.errors.iter().filter_map(|line| corrupt_member(line)).collect();
+        Ok(((newest - self.reached()).max(0), alarms))
+    }
+
+    pub(super) fn is_source_down(&self) -> bool {
+        *self.is_source_down.borrow()
+    }
+
+    pub(super) async fn until_source_is_down(&self) {
+        // This cannot fail, because `self` owns the sender.
+        let _ = self.is_source_down.subscribe().wait_for(|is_down| *is_down).await;
+    }
+
+    /// Changes the status, and passes its line to the member.
+    pub(super) fn update_status(&self, update: impl FnOnce(&mut Status)) {
+        let mut status = lock(&self.status);
+        update(&mut status);
+        let MemberState { follows, cluster, followed, is_finishing, differs_at, .. } =
+            self.member.state();
+        if follows == Some(false) {
+            return;
+        }
+        let mut line = format!("follows {}: ", self.source.settings.urls);
+        line += &match differs_at {
+            0 => format!("{}; {}", status.lag, status.comparison),
+            revision => format!("differs at revision {revision}. {}", self.advice()),
+        };
+        if is_finishing || status.alarms.contains(&cluster) {
+            line += &format!(
+                "; `follow finish` has begun and is not complete, so neither cluster may accept \
+                 writes: run `kvorum ctl follow finish` again, or go back with `etcdctl alarm \
+                 disarm` at cluster {followed:x}"
+            );
+        } else if let Some(id) = status.alarms.first() {
+            line += &format!("; {}", fenced_by_another(followed, *id));
+        }
+        if let Some(reason) = &status.users {
+            line += &format!("; {USERS_OUTDATED}: {reason}");
+        }
+        self.member.update_status(|lines| lines.follow = line);
+    }
+
+    /// The choices of an operator whose replica differs from the followed cluster.
+    pub(super) fn advice(&self) -> String {
+        let discard = match &self.source.settings.data_dir {
+            Some(dir) => format!("run `mv {} {}`", quoted(dir), quoted(&format!("{dir}.old"))),
+            None => "move its data away (`mv DIR DIR.old`, if it has a directory)".into(),
+        };
+        format!(
+            "The replica serves no clients, and keeps its data, which may be the only good copy: \
+             `kvorum ctl snapshot save` saves it, and `kvorum ctl follow verify` compares again. \
+             To load anew, stop each member of the replica, {discard}, and start it again"
+        )
+    }
+}
+
+pub(super) fn fenced_by_another(cluster: u64, id: u64) -> String {
+    format!(
+        "cluster {cluster:x} accepts no writes: it has the alarm CORRUPT under the id {id:x}, \
+         from one of its members or from another replica that takes its place"
+    )
+}
+
+/// Quotes a word for a shell.
+fn quoted(word: &str) -> String {
+    format!("'{}'", word.replace('\'', r"'\''"))
+}
+
+/// The id in a status line such as `memberID:7 alarm:CORRUPT`. Go's protobuf varies the spaces.
+fn corrupt_member(line: &str) -> Option<u64> {
+    let line: String = line.split_whitespace().collect();
+    line.strip_prefix("memberID:")?.strip_suffix("alarm:CORRUPT")?.parse().ok()
+}

@@ -1,0 +1,6 @@
+//! Runs the sidecar beside a real node, against other systems that misbehave. Time is paused and
+//! skips all waits, and each run follows from its seed.
+
+mod host;
+mod replica;
+mod source;
