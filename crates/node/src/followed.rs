@@ -49,7 +49,7 @@ impl Followed {
     }
 
     /// Rejects reads while a part of the history is missing.
-    pub(crate) fn check_read(self) -> Result<()> {
+    fn check_read(self) -> Result<()> {
         match self.incomplete {
             true => Err(Error::Unavailable(format!(
                 "kvorum: this cluster is still importing the data of cluster {:x}: try again soon",
@@ -69,6 +69,11 @@ impl Followed {
                 self.cluster
             ))),
         }
+    }
+
+    /// Fails unless the store is complete, and not known to differ.
+    pub(crate) fn check_serving(self) -> Result<()> {
+        self.check_read().and(self.check_equal())
     }
 
     /// Refuses requests that would make the store differ from that of the followed cluster, and
@@ -137,7 +142,7 @@ impl Followed {
             }
         }
         if finished {
-            next.check_read().and(next.check_equal())?;
+            next.check_serving()?;
         }
         *self = next;
         Ok(())

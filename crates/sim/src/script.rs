@@ -88,6 +88,7 @@ pub const ALL: &[(&str, &str)] = scripts![
     "defragment",
     "direct",
     "followed",
+    "followed-differs",
     "foreign-frames",
     "form-five",
     "form-one",

@@ -272,7 +272,9 @@ impl Node {
         self.state.leases.applied(self.clock.now, revokes, &result);
         let events = self.state.watchers.changed(&self.state.store);
         budget.spend_keys(events.map_err(|error| error.to_string())?);
-        self.clock.watches_pending |= !self.state.watchers.is_empty();
+        // A replica's entry may have canceled the last watches, whose clients must still hear it.
+        let may_cancel = matches!(result, Ok(Response::Follow(_)));
+        self.clock.watches_pending |= may_cancel || !self.state.watchers.is_empty();
         let caller = self.caller_of(id);
         self.mark_applied(position);
         let Some(caller) = caller else { return Ok(()) };

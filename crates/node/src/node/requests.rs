@@ -150,7 +150,6 @@ impl Node {
         }
         check::request(&request, &self.config.limits.requests)?;
         self.state.followed.check(&request)?;
-        self.check_equal(caller, &request)?;
         // Refuse replication requests from remote clients. Only the sidecar (which follows another
         // cluster) makes them, from within this process.
         let is_for_host = match &request {
@@ -213,8 +212,7 @@ impl Node {
         let WatchRequest::Create(create) = request else {
             return self.request_watch(session, &request);
         };
-        let followed = self.state.followed;
-        if let Err(error) = followed.check_read().and(followed.check_equal()) {
+        if let Err(error) = self.state.followed.check_serving() {
             return self.answer(Caller::watch(session), Err(error));
         }
         if self.authorize_watch(session, credentials.as_ref(), &create).is_ok() {
@@ -355,6 +353,7 @@ impl Node {
         let result = match read_request {
             ReadRequest::Watch(create) => self
                 .authorize_watch(session, credentials, &create)
+                .and_then(|()| self.state.followed.check_serving())
                 .map(|()| self.request_watch(session, &create.into())),
             ReadRequest::Call(request) => self
                 .authorize(session, credentials, &request)
@@ -379,6 +378,9 @@ impl Node {
         if !is_read(&request) {
             return self.serve(caller, request, auth);
         }
+        // Check again, because an import may have begun while the read has waited.
+        self.state.followed.check(&request)?;
+        self.check_equal(caller, &request)?;
         if let Request::Authenticate(_) = request {
             return self.hash_password(caller, request, auth);
         }

@@ -204,6 +204,10 @@ impl Node {
         self.state.members = self.members_in(applied_state.clone());
         self.state.flushed_conf = self.state.members.conf();
         self.state.followed = applied_state.followed.unwrap_or_default();
+        if self.state.followed.check_serving().is_err() {
+            self.state.watchers.cancel_all(self.state.store.revision() + 1);
+            self.clock.watches_pending = true;
+        }
         (self.state.alarms, self.state.users, _) = applied_state.into_parts();
         // Drop all tokens: the entries that the snapshot skips may have invalidated some.
         self.state.tokens.clear();
