@@ -283,6 +283,13 @@ impl Server {
         wait_for_exit(&mut child)
     }
 
+    /// Sends a signal, such as `STOP`.
+    pub(crate) fn signal(&self, name: &str) {
+        let pid = self.child.as_ref().expect("the server is running").id().to_string();
+        let kill = Command::new("kill").args(["-s", name, &pid]).status();
+        assert!(kill.expect("run kill").success());
+    }
+
     /// Waits until the process exits by itself. Returns its status and log.
     pub(crate) fn wait_for_exit(&mut self) -> (ExitStatus, String) {
         let status = wait_for_exit(&mut self.child.take().expect("the server is running"));

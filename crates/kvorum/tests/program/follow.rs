@@ -11,18 +11,18 @@ use crate::common::etcd::{find_binary, run};
 use crate::common::server::{self, Load, Server, assert_has_keys, get, put};
 use crate::from_etcd::{run_by_etcd, run_line};
 
-async fn etcd() -> Server {
+pub(crate) async fn etcd() -> Server {
     let mut etcd = run_by_etcd(server::members(&["default"]).remove(0));
     etcd.start_and_wait().await;
     etcd
 }
 
 /// Configures a replica of `source`, with additional flags.
-fn replica(source: &Server, flags: &[&str]) -> Server {
+pub(crate) fn replica(source: &Server, flags: &[&str]) -> Server {
     server::members(&["default"]).remove(0).with(&["--follow", &source.address()]).with(flags)
 }
 
-async fn value(server: &Server, key: &str) -> String {
+pub(crate) async fn value(server: &Server, key: &str) -> String {
     let answer = server.kv().range(get(key)).await.expect("range").into_inner();
     answer.kvs.first().map_or_else(String::new, |pair| String::from_utf8_lossy(&pair.value).into())
 }
@@ -41,7 +41,7 @@ async fn wait_until_equal(etcdctl: &Path, one: &Server, other: &Server) {
 }
 
 /// Waits until a read succeeds. A replica rejects reads until it has loaded all data.
-async fn wait_until_loaded(server: &Server) {
+pub(crate) async fn wait_until_loaded(server: &Server) {
     let started = Instant::now();
     while let Err(error) = server.kv().range(get("a")).await {
         assert!(started.elapsed() < WAIT, "{error}\n{}", server.printed());
@@ -192,27 +192,6 @@ async fn a_replica_lets_etcd_check_logins() {
     );
     let read = [&root[..], &["get", "a"]].concat();
     assert_eq!(run(&etcdctl, &ours.address(), &read, b"").out, "a\n1\n");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the real etcd: cargo xtask test"]
-async fn a_replica_refuses_another_history() {
-    let mut first = etcd().await;
-    for n in 0..5 {
-        first.kv().put(put("a", &n.to_string())).await.expect("put");
-    }
-    let mut ours = replica(&first, &[]);
-    ours.start_and_wait().await;
-    wait_until_loaded(&ours).await;
-    ours.kill();
-    // Replace etcd with an empty cluster that has the same id and address.
-    first.kill();
-    let mut second = first.in_an_empty_directory();
-    second.start_and_wait().await;
-    second.kv().put(put("a", "x")).await.expect("put");
-    ours.start();
-    let (status, printed) = ours.wait_for_exit();
-    assert!(!status.success() && printed.contains("is not the one that was followed"), "{printed}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

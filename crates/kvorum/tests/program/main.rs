@@ -16,6 +16,7 @@ mod disk;
 mod drop_in;
 mod etcdctl;
 mod follow;
+mod follow_failures;
 mod from_etcd;
 mod gateway;
 mod grpc_proxy;

@@ -15,14 +15,14 @@ use crate::common::etcd::{CommandOutput, find_binary};
 use crate::common::server::{Server, free_port, members, start_all};
 
 /// A certificate authority, and the directory for its files.
-struct Authority {
+pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     dir: PathBuf,
 }
 
 impl Authority {
     /// Creates an authority, and writes its certificate to `NAME.pem` and its key to `NAME.key`.
-    fn new(dir: &Path, name: &str) -> Self {
+    pub(crate) fn new(dir: &Path, name: &str) -> Self {
         let mut params = CertificateParams::new([]).expect("certificate parameters");
         params.distinguished_name.push(DnType::CommonName, name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -35,7 +35,7 @@ impl Authority {
     }
 
     /// Signs a certificate for 127.0.0.1, and writes it to `NAME.pem` and its key to `NAME.key`.
-    fn sign(&self, name: &str, serial: u64) {
+    pub(crate) fn sign(&self, name: &str, serial: u64) {
         let mut params = CertificateParams::new(["127.0.0.1".into()]).expect("an address");
         params.distinguished_name.push(DnType::CommonName, name);
         params.serial_number = Some(serial.into());

@@ -23,11 +23,11 @@ pub(crate) fn run<T>(test: impl Future<Output = T>) -> T {
     runtime.enable_time().start_paused(true).build().expect("a runtime").block_on(test)
 }
 
-/// The seeds of a test: as many as `SEEDS` says or else `usual`, from `FIRST_SEED` or else 0.
+/// The seeds of a test: `KVORUM_TEST_ROUNDS` or else `usual`, from `KVORUM_TEST_SEED` or else 0.
 pub(crate) fn seeds(usual: u64) -> std::ops::Range<u64> {
     let number = |name| std::env::var(name).ok().map(|text| text.parse().expect("a number"));
-    let first = number("FIRST_SEED").unwrap_or(0);
-    first..first + number("SEEDS").unwrap_or(usual)
+    let first = number("KVORUM_TEST_SEED").unwrap_or(0);
+    first..first + number("KVORUM_TEST_ROUNDS").unwrap_or(usual)
 }
 
 /// The generator SplitMix64.

@@ -155,7 +155,7 @@ async fn play(seed: u64, trusts_old: bool) -> Result<(), String> {
 #[test]
 fn a_replica_that_serves_equals_its_source() {
     for seed in seeds(40) {
-        assert_eq!(run(play(seed, false)), Ok(()), "FIRST_SEED={seed} SEEDS=1");
+        assert_eq!(run(play(seed, false)), Ok(()), "KVORUM_TEST_SEED={seed}");
     }
 }
 

@@ -139,6 +139,18 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         },
     },
     LongTest {
+        name: "replicas",
+        about: "replicas of a source that lags, compacts, is restored, and has old versions' faults",
+        unit: "runs",
+        covers: &["crates/api", "crates/backup", "crates/mvcc", "crates/node", "crates/sidecar"],
+        round: RoundKind::Seeded {
+            package: "sidecar",
+            tests: "seeded",
+            name: "a_replica_that_serves",
+            rounds: 2000,
+        },
+    },
+    LongTest {
         name: "browser",
         about: "all browser tests: frozen and hidden tabs, the largest answers, all lessons",
         unit: "tests",

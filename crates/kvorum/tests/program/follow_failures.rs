@@ -1,0 +1,144 @@
+//! Replicas of a real etcd that is restored, frozen or gone, or whose users change.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use crate::common::WAIT;
+use crate::common::etcd::{CommandOutput, find_binary, run};
+use crate::common::server::{self, Server, free_port, put, start_all};
+use crate::follow::{etcd, replica, value, wait_until_loaded};
+use crate::from_etcd::{run_by_etcd, run_line};
+use crate::tls::Authority;
+
+const USERS: [&str; 4] =
+    ["user add root:secret", "user grant-role root root", "user add ann:secret", "auth enable"];
+
+/// Runs `kvorum ctl`.
+fn ctl(server: &Server, line: &str) -> CommandOutput {
+    let args: Vec<&str> = line.split(' ').collect();
+    run(Path::new(env!("CARGO_BIN_EXE_kvorum")), &server.address(), &args, b"")
+}
+
+/// Repeats a command until it prints these words, and returns its output.
+fn until_it_says(server: &Server, line: &str, words: &str) -> CommandOutput {
+    let started = Instant::now();
+    loop {
+        let printed = ctl(server, line);
+        if printed.out.contains(words) || printed.err.contains(words) {
+            return printed;
+        }
+        assert!(started.elapsed() < WAIT, "{line}: {printed:?}\n{}", server.printed());
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the real etcd: cargo xtask test"]
+async fn a_replica_keeps_its_data_if_etcd_has_another_history() {
+    let mut first = etcd().await;
+    for n in 0..5 {
+        first.kv().put(put("a", &n.to_string())).await.expect("put");
+    }
+    let mut ours = replica(&first, &[]);
+    ours.start_and_wait().await;
+    until_it_says(&ours, "endpoint status", "equal at revision 6 by HashKV");
+    assert_eq!(ctl(&ours, "follow verify").code, Some(0));
+    ours.kill();
+    // Replace etcd with an empty cluster that has the same id and address.
+    first.kill();
+    let mut second = first.in_an_empty_directory();
+    second.start_and_wait().await;
+    second.kv().put(put("a", "x")).await.expect("put");
+    ours.start();
+    let status = until_it_says(&ours, "endpoint status", "differs at revision 6");
+    assert!(status.out.contains(&format!("mv '{}'", ours.data().display())), "{status:?}");
+    assert_eq!(ctl(&ours, "follow verify").code, Some(1));
+    let refused = ctl(&ours, "get a --consistency=s --command-timeout=1s");
+    assert!(refused.code != Some(0) && refused.err.contains("differs"), "{refused:?}");
+
+    let finished = ctl(&ours, "follow finish --force");
+    assert!(finished.out.contains("after revision 6") && finished.out.contains("Nothing fences"));
+    assert_eq!(value(&ours, "a").await, "4");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the real etcd: cargo xtask test"]
+async fn a_backup_has_the_current_users_or_says_that_it_has_not() {
+    let (etcdctl, mut etcd) = (find_binary("ETCDCTL", "etcdctl"), etcd().await);
+    USERS.iter().for_each(|line| drop(run_line(&etcdctl, &etcd.address(), line)));
+    let mut ours = replica(&etcd, &["--follow-user", "root:secret"]);
+    ours.start();
+    until_it_says(&ours, "--user root:secret follow verify", "equal");
+    run_line(&etcdctl, &etcd.address(), "--user root:secret user delete ann");
+    let dir = tempfile::tempdir().expect("create a temp dir");
+    let file = dir.path().join("backup.db");
+    let save = format!("--user root:secret snapshot save {}", file.display());
+    let saved = ctl(&ours, &save);
+    assert!(saved.code == Some(0) && !saved.err.contains("Warning"), "{saved:?}");
+    let bytes = std::fs::read(&file).expect("read the backup").into();
+    let backup = backup::Import::open(bytes).expect("a backup");
+    assert_eq!(backup.auth().expect("users").users.len(), 1);
+
+    // Without etcd, only the replica's own user can save its data, and make it a cluster.
+    etcd.kill();
+    until_it_says(&ours, &save, "users and roles may be older");
+    assert_ne!(ctl(&ours, "follow finish --force").code, Some(0));
+    let guess = ctl(&ours, "--user root:guess --command-timeout=1s follow finish --force");
+    assert_ne!(guess.code, Some(0));
+    until_it_says(&ours, "--user root:secret follow finish --force", "Nothing fences");
+    assert_eq!(ctl(&ours, "--user root:secret user list").out, "root\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the real etcd: cargo xtask test"]
+async fn a_replica_leaves_a_frozen_member_and_only_one_replica_finishes() {
+    let mut etcds: Vec<_> =
+        server::members(&["a", "b", "c"]).into_iter().map(run_by_etcd).collect();
+    start_all(&mut etcds).await;
+    etcds[0].kv().put(put("a", "1")).await.expect("put");
+    etcds[0].signal("STOP");
+    let all: Vec<_> = etcds.iter().map(Server::address).collect();
+    let follower = || server::members(&["default"]).remove(0).with(&["--follow", &all.join(",")]);
+    let mut replicas = [follower(), follower()];
+    start_all(&mut replicas).await;
+    for replica in &replicas {
+        wait_until_loaded(replica).await;
+    }
+    // Freeze the member that the replicas have gone on with.
+    etcds[0].signal("CONT");
+    etcds[1].signal("STOP");
+    until_it_says(&etcds[2], "put a 2", "OK");
+    until_it_says(&replicas[0], "get a", "2");
+    etcds[1].signal("CONT");
+
+    until_it_says(&replicas[0], "follow finish", "accepts writes from now on");
+    until_it_says(&replicas[1], "follow finish", "another replica");
+    until_it_says(&replicas[1], "endpoint status", "has the alarm CORRUPT");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the real etcd: cargo xtask test"]
+async fn an_anonymous_client_never_acts_as_the_user_of_the_replicas_certificate() {
+    let dir = tempfile::tempdir().expect("create a temp dir");
+    Authority::new(dir.path(), "ca").sign("root", 1);
+    let [ca, cert, key] =
+        ["ca.pem", "root.pem", "root.key"].map(|name| dir.path().join(name).display().to_string());
+    let etcd = run_by_etcd(server::members(&["default"]).remove(0));
+    let url = format!("https://127.0.0.1:{}", free_port());
+    let urls = format!("--listen-client-urls=http://{},{url}", etcd.address());
+    let mut etcd = etcd.with(&[&urls, "--client-cert-auth", "--trusted-ca-file", &ca]);
+    etcd = etcd.with(&["--cert-file", &cert, "--key-file", &key]);
+    etcd.start_and_wait().await;
+    let mut ours = server::members(&["default"]).remove(0).with(&["--follow", &url]);
+    ours = ours.with(&["--follow-cacert", &ca, "--follow-cert", &cert, "--follow-key", &key]);
+    ours.start_and_wait().await;
+    wait_until_loaded(&ours).await;
+    ours.kv().put(put("a", "1")).await.expect("put");
+
+    // The replica learns only with its next probe that authentication is enabled.
+    let etcdctl = find_binary("ETCDCTL", "etcdctl");
+    USERS.iter().for_each(|line| drop(run_line(&etcdctl, &etcd.address(), line)));
+    let refused = ours.kv().put(put("a", "2")).await.expect_err("an anonymous put");
+    assert_eq!(refused.message(), "etcdserver: user name is empty");
+    until_it_says(&ours, "--user root:secret get a", "1");
+}
