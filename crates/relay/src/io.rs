@@ -122,7 +122,7 @@ pub enum Output {
         reason: String,
     },
     /// Save this binding durably, or remove it, and then report [`Saved`](Input::Saved) or
-    /// [`NotSaved`](Input::NotSaved). For each name, there is at most one such task at a time.
+    /// [`NotSaved`](Input::NotSaved). The results for one name must be reported in order.
     SaveBinding {
         /// The cluster's name.
         name: String,

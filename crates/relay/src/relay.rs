@@ -1,7 +1,7 @@
 //! Accepts connections of members and consoles (clients such as the page), and groups them into
 //! *rooms*, one for each cluster name.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::Bytes;
 use api::frame::{ClientKind, CloseCode, Frame, Register};
@@ -28,6 +28,8 @@ pub struct Relay {
     only: Option<String>,
     /// The cluster that owns each name, as saved on disk. Invariant: equals each room's `bound`.
     bindings: BTreeMap<String, ClusterId>,
+    /// The names whose eviction is being saved. No room waits for these results.
+    evicting: BTreeSet<String>,
     rooms: BTreeMap<String, Room>,
     conns: BTreeMap<u64, ConnState>,
     out: Outputs,
@@ -51,6 +53,7 @@ impl Relay {
             public,
             only,
             bindings,
+            evicting: BTreeSet::new(),
             rooms: BTreeMap::new(),
             conns: BTreeMap::new(),
             out: Outputs::default(),
@@ -169,6 +172,7 @@ impl Relay {
         if let Some(name) = idle {
             self.bindings.remove(&name);
             self.out.save(&name, None);
+            self.evicting.insert(name);
         }
     }
 
@@ -206,6 +210,10 @@ impl Relay {
     }
 
     fn saved(&mut self, name: &str, result: Result<(), String>) {
+        // Results come in order. If the name is being bound again, that result is still to come.
+        if self.evicting.remove(name) {
+            return;
+        }
         let Some(room) = self.rooms.get_mut(name) else { return };
         match result {
             Ok(()) => room.saved(&mut self.out),

@@ -319,6 +319,8 @@ impl Room {
             return Err(Refusal::malformed("a report of another member"));
         }
         if let Some(member) = self.members.get_mut(&conn) {
+            // The relay reads only the role and the leader, so the decoded lists are not kept.
+            let report = MemberReport { peers: Vec::new(), observers: Vec::new(), ..report };
             member.report = Some((report, bytes.clone()));
             for console in self.consoles.keys() {
                 out.send_encoded(*console, bytes.clone());

@@ -120,6 +120,32 @@ fn bound_names() {
 }
 
 #[test]
+fn the_result_of_an_eviction_does_not_confirm_a_new_binding() {
+    let evictions = [
+        Input::Saved { name: "0".into() },
+        Input::NotSaved { name: "0".into(), reason: "the disk is full".into() },
+    ];
+    for eviction in evictions {
+        let bindings = (0..BINDINGS as u64).map(|i| (i.to_string(), ClusterId(i + 1))).collect();
+        let mut relay = Relay::new(Config { bindings, public: true, ..Config::default() });
+        let sent = register(&mut relay, 1, "new", member(1));
+        assert!(sent.contains(&Output::SaveBinding { name: "0".into(), cluster: None }));
+        // The evicted cluster returns while its eviction is being saved.
+        let ClientKind::Member(unformed) = member(1) else { unreachable!() };
+        let formed = MemberIdentity { formed: Some((ClusterId(1), RaftId(1))), ..unformed };
+        let sent = register(&mut relay, 2, "0", ClientKind::Member(formed));
+        let bind = Output::SaveBinding { name: "0".into(), cluster: Some(ClusterId(1)) };
+        assert_eq!(sent.last(), Some(&bind));
+
+        relay.handle(eviction);
+        assert_eq!((drain(&mut relay), relay.bound("0")), (vec![], None));
+        relay.handle(Input::Saved { name: "0".into() });
+        assert!(matches!(drain(&mut relay)[..], [Output::Send { conn: 2, .. }]));
+        assert_eq!(relay.bound("0"), Some(ClusterId(1)));
+    }
+}
+
+#[test]
 fn a_public_hub_rebinds_a_name_for_the_page_that_runs_its_members() {
     let bindings = BTreeMap::from([("a".into(), ClusterId(7))]);
     let mut relay = Relay::new(Config { bindings, public: true, ..Config::default() });
