@@ -1,4 +1,7 @@
 //! Coalesces watches: clients that watch the same keys share one upstream watch at a member.
+//!
+//! Each new watch is first created at the member, which checks its token and its permission. Only
+//! then does it join an equal one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -129,16 +132,6 @@ impl Watches {
         // Only watches from the current revision are shared. Others must first replay history.
         let shared = (create.start_revision == 0)
             .then(|| [create.encode_to_vec().as_slice(), token.as_bytes()].concat());
-        let existing = shared.as_ref().and_then(|shared| self.shared.get(shared)).copied();
-        if let Some(watch) = existing.and_then(|number| self.watches.get_mut(&number)) {
-            watch.clients.push(client);
-            self.clients.insert(client, existing.unwrap_or_default());
-            let mut created =
-                WatchResponse { watch_id: client.1, created: true, ..WatchResponse::default() };
-            created.header.revision = watch.revision;
-            callers.send(stream, Ok(created));
-            return;
-        }
         match self.members.with_token(Some(token).filter(|token| !token.is_empty())) {
             Ok(members) => self.open(&members, create, shared, client),
             Err(_) => drop(callers.send(stream, Err(Error::InvalidAuthToken))),
@@ -203,9 +196,12 @@ impl Watches {
             return self.handle_progress(number, response, callers);
         }
         if response.created && !response.canceled {
-            // The member has created the watch, so let other clients join it.
-            if let Some(shared) = &watch.shared {
-                self.shared.entry(shared.clone()).or_insert(number);
+            // The member has allowed the watch, so it joins an equal one, or lets others join it.
+            let shared = watch.shared.clone();
+            let existing = shared.map_or(number, |key| *self.shared.entry(key).or_insert(number));
+            if existing != number {
+                let client = watch.clients[0];
+                return self.join(client, (number, existing), response, callers);
             }
         }
         for (stream, id) in watch.clients.clone() {
@@ -216,6 +212,28 @@ impl Watches {
                 self.clients.remove(&(stream, id));
                 self.unsubscribe(number, (stream, id));
             }
+        }
+    }
+
+    /// Moves a client from its own upstream watch, which has answered `created`, to a shared one.
+    fn join(
+        &mut self,
+        client: ClientWatch,
+        (own, shared): (u64, u64),
+        mut created: WatchResponse,
+        callers: &mut Callers,
+    ) {
+        let (stream, id) = client;
+        let watch = self.watches.get_mut(&shared).expect("`shared` lists only open watches");
+        watch.clients.push(client);
+        (created.watch_id, created.header.revision) = (id, watch.revision);
+        callers.send(stream, Ok(created));
+        self.clients.insert(client, shared);
+        // A pending progress request must now wait for the shared watch.
+        let awaits_progress = self.progress.remove(&stream).is_some();
+        self.unsubscribe(own, client);
+        if awaits_progress {
+            self.request_progress(stream);
         }
     }
 

@@ -12,7 +12,8 @@ use tonic::transport::Channel;
 
 use crate::common::WAIT;
 use crate::common::etcd::{Etcd, find_binary, run};
-use crate::common::server::{get, put};
+use crate::common::server::{get, put, start_one};
+use crate::from_etcd::run_line;
 use crate::scripts::Proxy;
 
 /// The request sender and the response stream of a watch.
@@ -59,14 +60,16 @@ async fn a_proxy_shares_watches_and_caches_reads() {
     let mut history = watch(&proxied, past).await;
     assert!(next(&mut history).await.created);
     assert_eq!(next(&mut history).await.events[0].kv.value, "1");
-    let metrics = std::process::Command::new("curl")
-        .args(["-s", &format!("http://{}/metrics", etcd.address)])
-        .output()
-        .expect("run the command");
-    let metrics = String::from_utf8_lossy(&metrics.stdout).into_owned();
-    let watches =
-        metrics.lines().find(|line| line.starts_with("etcd_debugging_mvcc_watcher_total"));
-    assert_eq!(watches, Some("etcd_debugging_mvcc_watcher_total 2"));
+    // Each watch that joins is first checked by one of its own, which ends soon after.
+    const TWO: &str = "\netcd_debugging_mvcc_watcher_total 2\n";
+    let mut curl = std::process::Command::new("curl");
+    curl.args(["-s", &format!("http://{}/metrics", etcd.address)]);
+    let shared = async {
+        while !String::from_utf8_lossy(&curl.output().expect("run curl").stdout).contains(TWO) {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    timeout(WAIT, shared).await.expect("etcd has two watchers");
 
     // A serializable read may come from the cache, which a write through the proxy invalidates.
     let (mut via_proxy, mut at_etcd) = (KvClient::new(proxied), KvClient::new(direct));
@@ -106,4 +109,46 @@ async fn a_proxy_shares_watches_and_caches_reads() {
     tokio::time::sleep(Duration::from_millis(20)).await;
     via_proxy.put(put("a", "4")).await.expect("put");
     assert_eq!(next(&mut streams[0]).await.events[0].kv.value, "4");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_watch_is_checked_before_it_joins_an_equal_one() {
+    let (program, server) = (Path::new(env!("CARGO_BIN_EXE_kvorum")), start_one().await);
+    let (_proxy, address) = Proxy::start(program, &server.address());
+    let ctl = |line: &str| run_line(program, &address, line);
+    for line in ["user add root:pw", "user add ann:pw", "role add r", "user grant-role ann r"] {
+        ctl(line);
+    }
+    ctl("role grant-permission r read a");
+    let channel = Channel::from_shared(format!("http://{address}")).expect("a URL").connect_lazy();
+    let create = || pb::WatchCreateRequest { key: "a".into(), ..<_>::default() };
+    // Returns the stream, and the reason if the watch is refused.
+    let open = async |token: &str| {
+        let (sender, receiver) = tokio::sync::mpsc::unbounded_channel();
+        sender.send(create().into()).expect("send");
+        let mut request = tonic::Request::new(UnboundedReceiverStream::new(receiver));
+        if !token.is_empty() {
+            request.metadata_mut().insert("token", token.parse().expect("a token"));
+        }
+        let answers = WatchClient::new(channel.clone()).watch(request).await.expect("open");
+        let mut stream: Stream = (sender, answers.into_inner());
+        let reason = next(&mut stream).await.cancel_reason;
+        (stream, reason)
+    };
+    let (_before_users, reason) = open("").await;
+    assert_eq!(reason, "");
+    ctl("auth enable");
+    assert!(open("").await.1.contains("user name is empty"));
+
+    let (name, password) = ("ann".into(), "pw".into());
+    let login = pb::AuthenticateRequest { name, password, ..<_>::default() };
+    let answer = pb::auth_client::AuthClient::new(channel.clone()).authenticate(login).await;
+    let token = answer.expect("log in").into_inner().token;
+    let mut allowed = [open(&token).await, open(&token).await];
+    ctl("--user root:pw put a 1");
+    for (stream, reason) in &mut allowed {
+        assert_eq!((&**reason, &next(stream).await.events[0].kv.value), ("", &"1".into()));
+    }
+    ctl("--user root:pw role revoke-permission r a");
+    assert!(open(&token).await.1.contains("permission denied"));
 }
