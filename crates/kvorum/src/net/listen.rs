@@ -6,8 +6,6 @@
 use std::convert::Infallible;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::os::unix::fs::FileTypeExt as _;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,7 +17,7 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
-use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream, lookup_host};
+use tokio::net::{TcpListener, TcpStream, UnixStream, lookup_host};
 use tokio::time::{sleep, timeout};
 use tonic::body::Body;
 use tower::{Layer, ServiceExt as _};
@@ -29,6 +27,7 @@ use super::meter::Metered;
 use super::origin::Encrypted;
 use super::stop::Stop;
 use super::tls::{Stream, Tls};
+use super::unix::UnixSocket;
 use crate::metrics::Metrics;
 use crate::net::url::ListenUrl;
 use crate::services::{ClientName, Kv};
@@ -58,8 +57,8 @@ pub(crate) struct RemoteAddr(pub(crate) SocketAddr);
 pub(crate) enum Listener {
     /// A TCP port, for clear text, TLS or both.
     Tcp { socket: TcpListener, plain: bool, tls: bool },
-    /// A Unix socket, for clear text or TLS. Its file is removed when the server stops listening.
-    Unix { socket: UnixListener, path: PathBuf, tls: bool },
+    /// A Unix socket, for clear text or TLS.
+    Unix { socket: UnixSocket, tls: bool },
 }
 
 /// The services and settings of a port.
@@ -128,7 +127,10 @@ pub(crate) async fn bind(
             continue;
         }
         if url.is_unix {
-            listeners.push(bind_unix(flag, url)?);
+            let socket = UnixSocket::bind(url.host.as_ref()).await;
+            let socket =
+                socket.with_context(|| format!("cannot listen on {} ({flag})", url.host))?;
+            listeners.push(Listener::Unix { socket, tls: url.tls });
             bound.push(url.clone());
             continue;
         }
@@ -146,17 +148,6 @@ pub(crate) async fn bind(
         }
     }
     Ok((bound, listeners))
-}
-
-/// Listens on a Unix socket. As in etcd, a file that a killed server has left is replaced.
-fn bind_unix(flag: &str, url: &ListenUrl) -> Result<Listener> {
-    let path = PathBuf::from(&url.host);
-    if std::fs::metadata(&path).is_ok_and(|found| found.file_type().is_socket()) {
-        std::fs::remove_file(&path).with_context(|| format!("{flag}: {}", path.display()))?;
-    }
-    let socket = UnixListener::bind(&path)
-        .with_context(|| format!("cannot listen on {} ({flag})", path.display()))?;
-    Ok(Listener::Unix { socket, path, tls: url.tls })
 }
 
 /// Also listens on `::1`, if possible, because browsers may resolve `localhost` to it.
@@ -193,11 +184,10 @@ fn bind_error(flag: &str, error: &io::Error, url: &ListenUrl) -> anyhow::Error {
 pub(crate) async fn accept(listener: Listener, port: Port, mut stop: Stop) {
     let (socket, plain, tls) = match listener {
         Listener::Tcp { socket, plain, tls } => (socket, plain, tls),
-        Listener::Unix { socket, path, tls } => {
+        Listener::Unix { socket, tls } => {
             let port = Port { tls: port.tls.filter(|_| tls), ..port };
-            accept_unix(&socket, port, stop).await;
-            // This fails if the file has already been removed.
-            return drop(std::fs::remove_file(path));
+            // The process waits for `stop` to be dropped, so the socket's file is removed first.
+            return accept_unix(socket, port, &mut stop).await;
         }
     };
     let port = Port { tls: port.tls.filter(|_| tls), ..port };
@@ -218,7 +208,7 @@ pub(crate) async fn accept(listener: Listener, port: Port, mut stop: Stop) {
     }
 }
 
-async fn accept_unix(socket: &UnixListener, port: Port, mut stop: Stop) {
+async fn accept_unix(socket: UnixSocket, port: Port, stop: &mut Stop) {
     // Clients of a Unix socket have no IP address. They are local, so treat them as loopback.
     let from = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     loop {
@@ -227,7 +217,7 @@ async fn accept_unix(socket: &UnixListener, port: Port, mut stop: Stop) {
             () = stop.signaled() => return,
         };
         match accepted {
-            Ok((stream, _)) => {
+            Ok(stream) => {
                 tokio::spawn(serve_unix(stream, from, port.clone(), stop.clone()));
             }
             Err(error) => {

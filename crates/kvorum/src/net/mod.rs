@@ -27,5 +27,6 @@ pub(crate) mod socket;
 pub(crate) mod stop;
 pub(crate) mod task;
 pub(crate) mod tls;
+mod unix;
 pub(crate) mod upgrade;
 pub(crate) mod url;
