@@ -6,6 +6,8 @@ use serde_yaml_ng::{Deserializer, Error, Value};
 
 /// The number of spaces per level.
 const INDENT: usize = 2;
+/// The nesting of `[` and `{`. The parser takes quadratic time before it applies its lower limit.
+const BRACKET_DEPTH: usize = 1000;
 
 /// Reformats a text with one or several documents. If this would change its meaning, the text is
 /// returned unchanged.
@@ -19,6 +21,14 @@ pub(crate) fn formatted(text: &str) -> Result<String, Error> {
 }
 
 fn parse(text: &str) -> Result<Vec<Value>, Error> {
+    let mut depths = text.bytes().scan(0_usize, |depth, byte| {
+        *depth += usize::from(matches!(byte, b'[' | b'{'));
+        *depth = depth.saturating_sub(usize::from(matches!(byte, b']' | b'}')));
+        Some(*depth)
+    });
+    if depths.any(|depth| depth > BRACKET_DEPTH) {
+        return Err(serde::de::Error::custom("recursion limit exceeded"));
+    }
     Deserializer::from_str(text).map(Value::deserialize).collect()
 }
 

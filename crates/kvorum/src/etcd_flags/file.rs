@@ -1,16 +1,23 @@
 //! etcd's configuration file, in YAML or JSON, as a list of flags and their values.
 
 use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read as _;
 
 use serde_json::{Map, Value};
 
 use crate::text::decode;
 
+/// The size of a file. etcd's sample, with all its comments, has 5 KB.
+const FILE_BYTES: usize = 1024 * 1024;
+/// The number of `[` and `{` in a file. It bounds their nesting without parsing: the YAML parser
+/// takes quadratic time for them before it applies its own limit of 128 levels.
+const BRACKETS: usize = 1000;
+
 /// Reads a configuration file as pairs of flag and value, sorted by flag.
 pub(super) fn read(path: &str) -> Result<Vec<(String, Value)>, String> {
-    let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
     let file: Option<BTreeMap<String, Value>> =
-        serde_yaml_ng::from_str(&decode(&bytes)?).map_err(|error| error.to_string())?;
+        serde_yaml_ng::from_str(&read_text(path)?).map_err(|error| error.to_string())?;
     let mut settings = Vec::new();
     for (key, value) in file.unwrap_or_default() {
         match value {
@@ -19,6 +26,21 @@ pub(super) fn read(path: &str) -> Result<Vec<(String, Value)>, String> {
         }
     }
     Ok(settings)
+}
+
+/// Reads a file that is within the limits.
+fn read_text(path: &str) -> Result<String, String> {
+    let mut bytes = Vec::new();
+    let read = |file: File| file.take(FILE_BYTES as u64 + 1).read_to_end(&mut bytes);
+    File::open(path).and_then(read).map_err(|error| error.to_string())?;
+    if bytes.len() > FILE_BYTES {
+        return Err(format!("it has more than {FILE_BYTES} bytes"));
+    }
+    let text = decode(&bytes)?;
+    if text.matches(['[', '{']).count() > BRACKETS {
+        return Err(format!("it is nested too deeply: it has more than {BRACKETS} `[` and `{{`"));
+    }
+    Ok(text)
 }
 
 /// Adds a section's settings under the names of their flags.
@@ -48,5 +70,28 @@ fn flatten(section: &str, entries: Map<String, Value>, settings: &mut Vec<(Strin
             _ => format!("{section}.{key}"),
         };
         settings.push((flag, value));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn error(text: &str) -> Option<String> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, text).unwrap();
+        read(file.path().to_str().unwrap()).err()
+    }
+
+    #[test]
+    fn size_and_nesting_are_limited() {
+        assert_eq!(error(&" ".repeat(FILE_BYTES)), None);
+        assert!(error(&" ".repeat(FILE_BYTES + 1)).unwrap().contains("bytes"));
+        let lists = |count: usize| format!("x: [{}]", "[],".repeat(count - 1));
+        assert_eq!(error(&lists(BRACKETS)), None);
+        for deep in [lists(BRACKETS + 1), "[']',".repeat(100_000), "{a: ".repeat(100_000)] {
+            assert!(error(&deep).unwrap().contains("nested too deeply"));
+        }
+        assert!(error(&format!("x:\n{}a", "- ".repeat(10_000))).unwrap().contains("recursion"));
     }
 }
