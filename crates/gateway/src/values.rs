@@ -7,6 +7,10 @@ pub const VALUE_BYTES: usize = 16 * 1024 * 1024;
 #[derive(Debug, Default)]
 pub struct Values {
     bytes: Vec<u8>,
+    /// The length of the prefix of `bytes` that has been returned.
+    start: usize,
+    /// Whether the next value has more than white space so far.
+    has_text: bool,
     /// The length of the prefix of `bytes` that has been scanned.
     scanned: usize,
     depth: usize,
@@ -25,6 +29,7 @@ impl Values {
     pub fn next_value(&mut self) -> Option<Vec<u8>> {
         while let Some(&byte) = self.bytes.get(self.scanned) {
             self.scanned += 1;
+            self.has_text |= !byte.is_ascii_whitespace();
             let is_escaped = std::mem::take(&mut self.is_escaped);
             match byte {
                 b'\\' if self.in_string => self.is_escaped = !is_escaped,
@@ -35,23 +40,35 @@ impl Values {
                 _ => {}
             }
             let ends = !self.in_string && matches!(byte, b'}' | b']' | b'\n') && self.depth == 0;
-            if ends && !self.bytes[..self.scanned].trim_ascii().is_empty() {
-                let rest = self.bytes.split_off(std::mem::take(&mut self.scanned));
-                return Some(std::mem::replace(&mut self.bytes, rest));
+            if ends && std::mem::take(&mut self.has_text) {
+                return Some(self.take_scanned());
             }
         }
+        // Returned values are removed together: moving the rest after each would be quadratic.
+        self.bytes.drain(..self.start);
+        self.scanned -= std::mem::take(&mut self.start);
         None
+    }
+
+    fn take_scanned(&mut self) -> Vec<u8> {
+        if (self.start, self.scanned) == (0, self.bytes.len()) {
+            self.scanned = 0;
+            return std::mem::take(&mut self.bytes);
+        }
+        let start = std::mem::replace(&mut self.start, self.scanned);
+        self.bytes[start..self.scanned].to_vec()
     }
 
     /// Whether the incomplete value is already too large.
     #[must_use]
     pub fn is_too_large(&self) -> bool {
-        self.bytes.len() > VALUE_BYTES
+        self.bytes.len() - self.start > VALUE_BYTES
     }
 
     /// The remaining bytes, which are an incomplete value; `None` if there are none.
     #[must_use]
     pub fn rest(self) -> Option<Vec<u8>> {
-        (!self.bytes.trim_ascii().is_empty()).then_some(self.bytes)
+        let rest = &self.bytes[self.start..];
+        (!rest.trim_ascii().is_empty()).then(|| rest.to_vec())
     }
 }
