@@ -17,7 +17,14 @@ const DEFINITIONS: [&str; 2] = ["proto/etcd", "proto/kvorum"];
 /// etcd sends these responses without a header, and some clients rely on that.
 const EMPTY_RESPONSES: [&str; 2] = ["DefragmentResponse", "MoveLeaderResponse"];
 
-const CODEC: &str = "crate::codec::ProtobufCodec";
+/// The requests with lists of messages or texts. A server gets them encoded: see `api::lists`.
+const REQUESTS_WITH_LISTS: [&str; 3] = ["TxnRequest", "MemberAddRequest", "MemberUpdateRequest"];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Side {
+    Client,
+    Server,
+}
 
 fn main() -> Result<(), Box<dyn Error>> {
     let mut files: Vec<PathBuf> = Vec::new();
@@ -30,10 +37,12 @@ fn main() -> Result<(), Box<dyn Error>> {
     files.sort();
     let mut packages: BTreeMap<String, String> = BTreeMap::new();
     for file in files {
-        let (package, services) = services(&fs::read_to_string(&file)?)
-            .map_err(|line| format!("{}: cannot read {line:?}", file.display()))?;
-        let code = packages.entry(package).or_default();
-        services.iter().for_each(|service| *code += &generate(service));
+        for side in [Side::Client, Side::Server] {
+            let (package, services) = services(&fs::read_to_string(&file)?, side)
+                .map_err(|line| format!("{}: cannot read {line:?}", file.display()))?;
+            let code = packages.entry(package).or_default();
+            services.iter().for_each(|service| *code += &generate(service, side));
+        }
     }
     let out = std::env::var("OUT_DIR")?;
     for (package, code) in packages.iter().filter(|(_, code)| !code.is_empty()) {
@@ -76,19 +85,20 @@ impl tonic_build::Service for Service {
     }
 }
 
-/// Generates server and client of a service, without a transport, because this crate is also
+/// Generates server or client of a service, without a transport, because this crate is also
 /// compiled for platforms without sockets.
-fn generate(service: &Service) -> String {
+fn generate(service: &Service, side: Side) -> String {
     let mut generator = CodeGenBuilder::new();
     // Unimplemented calls return the error UNIMPLEMENTED.
     generator.build_transport(false).emit_package(true).generate_default_stubs(true);
-    let (client, server) =
-        (generator.generate_client(service, ""), generator.generate_server(service, ""));
-    format!("{client}\n{server}\n")
+    match side {
+        Side::Client => format!("{}\n", generator.generate_client(service, "")),
+        Side::Server => format!("{}\n", generator.generate_server(service, "")),
+    }
 }
 
 /// The package and the services of a file, or the first invalid line.
-fn services(text: &str) -> Result<(String, Vec<Service>), String> {
+fn services(text: &str, side: Side) -> Result<(String, Vec<Service>), String> {
     let mut package = String::new();
     let mut services = Vec::new();
     let mut lines = text.lines().map(str::trim);
@@ -100,7 +110,7 @@ fn services(text: &str) -> Result<(String, Vec<Service>), String> {
             let mut methods = Vec::new();
             for line in lines.by_ref().take_while(|line| *line != "}") {
                 if let Some(rpc) = line.strip_prefix("rpc ") {
-                    methods.push(method(rpc, &package).ok_or(line)?);
+                    methods.push(method(rpc, &package, side).ok_or(line)?);
                 }
             }
             services.push(Service {
@@ -115,7 +125,7 @@ fn services(text: &str) -> Result<(String, Vec<Service>), String> {
 }
 
 /// Parses a method such as `Watch(stream WatchRequest) returns (stream WatchResponse);`.
-fn method(rpc: &str, package: &str) -> Option<Method> {
+fn method(rpc: &str, package: &str, side: Side) -> Option<Method> {
     let (name, rest) = rpc.split_once('(')?;
     let (request, rest) = rest.split_once(')')?;
     let response = rest.split_once('(')?.1.split_once(')')?.0;
@@ -124,6 +134,9 @@ fn method(rpc: &str, package: &str) -> Option<Method> {
         let name = rust_name(stream.unwrap_or(text));
         let path = match EMPTY_RESPONSES.contains(&name.as_str()) {
             true => "crate::Empty".to_owned(),
+            false if side == Side::Server && REQUESTS_WITH_LISTS.contains(&name.as_str()) => {
+                format!("crate::Encoded<crate::{package}::{name}>")
+            }
             false => format!("crate::{package}::{name}"),
         };
         (path, stream.is_some())
@@ -135,7 +148,10 @@ fn method(rpc: &str, package: &str) -> Option<Method> {
         .route_name(name)
         .input_type(request)
         .output_type(response)
-        .codec_path(CODEC);
+        .codec_path(match side {
+            Side::Client => "crate::codec::ProtobufCodec",
+            Side::Server => "crate::request::ServerCodec",
+        });
     if is_client_streaming {
         method = method.client_streaming();
     }

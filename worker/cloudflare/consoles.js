@@ -11,6 +11,9 @@ const MEMBER = 1;
 // The most bytes that may wait for a page: more than its largest answer, which comes in pieces.
 const WAITING_BYTES = 40 * 1024 * 1024;
 const READS_TOO_SLOWLY = 4008;
+// A larger frame is not copied into the modules: a member takes no request of half this size.
+const FRAME_BYTES = 4 * 1024 * 1024;
+const TOO_LARGE = 4002;
 // By these empty texts a page tells a quiet socket from a dead one.
 const KEEPALIVE_MS = 2000;
 
@@ -44,8 +47,8 @@ export class Consoles {
   }
 
   // The relay is busy while it sends.
-  #drop(conn, socket) {
-    socket.close(READS_TOO_SLOWLY, 'the page reads too slowly');
+  #drop(conn, socket, code = READS_TOO_SLOWLY, reason = 'the page reads too slowly') {
+    socket.close(code, reason);
     this.#sockets.delete(conn);
     queueMicrotask(() => this.#relay.closed(conn));
   }
@@ -61,7 +64,9 @@ export class Consoles {
     this.#sockets.set(conn, ours);
     this.#relay.consoleOpened(conn);
     ours.addEventListener('message', ({ data }) => {
-      if (data instanceof ArrayBuffer) this.#relay.frame(conn, new Uint8Array(data));
+      if (!(data instanceof ArrayBuffer)) return;
+      if (data.byteLength <= FRAME_BYTES) this.#relay.frame(conn, new Uint8Array(data));
+      else this.#drop(conn, ours, TOO_LARGE, `a frame of more than ${FRAME_BYTES} bytes`);
     });
     const end = () => this.#sockets.delete(conn) && this.#relay.closed(conn);
     ours.addEventListener('close', end);

@@ -23,6 +23,8 @@ import { Upstream } from './upstream.js';
 const AWAKE_MS = 30_000;
 // A database may have 10 GB, and its rows need some for themselves.
 const DATABASE_BYTES = 9 * 1000 ** 3;
+// The memory that objects share. The member refuses requests that would take much of it.
+const HOST_BYTES = 128 * 1024 * 1024;
 // How long the first requests wait for the cluster to form. Later ones are told who is missing.
 const FORM_MS = 10_000;
 
@@ -92,6 +94,7 @@ export class Member extends DurableObject {
       cluster: 'default',
       member: name,
       members: members(env),
+      hostBytes: HOST_BYTES,
       relay: env.RELAY ? env.RELAY.split(',') : [],
       ...env.JOIN && { members: [name], permanent: true, ...invited(env.JOIN) },
     };

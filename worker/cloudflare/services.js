@@ -14,11 +14,20 @@ const SLOW = {
   code: 14,
   text: 'the watch stream is read too slowly; watch again from the last revision seen',
 };
+// The size of one request in JSON, which has room for the largest one that a member takes, and that
+// of all requests without an answer. Small ones are taken in any case.
+const REQUEST_BYTES = 4 * 1024 * 1024;
+const HELD_BYTES = 32 * 1024 * 1024;
+const SMALL_BYTES = 64 * 1024;
+// The requests in the body of one watch: WATCHES_PER_SESSION in crates/api/src/limits.rs.
+const BODY_REQUESTS = 10_000;
+const TOO_MANY = { code: 8, text: 'etcdserver: too many requests' };
 
 export class Services {
   #host;
   #wasm;
   #last = CALLS;
+  #held = 0; // bytes of the requests that are being read or answered
   #calls = new Map(); // who waits for an answer, by its number
   #streams = new Map(); // who hears of watches, by session
 
@@ -46,8 +55,33 @@ export class Services {
     if (PROBES.includes(pathname)) return this.#probe(pathname + search);
     if (request.headers.get('Upgrade') === 'websocket') return this.#converse(pathname, request);
     if (request.method !== 'POST') return this.#refuse({ code: 12, text: 'Method Not Allowed' });
-    const body = await request.text();
-    const token = tokenOf(request);
+    const pieces = [];
+    let [held, refusal] = [0, undefined];
+    try {
+      // A body that is refused is still read to its end, so that its sender gets the answer.
+      for await (const piece of request.body ?? []) {
+        refusal ??= this.#refusalOf(held + piece.length);
+        if (refusal) continue;
+        pieces.push(piece);
+        held += piece.length;
+        this.#held += piece.length;
+      }
+      if (refusal) return this.#refuse(refusal);
+      return await this.#post(pathname, await new Blob(pieces.splice(0)).text(), tokenOf(request));
+    } finally {
+      this.#held -= held;
+    }
+  }
+
+  // The error for a request of this size, if it is not taken.
+  #refusalOf(bytes) {
+    if (bytes > REQUEST_BYTES) {
+      return { code: 8, text: `a request of more than ${REQUEST_BYTES} bytes of JSON` };
+    }
+    return bytes > SMALL_BYTES && this.#held > HELD_BYTES ? TOO_MANY : undefined;
+  }
+
+  async #post(pathname, body, token) {
     if (LASTS.test(pathname)) return this.#watch(pathname, body, token);
     const { code, text } = await this.ask(pathname, body, token);
     if (code !== 0) return this.#refuse({ code, text });
@@ -81,6 +115,11 @@ export class Services {
   }
 
   #watch(path, body, token) {
+    // Requests may follow each other without anything between them, as in etcd.
+    const requests = [];
+    for (const request of values(body)) {
+      if (requests.push(request) > BODY_REQUESTS) return this.#refuse(TOO_MANY);
+    }
     const { readable, writable } = new TransformStream();
     const writer = writable.getWriter();
     const encoder = new TextEncoder();
@@ -94,8 +133,7 @@ export class Services {
       if (answer.code !== 0) writer.close().catch(() => {});
     }, token);
     writer.closed.catch(() => stream.end());
-    // Requests may follow each other without anything between them, as in etcd.
-    for (const request of values(body)) stream.say(request);
+    for (const request of requests) stream.say(request);
     return new Response(readable, { headers: JSON_TYPE });
   }
 
@@ -111,11 +149,21 @@ export class Services {
     const token = tokenOf(request);
     const stream = LASTS.test(path) ? this.open(path, tell, token) : undefined;
     ours.addEventListener('message', async ({ data }) => {
+      if (typeof data !== 'string') return;
+      const refusal = this.#refusalOf(data.length);
+      if (refusal) {
+        stream?.end();
+        ours.send(line(refusal).trimEnd());
+        ours.close(1000);
+        return;
+      }
       if (stream) {
         stream.say(data);
         return;
       }
+      this.#held += data.length;
       const answer = await this.ask(path, data, token);
+      this.#held -= data.length;
       ours.send(STREAMS.test(path) || answer.code !== 0 ? line(answer).trimEnd() : answer.text);
       if (!STREAMS.test(path)) ours.close(1000);
     });

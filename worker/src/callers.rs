@@ -7,9 +7,10 @@
 //!  host.answer(session, 7, 0, {"header":{…}})  ◄── ServerMessage ◄──┘
 //! ```
 
+use api::limits::RequestLimits;
 use api::session::{Answer, Call, ClientMessage, Credentials, End, Request, ServerMessage};
 use api::watch::WatchRequest;
-use api::{Code, Error, Message};
+use api::{Code, Error, Message, lists};
 use litemap::LiteMap;
 use wasm_bindgen::prelude::*;
 
@@ -26,9 +27,8 @@ const WATCH_METHOD: &str = "/etcdserverpb.Watch/Watch";
 /// The prefix of paths in etcd's gateway. All other paths are health checks, such as `/health`.
 const GATEWAY_PREFIX: &str = "/v3";
 
-/// The clients' sessions, by number.
-#[derive(Default)]
-pub(crate) struct Callers(LiteMap<u64, Session>);
+/// The clients' sessions by number, and the limits on their requests.
+pub(crate) struct Callers(LiteMap<u64, Session>, RequestLimits);
 
 #[derive(Default)]
 struct Session {
@@ -55,6 +55,10 @@ enum Dispatch {
 }
 
 impl Callers {
+    pub(crate) fn new(limits: RequestLimits) -> Self {
+        Self(LiteMap::new(), limits)
+    }
+
     /// Decodes a request, and records the format for its answer. `method` is the path of the call
     /// in gRPC.
     fn decode_request(
@@ -64,6 +68,17 @@ impl Callers {
         body: &[u8],
         format: Format,
     ) -> Result<Dispatch, Error> {
+        let name = match method.rsplit('/').next().unwrap_or_default() {
+            // etcd's `Hash` covers its database file. Here it is an alias of `HashKV`.
+            "Hash" => "HashKV",
+            name => name,
+        };
+        // Reject `Follow` here, because the node would trust it. Only the code that replicates
+        // another cluster may send it.
+        if name.eq_ignore_ascii_case("Follow") {
+            return Err(unknown_method(method));
+        }
+        lists::check_request(name, body, &self.1)?;
         let session = self.0.entry(session).or_default();
         if Recipes::handles(method) {
             match Recipes::is_server_streaming(method) {
@@ -78,16 +93,7 @@ impl Callers {
             session.watch_format = format;
             return Ok(Dispatch::Node(ClientMessage::Watch(request.into())));
         }
-        let name = match method.rsplit('/').next().unwrap_or_default() {
-            // etcd's `Hash` covers its database file. Here it is an alias of `HashKV`.
-            "Hash" => "HashKV",
-            name => name,
-        };
-        // Reject `Follow` here, because the node would trust it. Only the code that replicates
-        // another cluster may send it.
-        let request =
-            Request::named(name, body).filter(|request| !matches!(request, Request::Follow(_)));
-        let request = request.ok_or_else(|| unknown_method(method))?;
+        let request = Request::named(name, body).ok_or_else(|| unknown_method(method))?;
         session.calls.insert(id, format);
         Ok(Dispatch::Node(ClientMessage::Request(Call::new(id, request))))
     }

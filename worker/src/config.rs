@@ -2,11 +2,15 @@
 
 use api::cluster::Invitation;
 use api::identity::Incarnation;
+use api::limits::RequestLimits;
 use node::{Config, DEFAULT_TOKEN, Logins, MembershipConfig, StorageLimits, Timing};
 use wasm_bindgen::prelude::*;
 
 /// The default size of the cache. A tab has less memory than a server.
 const CACHE_BYTES: f64 = 16.0 * 1024.0 * 1024.0;
+/// The default for the host's memory. An answer of a quarter of it still fits into a JavaScript
+/// string.
+const HOST_BYTES: f64 = 1024.0 * 1024.0 * 1024.0;
 
 #[wasm_bindgen]
 extern "C" {
@@ -73,6 +77,10 @@ extern "C" {
     /// optional.
     #[wasm_bindgen(method, getter, js_name = quotaBytes)]
     fn quota(this: &Options) -> Option<f64>;
+
+    /// The host's memory in bytes, of which one request may take a part; optional.
+    #[wasm_bindgen(method, getter, js_name = hostBytes)]
+    fn host_bytes(this: &Options) -> Option<f64>;
 }
 
 impl Options {
@@ -102,8 +110,21 @@ impl Options {
             urls: <_>::default(),
             logins: Logins::new(u128::from(random()?) << 64 | u128::from(random()?)),
             timing: Timing::default(),
-            limits: StorageLimits { quota_bytes, ..StorageLimits::WORKER },
+            limits: StorageLimits {
+                quota_bytes,
+                requests: self.requests(),
+                ..StorageLimits::WORKER
+            },
         })
+    }
+
+    pub(crate) fn requests(&self) -> RequestLimits {
+        let bytes = self.host_bytes().unwrap_or(HOST_BYTES) as usize;
+        RequestLimits {
+            list_bytes: bytes / 8,
+            read_bytes: bytes / 4,
+            ..StorageLimits::WORKER.requests
+        }
     }
 
     /// The key of the private cluster, which may also be in the invitation.

@@ -89,7 +89,7 @@ impl Member {
             journal,
             store_worker,
             host,
-            callers: Callers::default(),
+            callers: Callers::new(options.requests()),
             recipes: Recipes::default(),
             hashings: VecDeque::new(),
             queued_batch: last_batch,

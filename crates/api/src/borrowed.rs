@@ -6,6 +6,7 @@ use prost::Message;
 use prost::encoding::{WireType, decode_varint, encode_key, encode_varint, encoded_len_varint};
 
 use crate::frame::FrameError;
+use crate::limits;
 
 /// The encoded value of a field.
 pub(crate) enum Value<'a> {
@@ -163,6 +164,10 @@ impl<'a, T: Field<'a>> Field<'a> for Vec<T> {
     }
 
     fn merge_value(&mut self, value: Value<'a>) -> Option<()> {
+        // An empty item takes two bytes, so a list could take many times the memory of its frame.
+        if size_of_val(self.as_slice()) >= limits::FRAME_BYTES {
+            return None;
+        }
         let mut next = T::default();
         next.merge_value(value)?;
         self.push(next);
@@ -170,15 +175,21 @@ impl<'a, T: Field<'a>> Field<'a> for Vec<T> {
     }
 }
 
-/// Merges a length-delimited value into a nested message.
-pub(crate) fn merge_message(message: &mut impl Message, value: Value<'_>) -> Option<()> {
-    let Value::Bytes(bytes) = value else { return None };
-    message.merge(bytes).ok()
+/// Decodes a nested message of up to `max_bytes`. It replaces an earlier occurrence of its field,
+/// because merging them would evade the limit.
+pub(crate) fn decode_message<M: Message + Default>(
+    value: Value<'_>,
+    max_bytes: usize,
+) -> Option<M> {
+    match value {
+        Value::Bytes(bytes) if bytes.len() <= max_bytes => M::decode(bytes).ok(),
+        _ => None,
+    }
 }
 
-/// Implements [`Field`] for prost messages, which are decoded by prost and so are copied.
+/// Implements [`Field`] for prost messages of a limited size. prost decodes, and so copies, them.
 macro_rules! message_fields {
-    ($($message:ty),* $(,)?) => {
+    ($max_bytes:ident: $($message:ty),* $(,)?) => {
         $(impl crate::borrowed::Field<'_> for $message {
             fn len(&self, number: u32) -> usize {
                 prost::encoding::message::encoded_len(number, self)
@@ -189,7 +200,8 @@ macro_rules! message_fields {
             }
 
             fn merge_value(&mut self, value: crate::borrowed::Value<'_>) -> Option<()> {
-                crate::borrowed::merge_message(self, value)
+                *self = crate::borrowed::decode_message(value, crate::limits::$max_bytes)?;
+                Some(())
             }
         })*
     };
@@ -198,7 +210,7 @@ macro_rules! message_fields {
 /// Implements [`Field`] for a pair, as a message of two fields.
 macro_rules! pair_field {
     ($first:ty, $second:ty, $message:ident { $a:ident, $b:ident }) => {
-        crate::borrowed::message_fields!($message);
+        crate::borrowed::message_fields!(FRAME_HEADER_BYTES: $message);
 
         impl crate::borrowed::Field<'_> for ($first, $second) {
             fn len(&self, number: u32) -> usize {

@@ -310,7 +310,8 @@ impl Default for Route {
 
 message_through!(Route, RouteWire);
 
-message_fields!(Register, Attached, Boot, Incarnation, MemberReport, MemberIdentity, Route,);
+message_fields!(FRAME_HEADER_BYTES: Register, Attached, Boot, Incarnation, MemberIdentity, Route);
+message_fields!(FRAME_CONTROL_BYTES: MemberReport);
 
 #[derive(Clone, PartialEq, Message)]
 struct Hosted {

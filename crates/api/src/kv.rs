@@ -5,8 +5,9 @@
 //! does not know. prost generates a getter for each, such as `sort_order()`, which maps an unknown
 //! number to the first variant. Requests with unknown numbers are refused before any getter runs.
 
-use bytes::Bytes;
-use prost::{Enumeration, Message, Oneof};
+use bytes::{Buf, BufMut, Bytes};
+use prost::encoding::{self, DecodeContext, WireType};
+use prost::{DecodeError, Enumeration, Message, Oneof};
 
 use crate::one_of::one_of;
 
@@ -370,17 +371,58 @@ impl Compare {
 
 /// Runs `success` if all conditions are true, and otherwise `failure`. All changes get one
 /// revision.
-#[derive(Clone, PartialEq, Eq, Message)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TxnRequest {
     /// The conditions.
-    #[prost(message, repeated, tag = "1")]
     pub compare: Vec<Compare>,
     /// The operations to run if all conditions are true.
-    #[prost(message, repeated, tag = "2")]
     pub success: Vec<RequestOp>,
     /// The operations to run otherwise.
-    #[prost(message, repeated, tag = "3")]
     pub failure: Vec<RequestOp>,
+}
+
+/// `{ repeated Compare compare = 1; repeated RequestOp success = 2, failure = 3; }`
+impl Message for TxnRequest {
+    fn encode_raw(&self, buf: &mut impl BufMut) {
+        encoding::message::encode_repeated(1, &self.compare, buf);
+        encoding::message::encode_repeated(2, &self.success, buf);
+        encoding::message::encode_repeated(3, &self.failure, buf);
+    }
+
+    fn encoded_len(&self) -> usize {
+        encoding::message::encoded_len_repeated(1, &self.compare)
+            + encoding::message::encoded_len_repeated(2, &self.success)
+            + encoding::message::encoded_len_repeated(3, &self.failure)
+    }
+
+    fn merge_field(
+        &mut self,
+        tag: u32,
+        wire_type: WireType,
+        buf: &mut impl Buf,
+        context: DecodeContext,
+    ) -> Result<(), DecodeError> {
+        use encoding::message::merge_repeated;
+        match tag {
+            1 => merge_repeated(wire_type, reserve_first(&mut self.compare), buf, context),
+            2 => merge_repeated(wire_type, reserve_first(&mut self.success), buf, context),
+            3 => merge_repeated(wire_type, reserve_first(&mut self.failure), buf, context),
+            _ => encoding::skip_field(wire_type, tag, buf, context),
+        }
+    }
+
+    fn clear(&mut self) {
+        *self = Self::default();
+    }
+}
+
+/// Gives an empty list room for one item. A vector would begin with four, but [`crate::lists`]
+/// relies on a capacity of at most twice the length.
+fn reserve_first<T>(list: &mut Vec<T>) -> &mut Vec<T> {
+    if list.is_empty() {
+        list.reserve_exact(1);
+    }
+    list
 }
 
 /// The answer to a [`TxnRequest`].

@@ -17,6 +17,7 @@
 //! * [`follow`]: the changes that a replica copies from the cluster that it follows.
 //! * [`sidecar`]: the messages between a member and its task for following and archiving.
 //! * [`limits`]: limits on sizes and counts.
+//! * [`lists`]: the memory that a request will take when it is decoded.
 
 pub mod auth;
 pub mod bootstrap;
@@ -30,6 +31,7 @@ pub mod identity;
 pub mod kv;
 pub mod lease;
 pub mod limits;
+pub mod lists;
 pub mod lock;
 pub mod maintenance;
 mod one_of;

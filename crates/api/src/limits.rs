@@ -11,6 +11,18 @@ pub const REQUEST_BYTES_MAX: usize = 10 * 1024 * 1024;
 /// The bytes by which a gRPC message may exceed the request limit before the transport refuses it.
 pub const REQUEST_OVERHEAD_BYTES: usize = 512 * 1024;
 
+/// The bytes of all gRPC messages that a process has received, but whose calls have not begun.
+pub const RECEIVED_BYTES: usize = 256 * 1024 * 1024;
+
+/// The size up to which a message does not count against [`RECEIVED_BYTES`].
+pub const RECEIVED_SMALL_BYTES: usize = 64 * 1024;
+
+/// The memory for the [lists](crate::lists) of all gRPC requests that a process is serving.
+pub const DECODED_BYTES: usize = 64 * 1024 * 1024;
+
+/// The memory up to which the lists of a request do not count against [`DECODED_BYTES`].
+pub const DECODED_SMALL_BYTES: usize = 4 * 1024;
+
 /// The default for `--max-txn-ops`: the number of operations in a transaction. A nested transaction
 /// may use only as many as its parents have left.
 pub const TXN_OPS: usize = 128;
@@ -25,6 +37,13 @@ pub const TXN_DEPTH: usize = 32;
 /// The size of a frame. One frame must hold the largest request with its overhead, plus twice
 /// [`RAFT_BATCH_BYTES`] of other raft messages.
 pub const FRAME_BYTES: usize = 16 * 1024 * 1024;
+
+/// The size of a registration, a member's identity or a route in a frame. Each has two names at
+/// most.
+pub const FRAME_HEADER_BYTES: usize = 4 * 1024;
+
+/// The size of a status report, a handshake or a list of members in a frame.
+pub const FRAME_CONTROL_BYTES: usize = 256 * 1024;
 
 /// The bytes of log entries in one raft append message. A single larger entry is not split.
 pub const RAFT_BATCH_BYTES: usize = 1024 * 1024;
@@ -122,12 +141,22 @@ pub struct RequestLimits {
     pub bytes: usize,
     /// Operations in one transaction (`--max-txn-ops`), up to [`TXN_OPS_MAX`].
     pub txn_ops: usize,
+    /// Memory for the [lists](crate::lists) of one request, for a host with little of it. Otherwise
+    /// only `bytes` limits them.
+    pub list_bytes: usize,
+    /// Keys and values that one read may collect, for a host with little memory.
+    pub read_bytes: usize,
 }
 
 impl RequestLimits {
     /// etcd's defaults.
-    pub const DEFAULT: Self = Self { bytes: REQUEST_BYTES, txn_ops: TXN_OPS };
+    pub const DEFAULT: Self = Self {
+        bytes: REQUEST_BYTES,
+        txn_ops: TXN_OPS,
+        list_bytes: usize::MAX,
+        read_bytes: usize::MAX,
+    };
 
     /// The highest limits that a member can be configured with.
-    pub const MAX: Self = Self { bytes: REQUEST_BYTES_MAX, txn_ops: TXN_OPS_MAX };
+    pub const MAX: Self = Self { bytes: REQUEST_BYTES_MAX, txn_ops: TXN_OPS_MAX, ..Self::DEFAULT };
 }

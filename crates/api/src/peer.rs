@@ -136,7 +136,9 @@ borrowed_one_of! {
     }
 }
 
-message_fields!(Error, Formation, Hello, Proposal, Vote);
+message_fields!(FRAME_CONTROL_BYTES: Formation, Hello, Proposal, Vote);
+// An error has no lists, and its text may quote a request.
+message_fields!(FRAME_BYTES: Error);
 
 /// A position in the store's history: main and sub revision.
 #[derive(Clone, PartialEq, Message)]

@@ -84,6 +84,15 @@ macro_rules! calls {
                 None
             }
 
+            /// The method name of the variant with this field number; empty if it is unknown.
+            #[must_use]
+            pub fn name_of(tag: u32) -> &'static str {
+                match tag {
+                    $($tag => stringify!($name),)*
+                    _ => "",
+                }
+            }
+
             /// The method name and the encoded request: the inverse of [`Self::named`].
             #[must_use]
             pub fn to_named(&self) -> (&'static str, Vec<u8>) {

@@ -1,7 +1,8 @@
 //! A macro for types that are encoded through a separate wire struct.
 
-/// Implements `prost::Message` for `$type` by converting it to and from `$wire`. Decoding converts
-/// after each field, so a partly decoded `$wire` must survive the round trip through `$type`.
+/// Implements `prost::Message` for `$type` by converting it to and from `$wire`. Within another
+/// message, decoding converts after each field, so a partly decoded `$wire` must survive the round
+/// trip through `$type`.
 macro_rules! message_through {
     ($type:ty, $wire:ty) => {
         impl prost::Message for $type {
@@ -22,6 +23,14 @@ macro_rules! message_through {
             ) -> Result<(), prost::DecodeError> {
                 let mut wire = <$wire>::from(&*self);
                 wire.merge_field(tag, wire_type, buf, context)?;
+                *self = wire.into();
+                Ok(())
+            }
+
+            // The default would convert after each field, in quadratic time.
+            fn merge(&mut self, buf: impl bytes::Buf) -> Result<(), prost::DecodeError> {
+                let mut wire = <$wire>::from(&*self);
+                wire.merge(buf)?;
                 *self = wire.into();
                 Ok(())
             }

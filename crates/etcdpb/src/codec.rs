@@ -8,7 +8,7 @@ use tonic::Status;
 use tonic::codec::{Codec, EncodeBuf, Encoder};
 use tonic_prost::{ProstCodec, ProstDecoder};
 
-/// A codec that encodes `T` and decodes `U`.
+/// A client's codec, which encodes `T` and decodes `U`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ProtobufCodec<T, U>(PhantomData<(T, U)>);
 
@@ -38,7 +38,7 @@ where
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SizedEncoder<T>(PhantomData<T>);
+pub(crate) struct SizedEncoder<T>(pub(crate) PhantomData<T>);
 
 impl<T: Message> Encoder for SizedEncoder<T> {
     type Item = T;

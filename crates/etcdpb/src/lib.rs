@@ -5,8 +5,10 @@
 
 mod codec;
 mod error;
+mod request;
 
 pub use error::to_status;
+pub use request::Encoded;
 
 /// The answer of calls that return an empty message without a header.
 pub type Empty = ();

@@ -52,7 +52,7 @@ pub fn request(request: &Request, allowed: &RequestLimits) -> Result<()> {
 
 /// Whether a valid request exceeds etcd's default limits, so that older builds would refuse it.
 pub fn is_beyond_defaults(request: &Request) -> bool {
-    let RequestLimits { bytes, txn_ops } = RequestLimits::DEFAULT;
+    let RequestLimits { bytes, txn_ops, .. } = RequestLimits::DEFAULT;
     let has_many_ops = match request {
         Request::Txn(txn) => count_ops(txn) > txn_ops,
         _ => false,

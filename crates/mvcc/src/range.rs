@@ -96,6 +96,11 @@ impl RangeCursor {
         Ok(self.read_more(store, budget)?.then(|| self.finish()))
     }
 
+    /// The estimated size of the pairs that were read so far.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// The key at which the next part begins; empty if there is none.
     pub fn take_next(&mut self) -> Bytes {
         std::mem::take(&mut self.next)

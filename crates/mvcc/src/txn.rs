@@ -35,6 +35,8 @@ pub(crate) struct Txn {
     cursor: Option<RangeCursor>,
     /// The responses of the transactions that are open, the innermost last.
     open: Vec<TxnResponse>,
+    /// The estimated size of the pairs that completed reads have collected.
+    read_bytes: usize,
 }
 
 /// Work of the first two phases: compare and validate.
@@ -75,6 +77,7 @@ impl Txn {
             steps: VecDeque::new(),
             cursor: None,
             open: Vec::new(),
+            read_bytes: 0,
         }
     }
 
@@ -99,6 +102,7 @@ impl Txn {
                 }
                 // Charge for the read itself, so that many empty reads also use up the budget.
                 budget.spend(0);
+                self.read_bytes = self.read_bytes.saturating_add(cursor.bytes());
                 self.answer(ResponseOp::Range(cursor.finish()));
             }
             match self.steps.pop_front() {
@@ -288,6 +292,11 @@ impl TxnCursor {
     #[must_use]
     pub fn new(store: &Store, request: TxnRequest) -> Self {
         Self { txn: Txn::new(store.revision, request.clone()), request }
+    }
+
+    /// The estimated size of the pairs that were read so far.
+    pub fn bytes(&self) -> usize {
+        self.txn.read_bytes.saturating_add(self.txn.cursor.as_ref().map_or(0, RangeCursor::bytes))
     }
 
     /// Continues as far as the budget allows. Returns the response once the transaction is done. If

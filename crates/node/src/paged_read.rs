@@ -38,6 +38,22 @@ impl PagedRead {
         })
     }
 
+    /// Refuses a read that has collected more than `max_bytes` of keys and values.
+    pub(crate) fn check_size(&self, max_bytes: usize) -> Result<()> {
+        let bytes = match self {
+            Self::Range(cursor) => cursor.bytes(),
+            Self::Txn(cursor) => cursor.bytes(),
+            _ => 0,
+        };
+        if bytes <= max_bytes {
+            return Ok(());
+        }
+        Err(Error::Invalid(format!(
+            "kvorum: this member has no memory to read more than {max_bytes} bytes at once; read \
+             in parts, with a limit"
+        )))
+    }
+
     /// Reads as much as the budget allows. Returns the answer once it is complete.
     pub(crate) fn step(&mut self, store: &Store, budget: &mut Budget) -> Result<Option<Response>> {
         Ok(match self {

@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result};
 use clap::Args;
+use etcdpb::Encoded;
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::kv_server::{Kv, KvServer};
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -52,7 +53,10 @@ impl Kv for ConstantKv {
         Ok(Response::new(pb::PutResponse::default()))
     }
 
-    async fn txn(&self, _: Request<pb::TxnRequest>) -> Result<Response<pb::TxnResponse>, Status> {
+    async fn txn(
+        &self,
+        _: Request<Encoded<pb::TxnRequest>>,
+    ) -> Result<Response<pb::TxnResponse>, Status> {
         Ok(Response::new(pb::TxnResponse { succeeded: true, ..Default::default() }))
     }
 

@@ -36,6 +36,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The largest message that is read completely, so that it can be refused with a reason. For a
 /// larger one the connection is closed.
 const MAX_READ_BYTES: usize = 2 * limits::FRAME_BYTES;
+/// The size of a `Refused` frame, whose reason may quote the names of all members.
+const REFUSAL_BYTES: usize = 64 * 1024;
 /// Frames that are written before the socket is flushed.
 const WRITE_BATCH: usize = 128;
 /// The most bytes of a reason that fit into a close frame.
@@ -231,6 +233,8 @@ fn parse_frame(message: Option<Result<Message, Error>>) -> Result<Option<Bytes>,
             let (found, max) = (frame.len(), limits::FRAME_BYTES);
             refused(CloseCode::TooLarge, format!("frame of {found} bytes; the limit is {max}"))
         }
+        // A refusal is short. Other frames are decoded only by the link's task, one at a time.
+        Some(Ok(Message::Binary(frame))) if frame.len() > REFUSAL_BYTES => Ok(Some(frame)),
         Some(Ok(Message::Binary(frame))) => match Frame::decode(&frame) {
             Ok(Frame::Refused { code: CloseCode::Replaced, .. }) => Err(EndCause::Replaced),
             Ok(Frame::Refused { code, reason }) => Err(EndCause::RefusedByPeer(format!(

@@ -31,6 +31,7 @@ impl RequestArgs {
         RequestLimits {
             bytes: capped("max-request-bytes", self.max_request_bytes, REQUEST_BYTES_MAX),
             txn_ops: capped("max-txn-ops", self.max_txn_ops, TXN_OPS_MAX),
+            ..RequestLimits::DEFAULT
         }
     }
 }
@@ -66,7 +67,7 @@ mod tests {
         assert_eq!(limits(&at_max), RequestLimits::MAX);
         let above_max = ["--max-request-bytes=10485761", "--max-txn-ops=10001"];
         assert_eq!(limits(&above_max), RequestLimits::MAX);
-        let small = RequestLimits { bytes: 1000, txn_ops: 1 };
+        let small = RequestLimits { bytes: 1000, txn_ops: 1, ..RequestLimits::DEFAULT };
         assert_eq!(limits(&["--max-request-bytes=1000", "--max-txn-ops=1"]), small);
     }
 }

@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::future::ready;
 
 use api::session::{RangePartRequest, RangePartResponse};
+use etcdpb::Encoded;
 use etcdpb::etcdserverpb as pb;
 use etcdpb::etcdserverpb::kv_server::KvServer;
 use futures_util::future::Either;
@@ -105,8 +106,12 @@ impl pb::kv_server::Kv for Services {
         self.answer(request).await
     }
 
-    async fn txn(&self, request: Request<pb::TxnRequest>) -> Result<Response<pb::TxnResponse>> {
-        self.answer(request).await
+    async fn txn(
+        &self,
+        request: Request<Encoded<pb::TxnRequest>>,
+    ) -> Result<Response<pb::TxnResponse>> {
+        let list_bytes = api::lists::of_txn(request.get_ref().bytes());
+        self.decode_and_answer(request, list_bytes).await
     }
 
     async fn compact(

@@ -3,6 +3,7 @@
 use api::follow::{FinishRequest, FinishResponse, VerifyRequest, VerifyResponse};
 use api::{Bytes, Error};
 use backup::Export;
+use etcdpb::Encoded;
 use etcdpb::etcdserverpb as pb;
 use etcdpb::kvorumpb::follow_server::Follow;
 use futures_util::stream::try_unfold;
@@ -65,9 +66,10 @@ impl pb::cluster_server::Cluster for Services {
 
     async fn member_add(
         &self,
-        request: Request<pb::MemberAddRequest>,
+        request: Request<Encoded<pb::MemberAddRequest>>,
     ) -> Result<Response<pb::MemberAddResponse>> {
-        self.answer(request).await
+        let list_bytes = api::lists::of_urls(request.get_ref().bytes());
+        self.decode_and_answer(request, Ok(list_bytes)).await
     }
 
     async fn member_remove(
@@ -79,9 +81,10 @@ impl pb::cluster_server::Cluster for Services {
 
     async fn member_update(
         &self,
-        request: Request<pb::MemberUpdateRequest>,
+        request: Request<Encoded<pb::MemberUpdateRequest>>,
     ) -> Result<Response<pb::MemberUpdateResponse>> {
-        self.answer(request).await
+        let list_bytes = api::lists::of_urls(request.get_ref().bytes());
+        self.decode_and_answer(request, Ok(list_bytes)).await
     }
 
     async fn member_promote(

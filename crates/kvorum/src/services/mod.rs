@@ -13,6 +13,7 @@ mod caller;
 mod compression;
 mod console;
 mod console_client;
+mod decoding;
 mod gateway;
 mod grpc_messages;
 mod health;
@@ -234,7 +235,7 @@ impl Services {
         let election = with_limits!(ElectionServer::new(self.clone()), max);
         let auth = with_limits!(AuthServer::new(self.clone()), max);
         let cluster = with_limits!(ClusterServer::new(self.clone()), max);
-        let follow = FollowServer::new(self.clone());
+        let follow = with_limits!(FollowServer::new(self.clone()), max);
         let maintenance = with_limits!(MaintenanceServer::new(self), max);
         let grpc = Router::new()
             .route_service("/etcdserverpb.KV/{rpc}", kv)

@@ -10,7 +10,7 @@ use api::maintenance::{DowngradeInfo, MoveLeaderResponse, StatusResponse};
 use api::session::{Call, ClientMessage, Credentials, Request, Response, WatchCall};
 use api::sidecar::SessionMessage;
 use api::watch::{WatchRequest, WatchResponse};
-use api::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Error, Message, Result};
+use api::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Error, Message, Result, lists};
 use mvcc::{Budget, check};
 
 use super::reconfigure::check_urls;
@@ -29,9 +29,10 @@ use crate::sessions::lost;
 const PURGE_DELAY_MS: u64 = 10_000;
 
 impl Node {
-    /// Handles a message of a client behind a relay. If it cannot be decoded, the session ends.
+    /// Handles a message of a client behind a relay. If it is refused and has no call to
+    /// answer, the session ends.
     pub(super) fn handle_client_frame(&mut self, origin: Origin, session: u64, body: &[u8]) {
-        match ClientMessage::decode(body) {
+        let (id, error) = match lists::decode_client_message(body, &self.config.limits.requests) {
             Ok(mut message) => {
                 if let Some(credentials) = message.credentials_mut() {
                     // Keep only the token: a user name without a token is trusted only from the
@@ -39,10 +40,13 @@ impl Node {
                     let token = credentials.take().map(|credentials| credentials.token);
                     *credentials = token.filter(|token| !token.is_empty()).map(Credentials::token);
                 }
-                self.handle_client_message(origin, session, message);
+                return self.handle_client_message(origin, session, message);
             }
-            Err(_) => {
-                let error = Error::Invalid("the client's message cannot be read".into());
+            Err(refusal) => refusal,
+        };
+        match id.zip(self.state.sessions.number(origin, session)) {
+            Some((id, session)) => self.answer(Caller { session, id }, Err(error)),
+            None => {
                 self.outbox.push(lost(origin, session, error));
                 self.end_session(origin, session);
             }
@@ -167,7 +171,7 @@ impl Node {
             _ => {}
         }
         let deadline = self.clock.now + self.config.timing.request_ms();
-        let bytes = check::request_bytes(&request);
+        let bytes = check::request_bytes(&request) + lists::of_decoded(&request);
         let read =
             Read { caller, request: ReadRequest::Call(request), credentials, bytes, deadline };
         match (is_local, self.state.sessions.origin(caller.session)) {
@@ -450,7 +454,8 @@ impl Node {
 
     /// Reads as far as the budget allows. Most reads are complete after their first step.
     fn resume_read(&mut self, caller: Caller, mut read: PagedRead, budget: &mut Budget) {
-        match read.step(&self.state.store, budget) {
+        let stepped = read.step(&self.state.store, budget);
+        match read.check_size(self.config.limits.requests.read_bytes).and(stepped) {
             Ok(None) => self.state.paged_reads.push_back((caller, read)),
             Ok(Some(Response::LeaseTimeToLive(lease))) => self.ask_for_ttl(caller, lease),
             Ok(Some(Response::HistoryPart(mut part))) => {
