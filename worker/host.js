@@ -30,7 +30,13 @@ const CLOSED_FOR_GOOD = new Set([4003, 4004, 4005, 4007]);
 
 /** What the link of an invitation says: where the cluster is, and by what key it is joined. */
 export function invited(link) {
-  const url = new URL(link);
+  let url;
+  try {
+    url = new URL(link);
+  } catch {
+    // The error of `URL` has the link in it.
+    throw new TypeError('this invitation is not a link');
+  }
   const said = new URLSearchParams(`${url.search.slice(1)}&${url.hash.slice(1)}`);
   const invitation = said.get('join');
   // With that of the cluster behind it, if it is private.

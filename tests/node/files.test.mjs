@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import {
-  existsSync, mkdirSync, readFileSync, readdirSync, renameSync, statSync, writeFileSync,
+  chmodSync, existsSync, mkdirSync, readFileSync, readdirSync, renameSync, statSync, writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -108,4 +108,19 @@ scene('members in one process keep their files apart', async (stage) => {
   one.end();
   other.end();
   assert.deepEqual([logs('one'), logs('other')], [['log-00000001'], ['log-00000003']]);
+});
+
+scene('only their owner can read the files, new or copied', async (stage) => {
+  const dir = join(stage.dir, 'member');
+  mkdirSync(dir);
+  const old = ['log-00000001', 'store-00000001', 'reserve', 'notes'];
+  for (const name of old) {
+    writeFileSync(join(dir, name), '');
+    chmodSync(join(dir, name), 0o664);
+  }
+  const files = new NodeFiles(dir);
+  files.open('log-00000002').close();
+  files.close();
+  const modes = [...old, 'log-00000002'].map((name) => statSync(join(dir, name)).mode & 0o777);
+  assert.deepEqual(modes, [0o600, 0o600, 0o600, 0o664, 0o600]);
 });

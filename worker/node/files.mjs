@@ -1,14 +1,16 @@
 // A member's directory on Node's file system, as the module wants it.
 
 import {
-  closeSync, constants, fdatasyncSync, fstatSync, fsyncSync, ftruncateSync, mkdirSync, openSync,
-  readSync, readdirSync, realpathSync, rmSync, statSync, statfsSync, unlinkSync, writeSync,
+  chmodSync, closeSync, constants, fdatasyncSync, fstatSync, fsyncSync, ftruncateSync, mkdirSync,
+  openSync, readSync, readdirSync, realpathSync, rmSync, statSync, statfsSync, unlinkSync, writeSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { getEnvironmentData, isMainThread, setEnvironmentData } from 'node:worker_threads';
 
 // A process that has a directory has a file of this name with its number in there.
 const LOCK = /^lock-(\d+)$/;
+// The files with a member's data. The directory may have others, too.
+const DATA = /^(log-|store-|reserve$)/;
 const ZEROS = Buffer.alloc(1024 * 1024);
 // A file that grows by more than this is the store's, which doubles. To write as many zeros at once
 // would hold the member for as long as there is data.
@@ -38,6 +40,17 @@ function syncDirectory(path) {
   const fd = openSync(path, constants.O_RDONLY);
   fsyncSync(fd);
   closeSync(fd);
+}
+
+// Takes other users' permissions from a file, such as a copy has. Windows has no such modes.
+function restrict(path) {
+  if (process.platform === 'win32') return;
+  try {
+    const { mode } = statSync(path);
+    if (mode & 0o077) chmodSync(path, mode & 0o700);
+  } catch (error) {
+    console.warn(`kvorum: other users may be able to read ${path}:`, error.message);
+  }
 }
 
 // The methods of a `FileSystemSyncAccessHandle` that the module calls.
@@ -149,6 +162,7 @@ export class NodeFiles {
     syncDirectory(dirname(path));
     this.#path = realpathSync(path);
     this.#lock();
+    for (const name of this.names()) if (DATA.test(name)) restrict(join(this.#path, name));
   }
 
   names() {

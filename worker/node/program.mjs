@@ -29,12 +29,14 @@ import { resolve } from 'node:path';
  */
 
 /**
- * Ends the process with an error message.
+ * Ends the process with an error message. It may quote arguments, so passwords in URLs and the keys
+ * of invitations are hidden.
  * @param {string} text
  * @returns {never}
  */
 export function fail(text) {
-  process.stderr.write(`kvorum: ${text}\n`);
+  const hidden = text.replace(/(:\/\/[^\s:]*:)\S*@/g, '$1***@').replace(/join=[0-9a-f]{8,}/gi, 'join=***');
+  process.stderr.write(`kvorum: ${hidden}\n`);
   process.exit(1);
 }
 

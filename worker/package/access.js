@@ -18,7 +18,7 @@ export function accessTo(urls, optionsOrIndex, secured) {
   // `urls.map(connect)` passes the index as the second argument.
   const options = typeof optionsOrIndex === 'number' ? {} : optionsOrIndex;
   checkOptions('connect', options, OPTIONS);
-  const addresses = [urls].flat().map((url) => new URL(url));
+  const addresses = [urls].flat().map(parseAddress);
   const { token, headers } = options;
   if (token !== undefined && new Headers(headers).has('Authorization')) {
     throw new TypeError('give either a token or an Authorization header, not both');
@@ -28,6 +28,15 @@ export function accessTo(urls, optionsOrIndex, secured) {
     login: loginOf(addresses, options),
     means: { token, headers, fetch: fetchOf(addresses, options, secured) },
   };
+}
+
+/** Parses a URL. The error of `URL` itself would quote its password. @param {string | URL} url */
+function parseAddress(url) {
+  try {
+    return new URL(url);
+  } catch {
+    throw new TypeError('Invalid URL: an address looks like http://127.0.0.1:2379');
+  }
 }
 
 /** @param {URL} address */

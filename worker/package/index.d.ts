@@ -381,6 +381,7 @@ export interface Client extends AsyncDisposable {
   members(options?: CallOptions): Promise<Member[]>;
   /**
    * Creates a link by which others can join the cluster as members: in a browser, or with `--join`.
+   * A member is trusted like root: it holds all values, password hashes and tokens.
    * Clients of a hub use `connect('http://127.0.0.1:2379')`.
    */
   invite(options?: InviteOptions): Promise<string>;

@@ -48,6 +48,7 @@ export class S3 {
     if (!bucket) throw new Error('an archive is s3://BUCKET/PREFIX, and the bucket is missing');
     this.#region = env.AWS_REGION || env.AWS_DEFAULT_REGION || 'us-east-1';
     const endpoint = env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL || `https://s3.${this.#region}.amazonaws.com`;
+    if (endpoint.includes('@')) throw new TypeError('AWS_ENDPOINT_URL is logged, so it must have no password');
     this.#bucket = `${endpoint.replace(/\/+$/, '')}/${bucket}`;
     this.#prefix = prefix.map((part) => `${part}/`).join('');
     this.#env = env;

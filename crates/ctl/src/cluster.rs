@@ -1,6 +1,7 @@
 //! Cluster-wide commands: `member`, `alarm`, `move-leader` and `downgrade`.
 
 use api::Bytes;
+use api::auth::AuthStatusRequest;
 use api::cluster::*;
 use api::lease::LeaseGrantRequest;
 use api::maintenance::*;
@@ -12,6 +13,10 @@ use crate::keys::is_serializable;
 use crate::methods;
 use crate::print::{Format, table};
 use crate::shell::{Failure, Shell, member_id, text};
+
+/// The notice with an invitation to a cluster that has users.
+const GUEST_NOTICE: &str = "Note: roles do not restrict a guest. It is a member, and so is trusted \
+    like root: it holds all values, password hashes and tokens.\n";
 
 pub(crate) async fn list<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let linearizable = !is_serializable(&shell.input)?;
@@ -109,6 +114,11 @@ pub(crate) async fn invite<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
     let invitation = Some(Invitation { uses, lease, is_learner, votes, ..Invitation::default() });
     let request = MemberAddRequest { invitation, ..MemberAddRequest::default() };
     let answer = client.call::<methods::MemberAdd>(request).await?;
+    // The link must be printed even if this call fails; the notice is then printed as well.
+    let auth = client.call::<methods::AuthStatus>(AuthStatusRequest {}).await;
+    if !auth.is_ok_and(|auth| !auth.enabled) {
+        client.host.print_error(GUEST_NOTICE.as_bytes());
+    }
     client.show(&answer, || {
         let key = answer.invitation.as_ref().map(|created| Invitation::text(&created.key));
         let endpoint = client.endpoints().first().cloned().unwrap_or_default();

@@ -25,6 +25,7 @@ mod lease;
 pub mod methods;
 mod mirror;
 mod print;
+mod secrets;
 mod shell;
 mod snapshot;
 mod suggest;
@@ -35,6 +36,7 @@ mod watch;
 
 pub use host::{Cluster, File, Host, ReadRange, Stream, Target};
 pub use methods::Method;
+pub use secrets::{HIDDEN, hide_secrets, without_login};
 pub use suggest::{Suggestion, runs_until_interrupted, suggest};
 pub use utl::bump_revision;
 
@@ -122,6 +124,7 @@ pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
             } else {
                 help::usage(name, &path)
             };
+            let message = hide_secrets(&message);
             host.print_error(format!("Error: {message}\n{usage}").as_bytes());
             return 1;
         }
@@ -146,7 +149,7 @@ pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
         Ok(()) => 0,
         Err(Failure { code, message }) => {
             if let Some(message) = message {
-                host.print_error(format!("Error: {message}\n").as_bytes());
+                host.print_error(format!("Error: {}\n", hide_secrets(&message)).as_bytes());
             }
             code
         }

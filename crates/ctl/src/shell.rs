@@ -12,6 +12,7 @@ use crate::grammar::{Input, flags};
 use crate::host::{Cluster, Host, Target};
 use crate::methods::{self, Method};
 use crate::print::{Answer, Format};
+use crate::secrets::{HIDDEN, without_login};
 
 /// The default of `--max-request-bytes`.
 const MAX_REQUEST_BYTES: i64 = 2 * 1024 * 1024;
@@ -108,7 +109,7 @@ impl<'h, H: Host> Shell<'h, H> {
         let input = &self.input;
         if input.is_on("debug") {
             for flag in flags(&input.path[..1]) {
-                let line = format!("{}={}\n", env_name(flag.name), input.text(flag.name));
+                let line = format!("{}={}\n", env_name(flag.name), shown_value(input, flag.name));
                 self.host.print_error(line.as_bytes());
             }
         }
@@ -132,6 +133,23 @@ impl<'h, H: Host> Shell<'h, H> {
     }
 }
 
+/// The value of a flag, without the secrets in it.
+fn shown_value(input: &Input, flag: &str) -> String {
+    match (flag, input.text(flag)) {
+        (_, "") => String::new(),
+        ("password" | "auth-jwt-token", _) => HIDDEN.into(),
+        ("user", user) => {
+            user.split_once(':').map_or(user.into(), |(name, _)| format!("{name}:{HIDDEN}"))
+        }
+        ("endpoints", _) => endpoints(input).join(","),
+        (_, value) => value.into(),
+    }
+}
+
+fn endpoints(input: &Input) -> Vec<String> {
+    input.list("endpoints").iter().map(|endpoint| without_login(endpoint)).collect()
+}
+
 /// Builds the connection settings from the flags.
 fn target(input: &Input) -> Result<Target, Failure> {
     if !input.text("discovery-srv").is_empty() {
@@ -144,7 +162,7 @@ fn target(input: &Input) -> Result<Target, Failure> {
         return Err(Failure::error("KeyFile and CertFile must both be present"));
     }
     let has_tls_files = authority.is_some() || certificate.is_some();
-    let endpoints = input.list("endpoints");
+    let endpoints = endpoints(input);
     if endpoints.is_empty() {
         return Err(Failure::connection("etcdclient: no available endpoints"));
     }

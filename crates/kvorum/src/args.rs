@@ -3,8 +3,10 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use clap::error::{ContextKind, ContextValue};
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
+use ctl::{HIDDEN, hide_secrets};
 
 use crate::bench::BenchArgs;
 use crate::grpc_proxy::ProxyCommand;
@@ -112,6 +114,26 @@ pub(crate) struct HubArgs {
     /// Other web sites that may show the page in a frame, separated by commas; `*` allows any
     #[arg(long, value_delimiter = ',', value_name = "ORIGINS")]
     pub(crate) frame_ancestors: Vec<String>,
+}
+
+/// Parses a command line, or prints the help or an error and exits. These quote arguments and
+/// variables, so their secrets are hidden.
+pub(crate) fn parse<P: Parser>(args: impl Iterator<Item = OsString>) -> P {
+    P::try_parse_from(args).unwrap_or_else(|mut error| {
+        // An invalid invitation need not look like a link, and may still have most of the key.
+        let flag = error.get(ContextKind::InvalidArg).map(ToString::to_string);
+        if flag.is_some_and(|flag| flag.starts_with("--join ")) {
+            error.insert(ContextKind::InvalidValue, ContextValue::String(HIDDEN.into()));
+        }
+        let text = error.render().to_string();
+        match hide_secrets(&text) {
+            // clap prints in colour.
+            hidden if hidden == text => error.exit(),
+            hidden if error.use_stderr() => eprint!("{hidden}"),
+            hidden => print!("{hidden}"),
+        }
+        std::process::exit(error.exit_code())
+    })
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ mod args;
 mod bench;
 mod ctl;
 mod etcd_flags;
+mod file_modes;
 mod grpc_proxy;
 mod hub;
 mod log;
@@ -20,7 +21,7 @@ mod text;
 use std::path::Path;
 use std::process::ExitCode;
 
-use clap::Parser;
+use ::ctl::hide_secrets;
 use storage::{Directory, FileError};
 
 use crate::args::{Args, Command};
@@ -47,19 +48,21 @@ where
         Err(EarlyExit { message, code }) => {
             match code {
                 0 => println!("{message}"),
-                _ => eprintln!("{message}\n`kvorum server --help` lists the flags"),
+                _ => {
+                    eprintln!("{}\n`kvorum server --help` lists the flags", hide_secrets(&message))
+                }
             }
             return ExitCode::from(code);
         }
     };
-    let args = Args::parse_from(&line.args);
+    let args: Args = args::parse(line.args.iter().map(Into::into));
     if let Command::Ctl { args } = args.command {
         return ctl::run("kvorum ctl", args);
     }
     match start(args, line, open) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("kvorum: {error:#}");
+            eprintln!("kvorum: {}", hide_secrets(&format!("{error:#}")));
             ExitCode::FAILURE
         }
     }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::fs::File;
-use std::io::{IsTerminal as _, stderr, stdout};
+use std::io::{self, IsTerminal as _, Write, stderr, stdout};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
@@ -15,7 +15,7 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime as _, SystemTime};
 use tracing_subscriber::fmt::writer::{BoxMakeWriter, MakeWriterExt as _};
-use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
+use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter};
 use tracing_subscriber::registry::LookupSpan;
 
 pub(crate) use sidecar::USER_LOG;
@@ -65,11 +65,11 @@ pub(crate) fn start(filter: &str, args: Option<&LogArgs>) -> Result<()> {
     let filter = EnvFilter::try_new(filter).context("cannot use --log")?;
     let log = tracing_subscriber::fmt().with_env_filter(filter);
     let Some(args) = args else {
-        log.with_writer(stderr).with_ansi(stderr().is_terminal()).init();
+        log.with_writer(WithoutSecrets(stderr)).with_ansi(stderr().is_terminal()).init();
         return Ok(());
     };
     let is_terminal = args.log_outputs == ["stderr"] && stderr().is_terminal();
-    let log = log.with_writer(writer(&args.log_outputs)?).with_ansi(is_terminal);
+    let log = log.with_writer(WithoutSecrets(writer(&args.log_outputs)?)).with_ansi(is_terminal);
     match args.log_format {
         Format::Console => log.init(),
         Format::Json => log.event_format(Json).init(),
@@ -105,6 +105,29 @@ fn writer(outputs: &[String]) -> Result<BoxMakeWriter> {
         });
     }
     Ok(combined.unwrap_or_else(|| BoxMakeWriter::new(stderr)))
+}
+
+/// An output that hides passwords in URLs and the keys of invitations, whoever has logged them.
+struct WithoutSecrets<W>(W);
+
+impl<'a, W: MakeWriter<'a>> MakeWriter<'a> for WithoutSecrets<W> {
+    type Writer = WithoutSecrets<W::Writer>;
+
+    fn make_writer(&'a self) -> Self::Writer {
+        WithoutSecrets(self.0.make_writer())
+    }
+}
+
+impl<W: Write> Write for WithoutSecrets<W> {
+    /// Writes one event, which arrives whole.
+    fn write(&mut self, event: &[u8]) -> io::Result<usize> {
+        self.0.write_all(ctl::hide_secrets(&String::from_utf8_lossy(event)).as_bytes())?;
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
 }
 
 /// Formats each event as a line of JSON.

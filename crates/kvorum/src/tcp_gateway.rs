@@ -56,9 +56,10 @@ struct Members {
 /// Forwards connections until the process ends.
 pub(crate) async fn run(args: GatewayArgs) -> Result<()> {
     let addresses = args.endpoints.iter().map(|endpoint| without_scheme(endpoint));
-    let all = addresses
-        .filter(|address| !address.is_empty())
-        .map(|address| Member { address: address.to_owned(), down_until: Mutex::default() });
+    let all = addresses.filter(|address| !address.is_empty()).map(|address| Member {
+        address: ctl::without_login(address),
+        down_until: Mutex::default(),
+    });
     let members: &Members = Box::leak(Box::new(Members {
         all: all.collect(),
         next: AtomicUsize::new(0),

@@ -2,7 +2,7 @@
 
 use std::fs::{self, TryLockError};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use crate::directory::Directory;
@@ -10,6 +10,9 @@ use crate::file::{File, FileError, FileErrorKind};
 
 /// The name of the file whose lock protects the directory.
 const LOCK: &str = "lock";
+
+/// The mode of new files. They hold all values, so only their owner may read them.
+pub const FILE_MODE: u32 = 0o600;
 
 /// A directory of the operating system, locked: two processes cannot have it open at once.
 #[derive(Debug)]
@@ -75,7 +78,8 @@ pub struct StdFile {
 }
 
 fn open_file(path: &Path) -> io::Result<fs::File> {
-    fs::OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)
+    let mut options = fs::OpenOptions::new();
+    options.read(true).write(true).create(true).truncate(false).mode(FILE_MODE).open(path)
 }
 
 impl StdFile {

@@ -58,7 +58,9 @@ pub(super) fn Invite() -> impl IntoView {
             <h3 id="invite-title">"Invite others"</h3>
             <p>
                 "Whoever opens the link runs a member of this cluster in their browser. It is a \
-                guest: it has all data, reads and writes, and nothing stops when it leaves. "
+                guest: it has all data, reads and writes, and nothing stops when it leaves. If \
+                the cluster has users, a guest is trusted like root: it holds all values, password \
+                hashes and tokens. "
                 {visit::is_local()
                     .then_some(
                         "This page is at an address of this machine: others need one that they can \

@@ -11,7 +11,7 @@ import { Host, invited } from '../host.js';
 import { instantiate } from '../kvorum_worker.js';
 import { open } from '../node/index.js';
 import { openSidecar } from '../node/sidecar.js';
-import { runMember } from '../program.mjs';
+import { fail, runMember } from '../program.mjs';
 import { SIDECAR_FLAGS, SIDECAR_USAGE, sidecarOptions } from './flags.js';
 
 const USAGE = `etcd in Node, for etcdctl and every other client.
@@ -51,11 +51,6 @@ const OPTIONS = {
   ...SIDECAR_FLAGS,
   help: { type: 'boolean', short: 'h', default: false },
 };
-
-function fail(text) {
-  process.stderr.write(`kvorum: ${text}\n`);
-  process.exit(1);
-}
 
 function args() {
   try {

@@ -73,7 +73,7 @@ struct RestoreArgs {
 
 /// Runs the command with the arguments that follow `archive`.
 pub(crate) async fn run(argv: Vec<OsString>) -> ExitCode {
-    let cli = ArchiveCli::parse_from(std::iter::once("archive".into()).chain(argv));
+    let cli = crate::args::parse::<ArchiveCli>(std::iter::once("archive".into()).chain(argv));
     let result = match cli.command {
         Command::List { url, key } => list(&url, &key).await,
         Command::Restore(args) => restore(&args).await,
@@ -84,7 +84,7 @@ pub(crate) async fn run(argv: Vec<OsString>) -> ExitCode {
             ExitCode::SUCCESS
         }
         Err(error) => {
-            eprintln!("Error: {error:#}");
+            eprintln!("Error: {}", ctl::hide_secrets(&format!("{error:#}")));
             ExitCode::FAILURE
         }
     }

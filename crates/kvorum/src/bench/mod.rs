@@ -100,7 +100,8 @@ impl Cluster {
             let caller = Caller::new(&args.work, connection, caller).await;
             callers.push(caller.context("cannot prepare the callers")?);
         }
-        Ok(Self { callers, outcome: Outcome::new(&endpoints.join(",")) })
+        let name = ctl::hide_secrets(&endpoints.join(","));
+        Ok(Self { callers, outcome: Outcome::new(&name) })
     }
 
     /// Sends the requests with these numbers.

@@ -2,15 +2,15 @@
 
 use std::fs;
 use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::PathBuf;
 
 use ctl::File;
 
-/// Creates a directory, or checks that it is empty.
+/// Creates a directory that only its owner may enter, or checks that it is empty.
 pub(crate) fn create_dir(path: &str) -> Result<(), String> {
-    let first_entry =
-        fs::create_dir_all(path).and_then(|()| fs::read_dir(path)?.next().transpose());
+    let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
+    let first_entry = created.and_then(|()| fs::read_dir(path)?.next().transpose());
     match first_entry {
         Ok(None) => Ok(()),
         Ok(Some(_)) => Err(format!("data-dir {path:?} not empty or could not be read")),
@@ -21,9 +21,11 @@ pub(crate) fn create_dir(path: &str) -> Result<(), String> {
 /// Creates a file under a temporary name. [`File::finish`] renames it to `path`.
 pub(crate) fn create(path: &str) -> Result<impl File, String> {
     let (path, temp_path) = (PathBuf::from(path), PathBuf::from(format!("{path}.part")));
-    // A backup holds all data, so only its owner may read it.
+    // A backup holds all data, so only its owner may read it. A file that was left would keep its
+    // mode; if it cannot be removed, creating the new one fails.
+    let _ = fs::remove_file(&temp_path);
     let mut options = fs::OpenOptions::new();
-    let file = options.write(true).create(true).truncate(true).mode(0o600).open(&temp_path);
+    let file = options.write(true).create_new(true).mode(0o600).open(&temp_path);
     let file = file.map_err(|error| format!("cannot create {}: {error}", temp_path.display()))?;
     Ok(PartialFile { file, temp_path, path })
 }

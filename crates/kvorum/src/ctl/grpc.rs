@@ -73,7 +73,8 @@ impl Members {
     /// Creates a client for the target's endpoints. It connects on first use.
     pub(crate) fn at(target: Target) -> Result<Self, String> {
         let endpoint = |text: &String| {
-            let address = Address::parse(text, &target)?;
+            let text = ctl::without_login(text);
+            let address = Address::parse(&text, &target)?;
             let endpoint = Endpoint::from_shared(address.url());
             let endpoint = endpoint.map_err(|error| format!("{text}: {error}"))?;
             let mut endpoint = endpoint
@@ -84,7 +85,7 @@ impl Members {
                 let interval = target.keepalive_time.max(KEEPALIVE_MIN);
                 endpoint = endpoint.http2_keep_alive_interval(interval);
             }
-            Ok::<_, String>((text.clone(), endpoint, address))
+            Ok::<_, String>((text, endpoint, address))
         };
         let endpoints = target.endpoints.iter().map(endpoint).collect::<Result<Vec<_>, _>>()?;
         let inner = Arc::new(Inner { endpoints, state: Mutex::default() });

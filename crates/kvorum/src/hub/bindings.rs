@@ -13,11 +13,15 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
 use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use api::identity::ClusterId;
 use serde::{Deserialize, Serialize};
+use storage::std_fs::FILE_MODE;
+
+use crate::file_modes;
 
 const VERSION: u32 = 1;
 const FILE: &str = "bindings.json";
@@ -47,9 +51,11 @@ impl Bindings {
     /// Opens a data directory, and locks it until this is dropped. Creates the directory if it is
     /// missing.
     pub(crate) fn open(dir: &Path) -> Result<Self> {
-        fs::create_dir_all(dir)
+        create_dir(dir)
             .with_context(|| format!("cannot create the data directory {}", dir.display()))?;
         let lock = lock(dir)?;
+        // On a public hub, only the members of a cluster know its name.
+        file_modes::restrict(dir, |name| [FILE, TEMP_FILE, LOCK].contains(&name));
         let path = dir.join(FILE);
         let names = match fs::read(&path) {
             Ok(bytes) => decode(&bytes).with_context(|| {
@@ -86,12 +92,22 @@ impl Bindings {
     }
 }
 
+/// Creates a directory and its missing parents durably. Otherwise a power failure could remove
+/// them with a binding that was confirmed.
+fn create_dir(dir: &Path) -> std::io::Result<()> {
+    let dir = std::path::absolute(dir)?;
+    let missing = dir.ancestors().take_while(|dir| !dir.exists()).count();
+    fs::create_dir_all(&dir)?;
+    dir.ancestors().skip(1).take(missing).try_for_each(|parent| File::open(parent)?.sync_all())
+}
+
 fn lock(dir: &Path) -> Result<File> {
     let path = dir.join(LOCK);
     let file = File::options()
         .create(true)
         .truncate(false)
         .write(true)
+        .mode(FILE_MODE)
         .open(&path)
         .with_context(|| format!("cannot open {}", path.display()))?;
     match file.try_lock() {
@@ -134,7 +150,8 @@ fn encode(names: &BTreeMap<String, ClusterId>) -> Vec<u8> {
 /// Replaces the file atomically, so that a power failure leaves either the old or the new one.
 fn replace(dir: &Path, bytes: &[u8]) -> std::io::Result<()> {
     let new = dir.join(TEMP_FILE);
-    let mut file = File::create(&new)?;
+    let mut options = File::options();
+    let mut file = options.write(true).create(true).truncate(true).mode(FILE_MODE).open(&new)?;
     file.write_all(bytes)?;
     file.sync_all()?;
     fs::rename(new, dir.join(FILE))?;

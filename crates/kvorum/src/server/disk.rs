@@ -30,6 +30,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
 
 use super::old_format::{self, PeerUrls};
+use crate::file_modes;
 use crate::metrics::Metrics;
 
 /// As in etcd, only the owner may access the data directory.
@@ -66,6 +67,7 @@ where
         sync_parent(dir).with_context(context)?;
     }
     let directory = open(dir).with_context(context)?;
+    file_modes::restrict(dir, is_own_file);
     let open = |directory| open_files(directory, log_id, cache_bytes, limits);
     let opened = old_format::open(&directory, (log_id, cache_bytes), peer_urls, open);
     let opened = opened.with_context(context)?;
@@ -101,6 +103,11 @@ where
         )
     })?;
     Ok(opened?)
+}
+
+/// Whether a member has a file of this name.
+fn is_own_file(name: &str) -> bool {
+    ["lock", "reserve"].contains(&name) || name.starts_with("log-") || name.starts_with("store-")
 }
 
 /// Whether a directory holds no log.

@@ -90,8 +90,8 @@ pub(crate) struct ServerArgs {
         value_parser = parse_relay)]
     relay: Vec<ListenUrl>,
     /// Join a cluster by an invitation link, which `kvorum ctl member invite` makes
-    #[arg(long, env = "KVORUM_JOIN", value_name = "LINK", value_parser = parse_invitation,
-        conflicts_with_all = ["initial_cluster", "relay"])]
+    #[arg(long, env = "KVORUM_JOIN", hide_env_values = true, value_name = "LINK",
+        value_parser = parse_invitation, conflicts_with_all = ["initial_cluster", "relay"])]
     join: Option<InvitationLink>,
     /// `new` forms a cluster; `existing` joins a running one, to which the member was added
     #[arg(long, value_enum, default_value = "new")]

@@ -26,7 +26,13 @@ const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(6);
 pub(crate) struct FollowArgs {
     /// The cluster to follow, by the client URLs of its members: this server serves its data, and
     /// sends writes there
-    #[arg(long, env = "KVORUM_FOLLOW", value_name = "URLS", value_delimiter = ',')]
+    #[arg(
+        long,
+        env = "KVORUM_FOLLOW",
+        hide_env_values = true,
+        value_name = "URLS",
+        value_delimiter = ','
+    )]
     follow: Vec<String>,
     /// Follow only the keys with this prefix
     #[arg(
@@ -67,7 +73,12 @@ impl FollowArgs {
         let target = target(self.follow.clone(), self.follow_cacert.as_ref(), certificate);
         let members = Members::at(target).map_err(|why| anyhow!("--follow: {why}"))?;
         let settings = Settings {
-            urls: self.follow.join(","),
+            urls: self
+                .follow
+                .iter()
+                .map(|url| ctl::without_login(url))
+                .collect::<Vec<_>>()
+                .join(","),
             prefix: self.follow_prefix.clone().into(),
             user: self.follow_user.clone(),
             has_certificate: certificate.is_some(),
