@@ -34,11 +34,16 @@ const tooLarge = (bytes, max) => new EtcdError(
 /** Serves a cluster at an address, such as `http://127.0.0.1:2379`; port 0 takes a free one. */
 export async function listen(cluster, address) {
   const { hostname, port, protocol } = new URL(address);
-  if (protocol !== 'http:') throw new TypeError(`a server listens at http://…, and not ${address}`);
+  if (protocol !== 'http:') throw new TypeError(`a server listens at http://…, and not ${protocol}//${hostname}`);
   const http = createHttp((request, response) => answer(cluster, request, response));
   const http2 = createHttp2();
-  http2.on('stream', (stream, headers) => (
-    new Call(cluster, stream, headers[':path'], tokenOf(headers))));
+  http2.on('stream', (stream, headers) => {
+    stream.on('error', () => {});
+    // A client may have reset the stream already. CONNECT has no path, and HEAD no trailers.
+    if (stream.destroyed || stream.closed) return;
+    if (headers[':method'] === 'POST') new Call(cluster, stream, headers[':path'], tokenOf(headers));
+    else stream.respond({ ':status': 405 }, { endStream: true });
+  });
   http2.on('sessionError', () => {});
   const sockets = new Set();
   const server = createServer((socket) => {
@@ -82,6 +87,7 @@ class Call {
   #token;
   #rest = Buffer.alloc(0);
   #watch = null;
+  #hearsMore = true;
   #last = Promise.resolve(); // answer to a call: they leave in order
   #over = new AbortController();
   #status = { 'grpc-status': 0 };
@@ -93,10 +99,9 @@ class Call {
     this.#token = token;
     const headers = { ':status': 200, 'content-type': 'application/grpc' };
     stream.respond(headers, { waitForTrailers: true });
-    stream.on('wantTrailers', () => stream.sendTrailers(this.#status));
+    stream.on('wantTrailers', () => stream.closed || stream.sendTrailers(this.#status));
     stream.on('data', (bytes) => this.#hear(bytes));
     stream.on('end', () => this.#last.then(() => this.#watch || stream.end()));
-    stream.on('error', () => {});
     stream.on('close', () => {
       this.#over.abort();
       this.#watch?.end();
@@ -109,8 +114,9 @@ class Call {
   }
 
   #hear(bytes) {
+    if (!this.#hearsMore) return;
     this.#rest = Buffer.concat([this.#rest, bytes]);
-    while (this.#rest.length >= 5) {
+    while (this.#hearsMore && this.#rest.length >= 5) {
       const length = this.#rest.readUInt32BE(1);
       const isCompressed = this.#rest[0] !== 0;
       if (isCompressed || length > MESSAGE_BYTES) {
@@ -123,6 +129,8 @@ class Call {
       if (this.#rest.length < 5 + length) return;
       const message = new Uint8Array(this.#rest.subarray(5, 5 + length));
       this.#rest = this.#rest.subarray(5 + length);
+      // Other calls have one request.
+      this.#hearsMore = this.#method === WATCH || this.#method === KEEP_ALIVE;
       this.#take(message);
     }
   }
@@ -156,6 +164,7 @@ class Call {
   }
 
   #fail({ code, message }) {
+    this.#hearsMore = false;
     if (this.#stream.destroyed || this.#stream.writableEnded) return;
     this.#status = {
       'grpc-status': code ?? Code.Unknown,
@@ -167,15 +176,17 @@ class Call {
 
 /** A request to the JSON gateway. */
 async function answer(cluster, request, response) {
-  const { pathname: path, search } = new URL(request.url, 'http://localhost');
   const token = tokenOf(request.headers);
   const over = new AbortController();
   response.on('close', () => over.abort());
   const fail = ({ code = Code.Unknown, message }) => {
     if (response.writableEnded) return;
-    response.writeHead(STATUS[code] ?? 500, JSON_TYPE).end(JSON.stringify({ code, message }));
+    if (!response.headersSent) response.writeHead(STATUS[code] ?? 500, JSON_TYPE);
+    response.end(JSON.stringify({ code, message }));
   };
+  response.on('error', () => {});
   try {
+    const { pathname: path, search } = urlOf(request);
     if (request.headers.origin) {
       throw new EtcdError(Code.PermissionDenied, 'other web sites have no business here');
     }
@@ -201,6 +212,14 @@ async function answer(cluster, request, response) {
     response.end(JSON.stringify(path === '/v3/lease/keepalive' ? { result } : result));
   } catch (error) {
     fail(error);
+  }
+}
+
+function urlOf({ url }) {
+  try {
+    return new URL(url, 'http://localhost');
+  } catch {
+    throw new EtcdError(Code.NotFound, 'Not Found');
   }
 }
 
