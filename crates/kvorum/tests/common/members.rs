@@ -5,6 +5,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use api::identity::Incarnation;
+use api::limits::RequestLimits;
 use api::report::{MemberReport, Role};
 use futures_util::{SinkExt, StreamExt};
 use node::{Config, Input, LinkKind, Logins, Node, Output, StorageLimits, Timing};
@@ -18,6 +19,9 @@ use super::{Hub, Socket, WAIT};
 
 /// The id by which the node refers to its only link (connection), the WebSocket to the hub.
 const RELAY_LINK: u32 = 0;
+
+/// The limit on one read, which members in JavaScript have, too.
+pub(crate) const READ_BYTES: usize = 64 * 1024 * 1024;
 
 const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
     cache_bytes: 1024 * 1024,
@@ -105,7 +109,10 @@ impl Member {
             urls: Default::default(),
             logins: Logins { bcrypt_cost: 4, ..Logins::new(random().into()) },
             timing: Timing::default(),
-            limits: StorageLimits::NATIVE,
+            limits: StorageLimits {
+                requests: RequestLimits { read_bytes: READ_BYTES, ..RequestLimits::DEFAULT },
+                ..StorageLimits::NATIVE
+            },
         }
     }
 }

@@ -28,6 +28,7 @@ pub(crate) const WAIT: Duration = Duration::from_secs(20);
 pub(crate) struct Hub {
     child: Child,
     dir: TempDir,
+    flags: &'static [&'static str],
     pub(crate) port: u16,
 }
 
@@ -37,6 +38,11 @@ pub(crate) type Socket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 impl Hub {
     /// Starts a hub on a free port, with a stub of the web page.
     pub(crate) async fn start() -> Self {
+        Self::start_with(&[]).await
+    }
+
+    /// Like [`start`](Self::start), with more flags.
+    pub(crate) async fn start_with(flags: &'static [&'static str]) -> Self {
         let dir = tempfile::tempdir().expect("create a temp dir");
         let site = dir.path().join("site");
         std::fs::create_dir(&site).expect("create a directory");
@@ -44,14 +50,14 @@ impl Hub {
         std::fs::write(site.join("index.html"), page).expect("write the file");
         std::fs::write(site.join("build.json"), "{\"build\":\"b1\"}").expect("write the file");
         std::fs::write(site.join("node.wasm"), b"\0asm".repeat(999)).expect("write the file");
-        let (child, port) = spawn_ready(dir.path(), 0).await;
-        Self { child, dir, port }
+        let (child, port) = spawn_ready(dir.path(), 0, flags).await;
+        Self { child, dir, flags, port }
     }
 
     /// Kills the hub, and starts it again with the same port and directory.
     pub(crate) async fn kill_and_restart(&mut self) {
         self.kill();
-        let (child, port) = spawn_ready(self.dir.path(), self.port).await;
+        let (child, port) = spawn_ready(self.dir.path(), self.port, self.flags).await;
         (self.child, self.port) = (child, port);
     }
 
@@ -135,10 +141,15 @@ impl Drop for Hub {
 
 /// Starts a hub that serves the page from `dir/site`, and logs to `dir/stderr`.
 pub(crate) fn spawn(dir: &Path, url: &str, data: &Path) -> Child {
+    spawn_with(dir, url, data, &[])
+}
+
+fn spawn_with(dir: &Path, url: &str, data: &Path, flags: &[&str]) -> Child {
     let log = File::create(dir.join("stderr")).expect("create a file");
     Command::new(env!("CARGO_BIN_EXE_kvorum"))
         .args(["hub", "--listen-client-urls", url, "--data-dir"])
         .arg(data)
+        .args(flags)
         .arg("--site")
         .arg(dir.join("site"))
         .stdin(Stdio::null())
@@ -165,9 +176,9 @@ pub(crate) fn wait_for_exit(child: &mut Child) -> ExitStatus {
     }
 }
 
-async fn spawn_ready(dir: &Path, port: u16) -> (Child, u16) {
+async fn spawn_ready(dir: &Path, port: u16, flags: &[&str]) -> (Child, u16) {
     let url = format!("http://127.0.0.1:{port}");
-    let mut child = spawn(dir, &url, &dir.join("data"));
+    let mut child = spawn_with(dir, &url, &dir.join("data"), flags);
     let started = Instant::now();
     loop {
         let printed = printed(dir);

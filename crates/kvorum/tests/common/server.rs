@@ -301,6 +301,10 @@ impl Server {
         child.try_wait().expect("poll the process").is_some()
     }
 
+    pub(crate) fn pid(&self) -> u32 {
+        self.child.as_ref().expect("the server is running").id()
+    }
+
     pub(crate) fn is_running(&self) -> bool {
         self.child.is_some()
     }

@@ -27,7 +27,7 @@ fn register(kind: ClientKind) -> Vec<u8> {
         .encode()
 }
 
-async fn console(address: &str) -> Socket {
+pub(crate) async fn console(address: &str) -> Socket {
     let (mut socket, _) =
         connect_async(format!("ws://{address}/relay")).await.expect("open the WebSocket");
     send(&mut socket, register(ClientKind::Console)).await;
