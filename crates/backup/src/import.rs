@@ -1,7 +1,7 @@
 //! Reads a backup of Kvorum or etcd. The file is a bbolt database: a B+tree of pages for each
 //! *bucket* (a named table).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::history::{GrantedLease, HistoryRow, StoredAuth};
 use api::maintenance::AlarmMember;
@@ -12,7 +12,7 @@ use crate::pages::{
     BRANCH, BUCKET, ELEMENT, HEADER, LEAF, Meta, newest_meta, u16_at, u32_at, u64_at,
 };
 use crate::{
-    ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, KEY, LEASE, MEMBERS, META, ROLES,
+    ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, KEY, LEASE, MEMBERS, META, REMOVED_MEMBERS, ROLES,
     SCHEDULED_COMPACTION, USERS,
 };
 
@@ -105,12 +105,14 @@ impl Import {
         self.key_values(ALARM).map(|pair| alarm(pair?)).collect()
     }
 
-    /// The members of the backed-up cluster, as pairs of the id in hex and etcd's JSON record.
+    /// The ids of the current and the removed members of the backed-up cluster.
     ///
     /// # Errors
     /// Fails if a page is damaged.
-    pub fn members(&self) -> Result<Vec<(Bytes, Bytes)>> {
-        self.key_values(MEMBERS).collect()
+    pub fn member_ids(&self) -> Result<BTreeSet<u64>> {
+        let id = |hex: &[u8]| u64::from_str_radix(str::from_utf8(hex).ok()?, 16).ok();
+        let rows = self.key_values(MEMBERS).chain(self.key_values(REMOVED_MEMBERS));
+        rows.map(|row| id(&row?.0).ok_or(Invalid::Foreign)).collect()
     }
 
     fn messages<M: Message + Default>(&self, bucket: &str) -> Result<Vec<M>> {

@@ -28,6 +28,7 @@ const USERS: &str = "authUsers";
 const ROLES: &str = "authRoles";
 const ALARM: &str = "alarm";
 const MEMBERS: &str = "members";
+const REMOVED_MEMBERS: &str = "members_removed";
 const SCHEDULED_COMPACTION: &str = "scheduledCompactRev";
 const AUTH_ENABLED: &[u8] = b"authEnabled";
 const AUTH_REVISION: &[u8] = b"authRevision";

@@ -4,6 +4,7 @@ use api::Bytes;
 use api::session::Request;
 
 use crate::fields::{Fields, Value};
+use crate::members::Member;
 
 /// The effect of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,6 +23,20 @@ pub enum Change {
         /// The member in etcd's JSON; empty if it is removed.
         member: Bytes,
     },
+    /// A member publishes its name, as it does at each start.
+    Name {
+        /// The member's id.
+        id: u64,
+        /// The member's name.
+        name: String,
+    },
+}
+
+impl Change {
+    /// Whether this change publishes the name of a member.
+    pub(crate) fn names(&self, member: u64) -> bool {
+        matches!(self, Self::Name { id, .. } if *id == member)
+    }
 }
 
 /// An operation, and the user who requested it.
@@ -40,6 +55,8 @@ const HEADER: u64 = 100;
 /// The number of the field for a v2 API request. etcd 3 uses these only for member attributes and
 /// the cluster version.
 const V2: u64 = 2;
+/// The number of the field in which etcd 3.6 and later publish the attributes of a member.
+const MEMBER_ATTRIBUTES: u64 = 1301;
 
 /// The field number of each operation in `InternalRaftRequest`, and its variant of [`Request`].
 const CALLS: &[(u64, &str)] = &[
@@ -92,6 +109,24 @@ pub(crate) fn command(data: &Bytes) -> Option<Change> {
         });
     }
     Some(change)
+}
+
+/// Decodes a normal entry if it publishes a member's name.
+pub(crate) fn name(data: &Bytes) -> Option<Change> {
+    let fields = Fields::read(data)?;
+    let request = fields.bytes(V2);
+    if request.is_empty() {
+        let set =
+            Fields::read(&fields.bytes(MEMBER_ATTRIBUTES)).filter(|set| set.number(1) != 0)?;
+        let name = String::from_utf8(Fields::read(&set.bytes(2))?.bytes(1).into()).ok()?;
+        return Some(Change::Name { id: set.number(1), name });
+    }
+    let request = if request == "PUT" { fields } else { Fields::read(&request)? };
+    let path = request.bytes(3);
+    let id =
+        str::from_utf8(&path).ok()?.strip_prefix("/0/members/")?.strip_suffix("/attributes")?;
+    let Member { name, .. } = serde_json::from_slice(&request.bytes(4)).ok()?;
+    Some(Change::Name { id: u64::from_str_radix(id, 16).ok()?, name })
 }
 
 /// Decodes an entry that changes the members.

@@ -52,6 +52,23 @@ impl Fields {
         }
     }
 
+    /// The numbers in a repeated field, packed or not; `None` if they are invalid.
+    pub(crate) fn numbers(&self, field: u64) -> Option<Vec<u64>> {
+        let mut numbers = Vec::new();
+        for (_, value) in self.0.iter().filter(|(known, _)| *known == field) {
+            match value {
+                Value::Number(number) => numbers.push(*number),
+                Value::Bytes(packed) => {
+                    let mut offset = 0;
+                    while offset < packed.len() {
+                        numbers.push(varint(packed, &mut offset)?);
+                    }
+                }
+            }
+        }
+        Some(numbers)
+    }
+
     fn get(&self, field: u64) -> Option<&Value> {
         self.0.iter().rev().find(|(known, _)| *known == field).map(|(_, value)| value)
     }

@@ -1,4 +1,5 @@
-//! Reads the log of a stopped etcd: the files in `member/wal`.
+//! Reads the log of a stopped etcd: the files in `member/wal`, and the members in those of
+//! `member/snap`.
 //!
 //! ```text
 //!  0000000000000000-0000000000000000.wal   crc, metadata, state, entries 1 … 90
@@ -15,10 +16,14 @@ mod fields;
 mod files;
 mod frames;
 mod log;
+mod members;
+mod snapshot;
 
 pub use command::{Change, Command};
 pub use files::files;
 pub use log::{Entry, Log, Position};
+pub use members::{Database, Member, Members, UrlUpdate};
+pub use snapshot::Snapshot;
 
 use thiserror::Error;
 

@@ -3,9 +3,11 @@
 use api::Bytes;
 
 use crate::Invalid;
-use crate::command::{Change, command, member};
+use crate::command::{Change, command, member, name};
 use crate::fields::Fields;
 use crate::frames::{ENTRY, End, Frames, METADATA, SNAPSHOT, STATE};
+use crate::members::{Database, Members};
+use crate::snapshot::Snapshot;
 
 /// The position of an entry in the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -88,6 +90,38 @@ impl Log {
         committed.max_by_key(|at| at.index).copied().unwrap_or_default()
     }
 
+    /// Whether the log names this snapshot, and its last entry is committed.
+    #[must_use]
+    pub fn has_snapshot(&self, at: Position) -> bool {
+        at.index <= self.commit && self.snapshots.contains(&at)
+    }
+
+    /// The members after the last entry, whether that is committed or not. A committed change is in
+    /// the logs of a majority, so the members that lack it are too few to continue without it.
+    ///
+    /// # Errors
+    /// Fails if entries after the snapshot are missing, or one cannot be decoded.
+    pub fn members(&self, snapshot: Snapshot, database: &Database) -> Result<Members, Invalid> {
+        let mut next = snapshot.at.index + 1;
+        let mut changes = Vec::new();
+        for entry in self.entries.iter().filter(|entry| entry.at.index > snapshot.at.index) {
+            if entry.at.index != next {
+                return Err(Invalid::Missing { from: next, to: entry.at.index - 1 });
+            }
+            let change = match entry.kind {
+                0 => name(&entry.data),
+                1 => Some(member(&entry.data).ok_or(Invalid::Unknown(next))?),
+                _ => return Err(Invalid::Unknown(next)),
+            };
+            changes.extend(change.map(|change| Entry { at: entry.at, change }));
+            next += 1;
+        }
+        match self.snapshot().index {
+            to if to >= next => Err(Invalid::Missing { from: next, to }),
+            _ => snapshot.members.replay(&changes, database),
+        }
+    }
+
     /// The term of an entry, if it is known.
     #[must_use]
     pub fn term_of(&self, index: u64) -> Option<u64> {
@@ -128,6 +162,12 @@ impl Log {
             SNAPSHOT => {
                 let at = Position { index: record.number(1), term: record.number(2) };
                 self.snapshots.push(at);
+                // A leader's snapshot replaces a conflicting entry, and all entries after it.
+                let kept = self.entries.partition_point(|entry| entry.at.index < at.index);
+                let conflicts = |entry: &Raw| entry.at.index == at.index && entry.at != at;
+                if self.entries.get(kept).is_some_and(conflicts) {
+                    self.entries.truncate(kept);
+                }
             }
             ENTRY => self.add(Raw {
                 at: Position { index: record.number(3), term: record.number(2) },

@@ -10,9 +10,12 @@
 //!
 //! So raft continues where etcd's raft has stopped. A single member commits the entries in its log,
 //! and several members elect the one with the newest log. They need not vote on the initial
-//! members, because each derives the same list of members from the same data.
+//! members, because each derives the list from the end of its log, and the cluster's id depends on
+//! all that decides a majority. Members that were stopped before and after a change of members
+//! therefore refuse each other, and at most one of the two groups has a majority.
 
 use api::auth::{AuthUserAddRequest, AuthUserChangePasswordRequest};
+use api::cluster::MemberUpdateRequest;
 use api::history::StoredAuth;
 use api::identity::{Formation, Incarnation, InitialMember, RaftId};
 use api::maintenance::AlarmMember;
@@ -21,7 +24,7 @@ use api::{Bytes, Message};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use mvcc::job::FIRST_GENERATION;
-use raft::eraftpb::{Entry, HardState};
+use raft::eraftpb::{ConfChange, Entry, EntryType, HardState};
 use sha2::{Digest, Sha256};
 use wal::Record;
 
@@ -32,13 +35,16 @@ use crate::command::Command;
 use crate::config::Config;
 use crate::identity::{Names, Stored};
 use crate::log::LogPosition;
-use crate::membership::Members;
+use crate::membership::{ClusterMember, Members};
 use crate::request_id::RequestId;
 use crate::slot;
 
 /// The initial feature level of a converted cluster: the first level that supports conversion. All
 /// members must use the same one, whatever their builds.
 const LEVEL: u32 = 4;
+
+/// The beginning of the token of a converted cluster. etcd's cluster id follows.
+const TOKEN_PREFIX: &str = "etcd ";
 
 /// The members of an etcd cluster, and which of them is being converted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,7 +53,7 @@ pub struct EtcdCluster {
     pub id: u64,
     /// The id of this member.
     pub me: u64,
-    /// All members that have started, including this one. Names are unique.
+    /// All members, sorted by id. This one has started, and no two have the same name.
     pub members: Vec<EtcdMember>,
 }
 
@@ -56,12 +62,20 @@ pub struct EtcdCluster {
 pub struct EtcdMember {
     /// The member's id.
     pub id: u64,
-    /// The member's name.
+    /// The member's name; empty if it has not started.
     pub name: String,
     /// The member's addresses for its peers.
     pub peer_urls: Vec<String>,
     /// Whether the member has no vote.
     pub is_learner: bool,
+}
+
+impl EtcdMember {
+    /// Whether the member has joined the cluster, and so has a data directory.
+    #[must_use]
+    pub fn is_started(&self) -> bool {
+        !self.name.is_empty()
+    }
 }
 
 /// The raft state of a stopped etcd member.
@@ -82,8 +96,25 @@ pub struct EtcdEntry {
     pub index: u64,
     /// The entry's term.
     pub term: u64,
-    /// The entry's command, if it has one.
-    pub command: Option<EtcdCommand>,
+    /// The effect of the entry.
+    pub change: EtcdChange,
+}
+
+/// The effect of an entry of etcd's log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum EtcdChange {
+    /// No effect, or one that [`EtcdCluster::members`] includes.
+    Nothing,
+    /// A change of the store, of users or of alarms.
+    Command(EtcdCommand),
+    /// A change of a member's peer URLs. It goes through the log, because the cluster's id does not
+    /// depend on them.
+    PeerUrls {
+        /// etcd's id of the member.
+        member: u64,
+        /// The new peer URLs.
+        peer_urls: Vec<String>,
+    },
 }
 
 /// A command in etcd's log.
@@ -97,24 +128,67 @@ pub struct EtcdCommand {
     pub auth_revision: u64,
 }
 
+/// etcd's ids of the initial members, if this log belongs to a converted cluster.
+#[must_use]
+pub fn converted_members(recovered: &wal::Recovered) -> Option<Vec<u64>> {
+    let names = Names::decode(&**recovered.slots.get(&slot::IDENTITY)?).ok()?;
+    let formation = names.formation.filter(is_converted)?;
+    Some(formation.members.iter().map(|member| member.incarnation.0 as u64).collect())
+}
+
+/// Whether a cluster was converted from etcd's data directories.
+pub(crate) fn is_converted(formation: &Formation) -> bool {
+    formation.token.starts_with(TOKEN_PREFIX)
+}
+
 impl EtcdCluster {
     /// The list of initial members. Each incarnation (the id of a data directory) is derived from
     /// etcd's ids, so that all members build the same list, and a copy of a directory is
     /// distinguished from the original.
     fn formation(&self) -> Formation {
-        let member = |member: &EtcdMember| InitialMember {
-            name: member.name.clone(),
-            incarnation: self.incarnation(member.id),
-            peer_urls: member.peer_urls.clone(),
-        };
-        let mut members: Vec<_> = self.members.iter().map(member).collect();
+        let started = self.members.iter().filter(|member| member.is_started());
+        let mut members: Vec<_> = started.map(|member| self.initial_member(member)).collect();
         members.sort();
-        let token = format!("etcd {:x}", self.id);
+        let token = format!("{TOKEN_PREFIX}{:x}", self.id);
         Formation { token, members, level: LEVEL, ..Formation::default() }
     }
 
+    fn initial_member(&self, member: &EtcdMember) -> InitialMember {
+        InitialMember {
+            name: member.name.clone(),
+            incarnation: self.incarnation(member.id),
+            peer_urls: member.peer_urls.clone(),
+        }
+    }
+
+    /// The cluster's id is a hash of only the names and incarnations of the started members. So the
+    /// incarnations also cover which members are learners, and which have not started.
     fn incarnation(&self, member: u64) -> Incarnation {
-        Incarnation(u128::from(self.id) << 64 | u128::from(member))
+        let others = self.members.iter().filter(|member| member.is_learner || !member.is_started());
+        let cluster = others.fold(self.id, |cluster, other| {
+            u64::from_be_bytes(hash([cluster, other.id, other.is_learner.into()]))
+        });
+        Incarnation(u128::from(cluster) << 64 | u128::from(member))
+    }
+
+    fn raft_id(&self, member: &EtcdMember) -> RaftId {
+        self.formation().raft_id(&self.initial_member(member))
+    }
+
+    fn members(&self) -> Members {
+        let learners = self.members.iter().filter(|member| member.is_learner);
+        let learners: Vec<_> = learners.map(|member| member.name.clone()).collect();
+        let mut members = Members::formed(&self.formation(), &learners);
+        for member in self.members.iter().filter(|member| !member.is_started()) {
+            members.insert(ClusterMember {
+                id: self.raft_id(member),
+                peer_urls: member.peer_urls.clone(),
+                learner: member.is_learner,
+                votes: !member.is_learner,
+                ..ClusterMember::default()
+            });
+        }
+        members
     }
 
     /// The applied state for the base.
@@ -125,14 +199,12 @@ impl EtcdCluster {
         auth: StoredAuth,
         alarms: Vec<AlarmMember>,
     ) -> Bytes {
-        let learners = self.members.iter().filter(|member| member.is_learner);
-        let learners: Vec<_> = learners.map(|member| member.name.clone()).collect();
         let applied_state = AppliedState {
             applied: state.anchor(),
             alarms: Alarms::from_list(alarms),
             users: Some(Users::restored(auth)),
             level: LEVEL,
-            members: Some(Members::formed(&self.formation(), &learners)),
+            members: Some(self.members()),
             followed: None,
         };
         applied_state.encode_to_vec().into()
@@ -174,49 +246,59 @@ impl EtcdCluster {
 
     /// Converts an entry, with the same result on every member.
     fn entry(&self, entry: EtcdEntry, bcrypt_cost: u32) -> Record {
-        let EtcdEntry { index, term, command } = entry;
-        let data = command.map_or_else(Vec::new, |command| {
-            let EtcdCommand { mut request, user, auth_revision } = command;
-            let salt = || self.salt(index, term);
-            match &mut request {
-                Request::UserAdd(AuthUserAddRequest { password, hashed_password, .. })
-                | Request::UserChangePassword(AuthUserChangePasswordRequest {
-                    password,
-                    hashed_password,
-                    ..
-                }) => {
-                    *hashed_password = match hashed_password.is_empty() && !password.is_empty() {
-                        // etcd 3.4 logs the plain password, so hash it here.
-                        true => Hashing::hash_blocking(password, salt(), bcrypt_cost),
-                        false => from_base64(hashed_password),
-                    };
-                    password.clear();
-                }
-                _ => {}
-            }
-            let auth = match request {
-                // Skip permission checks: etcd makes them before it logs these requests.
-                Request::LeaseGrant(_) | Request::Compact(_) | Request::Alarm(_) => {
-                    AuthInfo::member()
-                }
-                // Revision 0 means "not logged in", so use at least 1: etcd lets anyone revoke a
-                // lease without keys.
-                _ => AuthInfo { user, revision: auth_revision.max(1), member: false },
-            };
+        let EtcdEntry { index, term, change } = entry;
+        let encode = |request, auth| {
             // Use member id 0, which no member has, so that none takes the request for its own.
             let id = RequestId { raft: RaftId(0), nonce: 0, sequence: index };
             Command { id, request, auth: Some(auth), ..Command::default() }.encode_to_vec()
-        });
-        let entry = Entry { index, term, data: data.into(), ..Entry::default() };
+        };
+        let mut entry = Entry { index, term, ..Entry::default() };
+        match change {
+            EtcdChange::Nothing => {}
+            EtcdChange::Command(command) => {
+                let (request, auth) = command.convert([self.id, index, term], bcrypt_cost);
+                entry.data = encode(request, auth).into();
+            }
+            EtcdChange::PeerUrls { member, peer_urls } => {
+                if let Some(member) = self.members.iter().find(|known| known.id == member) {
+                    let update = MemberUpdateRequest { id: self.raft_id(member).0, peer_urls };
+                    let context = encode(update.into(), AuthInfo::member()).into();
+                    let change = ConfChange { context, ..ConfChange::default() };
+                    entry.set_entry_type(EntryType::EntryConfChange);
+                    entry.data = change.encode_to_vec().into();
+                }
+            }
+        }
         Record::Append { index, payload: entry.encode_to_vec().into() }
     }
+}
 
-    /// Derives a unique salt for the password in an entry.
-    fn salt(&self, index: u64, term: u64) -> [u8; 16] {
-        let mut hash = Sha256::new();
-        [self.id, index, term].iter().for_each(|part| hash.update(part.to_be_bytes()));
-        let hash: [u8; 32] = hash.finalize().into();
-        std::array::from_fn(|at| hash[at])
+impl EtcdCommand {
+    /// The request and its user for the log. The salt of a password is derived from `unique`.
+    fn convert(self, unique: [u64; 3], bcrypt_cost: u32) -> (Request, AuthInfo) {
+        let Self { mut request, user, auth_revision } = self;
+        if let Request::UserAdd(AuthUserAddRequest { password, hashed_password, .. })
+        | Request::UserChangePassword(AuthUserChangePasswordRequest {
+            password,
+            hashed_password,
+            ..
+        }) = &mut request
+        {
+            *hashed_password = match hashed_password.is_empty() && !password.is_empty() {
+                // etcd 3.4 logs the plain password, so hash it here.
+                true => Hashing::hash_blocking(password, hash(unique), bcrypt_cost),
+                false => from_base64(hashed_password),
+            };
+            password.clear();
+        }
+        let auth = match request {
+            // Skip permission checks: etcd makes them before it logs these requests.
+            Request::LeaseGrant(_) | Request::Compact(_) | Request::Alarm(_) => AuthInfo::member(),
+            // Revision 0 means "not logged in", so use at least 1: etcd lets anyone revoke a lease
+            // without keys.
+            _ => AuthInfo { user, revision: auth_revision.max(1), member: false },
+        };
+        (request, auth)
     }
 }
 
@@ -224,6 +306,12 @@ impl EtcdState {
     fn anchor(self) -> LogPosition {
         LogPosition { index: self.applied.0, term: self.applied.1 }
     }
+}
+
+/// The first bytes of the SHA-256 of these numbers.
+fn hash<const BYTES: usize>(parts: [u64; 3]) -> [u8; BYTES] {
+    let hash: [u8; 32] = Sha256::digest(parts.map(u64::to_be_bytes).as_flattened()).into();
+    std::array::from_fn(|at| hash[at])
 }
 
 /// Decodes a password hash, which etcd's log stores in base64. An invalid hash becomes empty, which

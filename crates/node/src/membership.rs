@@ -375,7 +375,7 @@ impl Members {
         self.invitations.len() < before
     }
 
-    fn insert(&mut self, member: ClusterMember) {
+    pub(crate) fn insert(&mut self, member: ClusterMember) {
         let index = self.list.partition_point(|other| other.id < member.id);
         self.list.insert(index, member);
     }

@@ -1,3 +1,5 @@
+mod members;
+
 use api::Message;
 use api::kv::PutRequest;
 use api::session::Request;

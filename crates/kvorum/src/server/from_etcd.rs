@@ -3,27 +3,36 @@
 //! ```text
 //!  DIR/member/snap/db     up to entry 120     ──► this member's store file
 //!  DIR/member/wal/*.wal   entries 91 … 130    ──► 121 … 130 in this member's log
+//!  DIR/member/snap/*.snap members at 100      ──► with the changes in 101 … 130, the members
 //! ```
 //!
 //! etcd's files are not modified. After a crash, the last acknowledged writes are only in etcd's
 //! WAL, and the node applies them like its own entries. The membership comes from etcd's data: as
 //! in etcd, the `--initial-…` flags apply only to a new cluster.
 
-use std::collections::BTreeMap;
+mod members;
+
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow};
 use backup::Import;
-use etcd_log::{Change, Entry, Invalid, Log};
+use etcd_log::{Change, Entry, Invalid, Log, Members, UrlUpdate};
 use node::Config;
-use node::from_etcd::{EtcdCluster, EtcdCommand, EtcdEntry, EtcdMember, EtcdState};
-use serde::Deserialize;
+use node::from_etcd::{EtcdChange, EtcdCommand, EtcdEntry, EtcdState};
 use storage::std_fs::StdDirectory;
 use storage::{History, Opened};
 
+pub(super) use members::warn_of_omitted_voters;
+
 const WAL_DIR: &str = "member/wal";
+
+/// The advice for a directory that cannot be taken over.
+const OTHER_WAYS: &str = "If that etcd cluster still runs, a server with an empty directory can \
+    also move it: start it with `--follow URL`, and run `kvorum ctl follow finish`. Or take a \
+    backup with `etcdctl snapshot save FILE`, restore it with `etcdutl snapshot restore FILE \
+    --data-dir DIR`, and start from DIR";
 
 /// A key and its value in etcd's database.
 type Row = Result<(api::Bytes, api::Bytes), backup::Invalid>;
@@ -95,10 +104,11 @@ pub(super) fn take_over(
     let term = log.term_of(applied).unwrap_or(stored_term);
     let state = EtcdState { applied: (applied, term), commit: log.commit, term: log.term };
     let entries = log.entries_after(applied).map_err(|why| log_error(&dir.join(WAL_DIR), &why))?;
-    let cluster = cluster(log, members(&database, &entries)?, &config.name)?;
+    let members = members::read(dir, &database)?;
+    let cluster = members::cluster(log, &members, config)?;
     let applied_state = cluster.applied_state(state, database.auth()?, database.alarms()?);
     let count = entries.len();
-    let entries = entries.into_iter().map(entry).collect();
+    let entries = entries.into_iter().map(|logged| entry(logged, &members)).collect();
     let records = |_| cluster.records(config, state, entries);
     storage::restore(opened, history(&database)?, applied_state, records)?;
     tracing::warn!(
@@ -111,100 +121,20 @@ pub(super) fn take_over(
 }
 
 fn log_error(dir: &Path, why: &Invalid) -> anyhow::Error {
-    anyhow!(
-        "the log of etcd in {} cannot be read: {why}. If that etcd still starts there, take a \
-         backup of it with `etcdctl snapshot save FILE`, restore it with `etcdutl snapshot restore \
-         FILE --data-dir DIR`, and start from DIR",
-        dir.display()
-    )
+    anyhow!("the log of etcd in {} cannot be read: {why}. {OTHER_WAYS}", dir.display())
 }
 
-/// A member, as etcd writes it in JSON.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Member {
-    /// Empty until the member has started for the first time.
-    name: String,
-    #[serde(rename = "peerURLs")]
-    peer_urls: Option<Vec<String>>,
-    is_learner: bool,
-    /// Only in the log: whether the entry promotes a learner.
-    is_promote: bool,
-}
-
-impl Member {
-    fn read(json: &[u8]) -> Result<Self> {
-        serde_json::from_slice(json).context("a member in the data of etcd cannot be read")
-    }
-}
-
-/// The members by id: those in the database, updated by the membership changes in `log`.
-fn members(database: &Import, log: &[Entry]) -> Result<BTreeMap<u64, Member>> {
-    let mut members = BTreeMap::new();
-    for (id, member) in database.members()? {
-        let id = str::from_utf8(&id).ok().and_then(|id| u64::from_str_radix(id, 16).ok());
-        members.insert(id.context("a member of etcd has no id")?, Member::read(&member)?);
-    }
-    for entry in log {
-        let Change::Member { kind, id, member } = &entry.change else { continue };
-        // raft's `ConfChangeType`: 1 removes a member, 2 updates it, and the others add it.
-        if *kind == 1 {
-            members.remove(id);
-            continue;
-        }
-        let member = Member::read(member)?;
-        match (members.get_mut(id), kind) {
-            (Some(existing), _) if member.is_promote => existing.is_learner = false,
-            (Some(existing), 2) => existing.peer_urls = member.peer_urls,
-            // Ignore adding a member that the database already has, and updating an unknown one.
-            (Some(_), _) | (None, 2) => {}
-            (None, _) => drop(members.insert(*id, member)),
-        }
-    }
-    Ok(members)
-}
-
-/// The cluster after the migration. `name` is used for this member if etcd has not stored one.
-fn cluster(log: &Log, members: BTreeMap<u64, Member>, name: &str) -> Result<EtcdCluster> {
-    let mut cluster = EtcdCluster { id: log.cluster, me: log.member, members: Vec::new() };
-    for (id, member) in members {
-        let name = match member.name.is_empty() && id == log.member {
-            true => name.to_owned(),
-            false => member.name,
-        };
-        if name.is_empty() {
-            tracing::warn!(
-                "member {id:x} was added to the cluster of etcd and has never started: add it \
-                 again"
-            );
-            continue;
-        }
-        if cluster.members.iter().any(|other| other.name == name) {
-            bail!(
-                "two members of this etcd cluster have the name {name:?}: start one of them as \
-                 etcd with another --name, stop it, and start this server again"
-            );
-        }
-        let (peer_urls, is_learner) = (member.peer_urls.unwrap_or_default(), member.is_learner);
-        cluster.members.push(EtcdMember { id, name, peer_urls, is_learner });
-    }
-    match cluster.members.iter().any(|member| member.id == log.member) {
-        true => Ok(cluster),
-        false => bail!(
-            "this member was removed from its etcd cluster: give it an empty directory, and add \
-             it again"
-        ),
-    }
-}
-
-fn entry(entry: Entry) -> EtcdEntry {
-    let command = match entry.change {
-        Change::Command(command) => Some(EtcdCommand {
+fn entry(entry: Entry, members: &Members) -> EtcdEntry {
+    let change = match (entry.change, members.pending_updates.get(&entry.at.index)) {
+        (Change::Command(command), _) => EtcdChange::Command(EtcdCommand {
             request: command.request,
             user: command.user,
             auth_revision: command.auth_revision,
         }),
-        Change::Member { .. } | Change::Nothing => None,
+        (_, Some(UrlUpdate { id, peer_urls })) => {
+            EtcdChange::PeerUrls { member: *id, peer_urls: peer_urls.clone() }
+        }
+        _ => EtcdChange::Nothing,
     };
-    EtcdEntry { index: entry.at.index, term: entry.at.term, command }
+    EtcdEntry { index: entry.at.index, term: entry.at.term, change }
 }

@@ -38,8 +38,14 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
     };
     // Skip the import if it has completed before. Its last step writes a slot (a metadata record)
     // to the log, so a log without slots means that a crash interrupted it.
-    if !disk::is_empty(&dir) && !open()?.recovered.slots.is_empty() {
-        return Ok(());
+    if !disk::is_empty(&dir) {
+        let recovered = open()?.recovered;
+        if let Some(converted) = node::from_etcd::converted_members(&recovered) {
+            from_etcd::warn_of_omitted_voters(&dir, &converted);
+        }
+        if !recovered.slots.is_empty() {
+            return Ok(());
+        }
     }
     let path = dir.join(DATABASE);
     let _locked = lock(&path)?;

@@ -3,6 +3,7 @@
 use api::frame::{Hello, MemberIdentity};
 
 use super::Greeting;
+use crate::from_etcd::is_converted;
 
 impl Greeting<'_> {
     /// Whether this peer was a member of this cluster and was removed.
@@ -38,6 +39,24 @@ impl Greeting<'_> {
             && self.identity.formed().is_some()
             && name != self.identity.name()
             && self.peers.add_unknown_peer(name)
+    }
+
+    /// The message for a peer of another cluster, if this cluster was converted from etcd. The
+    /// usual cause is that one of the two had missed a change of etcd's members.
+    pub(crate) fn other_conversion(&self, peer: &MemberIdentity) -> Option<String> {
+        self.identity.formation().filter(|formation| is_converted(formation))?;
+        let ((ours, _), (theirs, _)) = (self.identity.formed()?, peer.formed?);
+        (ours != theirs).then(|| {
+            format!(
+                "member {:?} is in cluster {theirs}, and member {:?} in cluster {ours}: \
+                 etcd's data named different members for them. If one of the clusters has a \
+                 leader, remove the other member there, and add it again with an empty directory. \
+                 If none has, start the member with the highest raft index with \
+                 --force-new-cluster",
+                peer.name,
+                self.identity.name()
+            )
+        })
     }
 
     /// The message for a peer that fails [`Self::may_greet`].

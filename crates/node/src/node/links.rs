@@ -109,6 +109,9 @@ impl Node {
         if greeting.was_removed(&identity) {
             return self.handle_present(link, identity);
         }
+        if let Some(reason) = greeting.other_conversion(&identity) {
+            return self.close(link, CloseCode::Foreign, reason);
+        }
         if !greeting.may_greet(&identity) {
             let reason = greeting.refusal_reason(&identity.name);
             return self.close(link, CloseCode::Foreign, reason);

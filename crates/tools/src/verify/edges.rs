@@ -92,7 +92,7 @@ const CORE: &[(&str, &[&str])] = &[
     // As in `node`, the caller provides the cipher's nonces.
     ("archive", &["chacha20poly1305", "crc32c", "prost", "sha2", "thiserror"]),
     ("migrate", &["postcard", "serde", "thiserror"]),
-    ("etcd-log", &["crc32c", "thiserror"]),
+    ("etcd-log", &["crc32c", "serde", "serde_json", "thiserror"]),
     ("client", &["bytes", "goldenscript", "litemap", "serde", "thiserror"]),
     ("relay", &["bytes", "goldenscript", "serde", "thiserror"]),
     ("gateway", &["base64"]),
