@@ -14,7 +14,7 @@ use self::list::{LongTest, RoundKind};
 use self::results::{Row, read, sum, write};
 use super::count::{self, Counts};
 use super::steps::{logged, node_tests, step_tests};
-use super::{Prepared, etcd_suite, kubernetes, prepare, robustness};
+use super::{Prepared, etcd_suite, etcd_versions, kubernetes, prepare, robustness};
 use crate::digest::Digest;
 use crate::{next_build, root, run, vopr};
 
@@ -140,6 +140,10 @@ fn round(
         },
         RoundKind::EtcdSuite => {
             let (counts, result) = etcd_suite::all(prepared);
+            (counts.passed, result)
+        }
+        RoundKind::EtcdVersions => {
+            let (counts, result) = etcd_versions::all(prepared);
             (counts.passed, result)
         }
         RoundKind::Robustness => {

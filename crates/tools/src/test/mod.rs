@@ -9,6 +9,7 @@
 
 mod count;
 mod etcd_suite;
+mod etcd_versions;
 mod figures;
 mod kubernetes;
 mod long;

@@ -19,8 +19,8 @@ pub(crate) struct LongTest {
 impl LongTest {
     /// Whether a second round would only repeat the first.
     pub(super) fn has_one_round(&self) -> bool {
-        use RoundKind::{EtcdSuite, Kubernetes, Mutants, NextBuild, Step};
-        matches!(self.round, EtcdSuite | Kubernetes | Mutants | NextBuild | Step(_))
+        use RoundKind::{EtcdSuite, EtcdVersions, Kubernetes, Mutants, NextBuild, Step};
+        matches!(self.round, EtcdSuite | EtcdVersions | Kubernetes | Mutants | NextBuild | Step(_))
     }
 
     /// The programs that the test requires.
@@ -30,7 +30,7 @@ impl LongTest {
             RoundKind::Step(name) => {
                 STEPS.iter().find(|step| step.name == name).map_or(&[], |step| step.needs)
             }
-            RoundKind::EtcdSuite | RoundKind::Robustness => &[Need::Etcd],
+            RoundKind::EtcdSuite | RoundKind::EtcdVersions | RoundKind::Robustness => &[Need::Etcd],
             _ => &[],
         }
     }
@@ -67,6 +67,8 @@ pub(super) enum RoundKind {
     NextBuild,
     /// etcd's own tests. There is only one round.
     EtcdSuite,
+    /// Clusters of each supported version of etcd as the source. There is only one round.
+    EtcdVersions,
     /// New histories of etcd's robustness tests.
     Robustness,
     /// The Kubernetes API server and the tests of its storage. There is only one round.
@@ -184,6 +186,13 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         unit: "tests",
         covers: &["crates", "tests/etcd-suite"],
         round: RoundKind::EtcdSuite,
+    },
+    LongTest {
+        name: "etcd-versions",
+        about: "clusters of etcd 3.4, 3.5, 3.6 and 3.7 are followed, taken over and moved",
+        unit: "tests",
+        covers: &["crates", "tests/etcd-versions"],
+        round: RoundKind::EtcdVersions,
     },
     LongTest {
         name: "robustness",
