@@ -6,6 +6,9 @@
 //
 // Its links are WebSockets to relays, as far as its options name any, and ports: straight to peers,
 // and to a relay in the same browser.
+//
+// Nothing may call the module while the module is calling the host. So what it has to tell waits
+// until its call has returned (`#afterCall`), and the user of a host may call it back at any time.
 
 const RECONNECT_MIN_MS = 50;
 const RECONNECT_MAX_MS = 2500;
@@ -239,13 +242,16 @@ export class Host {
   // Between the links and the member, while somebody plays with it: see stage.js.
   stage = null;
   #held = null; // what waits while the member is frozen
+  #isInCall = false; // whether the module is running
+  #afterwards = []; // what waits for the module's return, in order
+  #isFlushing = false;
   // The longest call into the module since the start was done, and which it was.
   longest = { ms: 0, call: '' };
 
   constructor(module, options, tell) {
     this.#module = module;
     this.#options = options;
-    this.#tell = tell;
+    this.#tell = (message, transfer) => this.#afterCall(() => tell(message, transfer));
     this.#clock = options.clock ?? SYSTEM;
     for (const url of [options.relay || []].flat()) this.#add(Relay, url);
     this.#events.port1.onmessage = ({ data }) => this.#take(data);
@@ -259,11 +265,13 @@ export class Host {
 
   // Starts the member on its disk. Throws if that cannot be.
   run(disk) {
-    this.#member = new this.#module.Member(this.#options, disk, this.#calls(), this.#now());
+    const { Member } = this.#module;
+    this.#member = this.#call(() => new Member(this.#options, disk, this.#calls(), this.#now()));
     const { torn } = this.#member;
     if (torn) this.#tell({ type: 'torn', words: torn });
     this.#schedule();
     for (const link of this.#links) link.open();
+    this.#flush();
   }
 
   // As `run`, with a sidecar if there is one. A member of a new cluster may begin with its archive.
@@ -391,10 +399,14 @@ export class Host {
       this.#held.push(() => this.#enter(name, call));
       return undefined;
     }
+    if (this.#isInCall) {
+      this.#afterCall(() => this.#enter(name, call));
+      return undefined;
+    }
     const begun = performance.now();
     let result;
     try {
-      result = call(this.#member);
+      result = this.#call(() => call(this.#member));
     } catch (error) {
       this.shut();
       const why = this.#module.lastPanic() ?? error?.message ?? error;
@@ -405,7 +417,39 @@ export class Host {
     if (ms > this.longest.ms) this.longest = { ms, call: name };
     if (name === 'turn') this.#schedule();
     else this.#turnSoon();
+    this.#flush();
     return result;
+  }
+
+  #call(call) {
+    this.#isInCall = true;
+    try {
+      return call();
+    } finally {
+      this.#isInCall = false;
+    }
+  }
+
+  // Runs `then` as soon as the module is not running, after all that waits already.
+  #afterCall(then) {
+    this.#afterwards.push(then);
+    if (!this.#isInCall) this.#flush();
+  }
+
+  #flush() {
+    if (this.#isFlushing) return;
+    this.#isFlushing = true;
+    // The loop also visits what is added meanwhile.
+    for (const then of this.#afterwards) {
+      try {
+        then();
+      } catch (error) {
+        // An error of the user is no crash of the member, and holds up no other answer.
+        queueMicrotask(() => { throw error; });
+      }
+    }
+    this.#afterwards = [];
+    this.#isFlushing = false;
   }
 
   // The member handles all inputs of one event in one turn.
@@ -482,7 +526,7 @@ export class Host {
     return {
       send: (link, frame) => {
         const send = () => this.#links[link].send(frame);
-        return this.stage ? this.stage.out(frame, send) : send();
+        return this.stage ? this.stage.out(frame, send, (then) => this.#afterCall(then)) : send();
       },
       closeLink: (link) => queueMicrotask(() => this.#links[link].gone()),
       reply: (session, body) => this.#tell({ type: 'server', session, body }, [body.buffer]),

@@ -32,9 +32,12 @@ export class Stage {
     this.#faults = new Map(faults.flatMap(([names, kind]) => names.map((name) => [name, kind])));
   }
 
-  // A frame leaves by `send`, whose answer is passed on if it is sent now.
-  out(frame, send) {
-    return this.#pass(frame, 1, send) ?? false;
+  // A frame leaves by `send`, whose answer is passed on if it is sent now. The module is the caller,
+  // so it can read the frame only in `afterCall`.
+  out(frame, send, afterCall) {
+    const mayBeLost = this.#faults.size > 0;
+    afterCall(() => this.#pass(frame, 1, mayBeLost ? send : () => {}));
+    return !mayBeLost && send();
   }
 
   // A frame comes; `take` is for the member.

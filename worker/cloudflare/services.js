@@ -45,8 +45,7 @@ export class Services {
         this.#calls.delete(call);
       }
     } else {
-      // Whoever hears it may say something, and the member is busy until it has said all.
-      queueMicrotask(() => this.#streams.get(session)?.({ code, text }));
+      this.#streams.get(session)?.({ code, text });
     }
   }
 

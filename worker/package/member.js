@@ -36,8 +36,7 @@ export function member(openFiles, tell, openSidecar) {
       host = new Host(wasm, options, (message) => {
         if (message.type === 'answer') tell(message);
         else if (message.type === 'report') tellIfElected(message.report);
-        // It is in the middle of a call.
-        else if (message.reason) queueMicrotask(() => end({ ...message, type: 'failed' }));
+        else if (message.reason) end({ ...message, type: 'failed' });
       });
       ports.forEach((port) => host.addPeer(port));
       files = dir && await openFiles(dir);
