@@ -1,4 +1,4 @@
-// `connect` and `open` refuse invalid options with an error.
+// `connect` refuses invalid options with an error.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -18,7 +18,7 @@ test('an error names a misspelt option and the most similar one', () => {
   refused(URL1, { header: {} }, 'connect has no option header; the nearest one is headers');
   refused(URL1, 'http://127.0.0.1:2380',
     'the options of connect must be an object, not "http://127.0.0.1:2380"');
-  assert.throws(() => checkOptions('open', { member: 3 }, ['dir', 'members']), /one is members$/);
+  assert.throws(() => checkOptions('live', { byte: true }, ['as', 'bytes']), /one is bytes$/);
 });
 
 test('a user needs a name and a password', () => {

@@ -23,7 +23,8 @@ const point: ValueType<Point> = json;
 const PROGRAM = `
 import {
   connect, json, number, open,
-  type Client, type GetResponse, type KeyValue, type ValueType, type WatchEvent,
+  type Client, type GetOptions, type GetResponse, type KeyValue, type TypedOperation,
+  type ValueType, type WatchEvent,
 } from 'kvorum';
 import wasm from 'kvorum/kvorum_worker_bg.wasm';
 ${SAME}
@@ -64,6 +65,13 @@ export async function typed(etcd: Client) {
   is<typeof total, number>(true);
   const app: Client = etcd.namespace('app/');
   await app.txn({ then: [{ put: ['a', { x: 1 }, { as: json }] }, { put: ['b', 'text'] }] });
+  const typedPut: TypedOperation = { put: ['a', { x: 1 }, { as: json }] };
+  await app.txn({ else: [{ txn: { then: [typedPut] } }] });
+  const options: GetOptions<false, Point> = { as: point };
+  const answer = await etcd.get('a', options);
+  is<typeof answer, GetResponse<string, Point>>(true);
+  const { prevKvs } = await etcd.delete('a', { as: json });
+  is<typeof prevKvs[0]['value'], any>(true);
   return stop;
 }
 

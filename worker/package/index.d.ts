@@ -144,12 +144,8 @@ export interface Condition extends KeysOptions {
   lease?: Lease | string;
 }
 
-/** A put with a value of this type. */
-type PutAs = Omit<PutOptions, 'signal' | 'bytes'> & { as: ValueType<any> };
-
 export type Operation =
   | { put: [key: Data, value: Data, options?: Omit<PutOptions, 'signal' | 'bytes'>] }
-  | { put: [key: Data, value: unknown, options: PutAs] }
   | { get: Data | [key: Data, options?: Omit<GetOptions, 'signal' | 'bytes' | 'as'>] }
   | { delete: Data | [key: Data, options?: Omit<DeleteOptions, 'signal' | 'bytes' | 'as'>] }
   | { txn: Txn };
@@ -162,6 +158,22 @@ export interface Txn {
   if?: Condition[];
   then?: Operation[];
   else?: Operation[];
+}
+
+/** The options of a put with a value of a type. */
+type PutAs = Omit<PutOptions, 'signal' | 'bytes'> & { as: ValueType<any> };
+
+/** An operation that may also put a value of a type. */
+export type TypedOperation =
+  | Operation
+  | { put: [key: Data, value: unknown, options: PutAs] }
+  | { txn: TypedTxn };
+
+/** A transaction that may also put values of a type. */
+export interface TypedTxn {
+  if?: Condition[];
+  then?: TypedOperation[];
+  else?: TypedOperation[];
 }
 
 export interface TxnResponse<T = string> {
@@ -315,6 +327,12 @@ export interface Member {
 /** The type of keys and values in answers. */
 export type Shown<Bytes extends boolean> = Bytes extends true ? Uint8Array : string;
 
+/** `V`, which is not inferred from this place. TypeScript has `NoInfer` only since 5.4. */
+type Given<V> = [V][V extends unknown ? 0 : never];
+
+// The overload without `as` is the last of each method, because `ReturnType` and `Parameters` see
+// only that one.
+
 /** A client. It can run any number of calls at the same time. */
 export interface Client extends AsyncDisposable {
   /** The URL at which other clients reach the members, if they listen. */
@@ -329,12 +347,21 @@ export interface Client extends AsyncDisposable {
   /** Reads one or more keys. */
   get<B extends boolean = false, V = Shown<B>>(
     key: Data, options?: GetOptions<B, V>,
-  ): Promise<GetResponse<Shown<B>, V>>;
+  ): Promise<GetResponse<Shown<B>, Given<V>>>;
+  get<B extends boolean = false>(
+    key: Data, options?: GetOptions<B>,
+  ): Promise<GetResponse<Shown<B>>>;
   /** Deletes one or more keys. */
   delete<B extends boolean = false, V = Shown<B>>(
     key: Data, options?: DeleteOptions<B, V>,
-  ): Promise<DeleteResponse<Shown<B>, V>>;
+  ): Promise<DeleteResponse<Shown<B>, Given<V>>>;
+  delete<B extends boolean = false>(
+    key: Data, options?: DeleteOptions<B>,
+  ): Promise<DeleteResponse<Shown<B>>>;
   /** Runs a transaction with a single revision. */
+  txn<B extends boolean = false>(
+    txn: TypedTxn, options?: AnswerOptions<B>,
+  ): Promise<TxnResponse<Shown<B>>>;
   txn<B extends boolean = false>(
     txn: Txn, options?: AnswerOptions<B>,
   ): Promise<TxnResponse<Shown<B>>>;
@@ -495,7 +522,7 @@ export function open(options?: OpenOptions): Promise<Client>;
  * can reach.
  */
 export function connect(urls: string | string[]): Client;
-export function connect(urls: string | string[], options: ConnectOptions): Client;
+export function connect(urls: string | string[], options?: ConnectOptions): Client;
 
 /** A clock that advances only on request. */
 export class Clock {

@@ -9,7 +9,7 @@ import { Code } from './error.js';
 import { invited } from './host.js';
 import { loggedIn } from './login.js';
 import { member } from './member.js';
-import { checkOptions } from './options.js';
+import { warnOfOptions } from './options.js';
 import { sleep } from './pauses.js';
 
 const MEMBERS_MAX = 9;
@@ -94,7 +94,7 @@ async function start(platform, options, names) {
 }
 
 function check(options) {
-  checkOptions('open', options, OPTIONS);
+  warnOfOptions('open', options, OPTIONS);
   const { members, dir, join, threads, seed, clock } = options;
   if (join && (members !== undefined || seed !== undefined || clock)) {
     throw new TypeError('who joins a cluster is one member of it, in its time');

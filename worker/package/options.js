@@ -8,15 +8,36 @@
  * @param {string[]} known
  */
 export function checkOptions(caller, options, known) {
+  const [problem] = problems(caller, options, known);
+  if (problem) throw new TypeError(problem);
+}
+
+/**
+ * Prints a warning for each unknown option. This is for functions whose first release has ignored
+ * them, because programs may rely on that.
+ *
+ * @param {string} caller
+ * @param {object} options
+ * @param {string[]} known
+ */
+export function warnOfOptions(caller, options, known) {
+  for (const problem of problems(caller, options, known)) console.warn(`kvorum: ${problem}`);
+}
+
+/**
+ * @param {string} caller
+ * @param {object} options
+ * @param {string[]} known
+ */
+function problems(caller, options, known) {
   if (options === null || typeof options !== 'object') {
-    const actual = JSON.stringify(options);
-    throw new TypeError(`the options of ${caller} must be an object, not ${actual}`);
+    return [`the options of ${caller} must be an object, not ${JSON.stringify(options)}`];
   }
-  const unknown = Object.keys(options).find((name) => !known.includes(name));
-  if (unknown === undefined) return;
-  const nearest = known.reduce((best, name) => (
-    distance(unknown, name) < distance(unknown, best) ? name : best));
-  throw new TypeError(`${caller} has no option ${unknown}; the nearest one is ${nearest}`);
+  return Object.keys(options).filter((name) => !known.includes(name)).map((unknown) => {
+    const nearest = known.reduce((best, name) => (
+      distance(unknown, name) < distance(unknown, best) ? name : best));
+    return `${caller} has no option ${unknown}; the nearest one is ${nearest}`;
+  });
 }
 
 /**
