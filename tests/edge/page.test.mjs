@@ -23,6 +23,14 @@ scene('the Worker serves a page that shows and changes its cluster', async (stag
   assert.equal(atob((await read.json()).kvs[0].value), 'the page');
   await workerd.post('/v3/kv/put', { key: btoa('from'), value: btoa('curl') }, asked);
   await tab.row('from', 'curl');
+
+  const lesson = await browser.open('/?lesson=compaction');
+  await lesson.says('[data-field=practice]', /only in your browser/);
+  await lesson.leader();
+  await lesson.put('from', 'a lesson');
+  await lesson.row('from', 'a lesson');
+  const after = await workerd.post('/v3/kv/range', { key: btoa('from') }, asked);
+  assert.equal(atob((await after.json()).kvs[0].value), 'curl');
 });
 
 scene('the page saves the data of Durable Objects, and puts it back', async (stage) => {

@@ -19,6 +19,10 @@ const REMEMBERED = 'kvorum/terminal';
 const INTERRUPTED = 130;
 /** What may follow is shown up to this many words. */
 const OFFERS = 60;
+/** Matches a line that ends with an odd number of backslashes. */
+const CONTINUES = /(^|[^\\])(\\\\)*\\\s*$/;
+/** The prompt for the rest of such a line. */
+const MORE = '> ';
 
 /** One command that runs: what it needs of its terminal. */
 class Job {
@@ -30,10 +34,18 @@ class Job {
     this.ends = [];
   }
 
-  connect() {
+  connect(member) {
     const { port1, port2 } = new MessageChannel();
-    this.terminal.dispatchEvent(new CustomEvent('session', { detail: port2, bubbles: true }));
+    const detail = { port: port2, member };
+    this.terminal.dispatchEvent(new CustomEvent('session', { detail, bubbles: true }));
     return port1;
+  }
+
+  /** Asks the page for its addresses and members: see crates/terminal/src/endpoints.rs. */
+  describe() {
+    const detail = { url: undefined, isServer: false, isInBrowser: false, hosted: [] };
+    this.terminal.dispatchEvent(new CustomEvent('describe', { detail, bubbles: true }));
+    return detail;
   }
 
   print(text) {
@@ -120,7 +132,13 @@ class Terminal extends HTMLElement {
   async shell() {
     await module;
     for (;;) {
-      const line = await this.read({ prompt: '$ ' });
+      let line = await this.read({ prompt: '$ ' });
+      // A line that ends with a backslash continues: its `--endpoints` apply to the next one.
+      while (CONTINUES.test(line ?? '')) {
+        const rest = await this.read({ prompt: MORE });
+        line = rest === undefined ? '' : line.trimEnd().slice(0, -1) + rest;
+      }
+      if (line?.trim()) this.remember(line);
       if (line?.trim() === 'clear') this.clear();
       else if (line?.trim()) await this.run(line);
     }
@@ -180,7 +198,6 @@ class Terminal extends HTMLElement {
     this.input.placeholder = '';
     this.input.type = 'text';
     if (line !== undefined) this.say(`${reader.prompt}${reader.secret ? '' : line}\n`, 'in');
-    if (line?.trim() && reader.prompt === '$ ') this.remember(line);
     reader.resolve(line);
   }
 
@@ -245,6 +262,7 @@ class Terminal extends HTMLElement {
     this.say(`${this.prompt.textContent}${input.value}^C\n`, 'in');
     input.value = '';
     this.offer([]);
+    if (!front && this.reader?.prompt === MORE) this.enter([undefined]);
   }
 
   recall(step) {

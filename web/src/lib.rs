@@ -22,7 +22,7 @@ pub mod parts {
 
 use leptos::prelude::*;
 
-use rules::address::Address;
+use rules::address::{Address, PRACTICE};
 use rules::source::Source;
 use wasm_bindgen_futures::spawn_local;
 
@@ -35,6 +35,7 @@ pub fn start() {
         let query = js_sys::decode_uri_component(&query).map_or(query, String::from);
         let address = Address::parse(&query);
         let source = match &address {
+            Ok(address) if address.is_without_hub => Source::Static,
             Ok(address) if address.has_own_hub() => Source::Hub,
             Ok(address) if address.hub.is_some() => Source::UntrustedHub,
             _ => browser::build::source().await,
@@ -44,6 +45,11 @@ pub fn start() {
             Ok(address) if source == Source::Server && runs_member(address).await => Source::Hub,
             _ => source,
         };
+        if let (Source::Server, Some(lesson)) = (source, browser::visit::parameter("lesson")) {
+            // Navigating fails only if the page is being closed.
+            let _ = location.replace(&format!("?{PRACTICE}&lesson={lesson}"));
+            return;
+        }
         let address = match address {
             Ok(address) if source == Source::Server => address.for_console(),
             Ok(address) => Ok(complete_address(address, source).await),

@@ -1,19 +1,22 @@
 //! The commands that send a request to each endpoint: `endpoint` and `defrag`.
 
 use api::Error;
-use api::cluster::MemberListRequest;
+use api::cluster::{Member, MemberListRequest};
 use api::kv::RangeRequest;
 use api::maintenance::*;
 use futures_util::future::join_all;
 
 use crate::cluster::lines;
 use crate::go;
-use crate::host::Host;
+use crate::host::{Cluster, Host, MEMBER_SCHEME};
 use crate::methods;
 use crate::print::{Fields, Format, Json, Object, table};
 use crate::shell::{Client, Failure, Shell, error_text};
 
-/// The endpoints in `--endpoints`, or with `--cluster` the client URLs of all members.
+/// The end of the peer URL of a member behind a relay, such as a tab. It never has a client URL.
+const RELAY_URL_SUFFIX: &str = ".relay:2380";
+
+/// The endpoints in `--endpoints`, or with `--cluster` those of all members.
 async fn endpoints<H: Host>(client: &Client<'_, H>) -> Result<Vec<String>, Failure> {
     if !client.input.is_on("cluster") {
         return Ok(client.endpoints().to_vec());
@@ -23,13 +26,51 @@ async fn endpoints<H: Host>(client: &Client<'_, H>) -> Result<Vec<String>, Failu
         let why = error_text(&error);
         Failure::error(format!("failed to fetch endpoints from etcd cluster member list: {why}"))
     })?;
-    Ok(members.members.into_iter().flat_map(|member| member.client_urls).collect())
+    let (all, in_page) = (&members.members, client.host.page_endpoint().is_some());
+    Ok(all.iter().flat_map(|member| member_endpoints(member, all, in_page)).collect())
+}
+
+/// The client URLs of a member. A server's URLs are missing if the member that has listed it has
+/// not met it since its own start. That server is named instead, so that it is not left out in
+/// silence. In a page, so is every member that has no URL of its own.
+fn member_endpoints(member: &Member, all: &[Member], in_page: bool) -> Vec<String> {
+    let is_shared = |url| all.iter().filter(|other| other.client_urls.contains(url)).count() > 1;
+    let is_direct = |url: &String| !url.ends_with(RELAY_URL_SUFFIX);
+    let is_named = match in_page {
+        true => member.client_urls.iter().all(is_shared),
+        false => member.client_urls.is_empty() && member.peer_urls.iter().any(is_direct),
+    };
+    // A member without a name was added, and has never started.
+    match is_named && !member.name.is_empty() {
+        true => vec![format!("{MEMBER_SCHEME}{}", member.name)],
+        false => member.client_urls.clone(),
+    }
+}
+
+/// Connects to the member at an endpoint. The inner error says why it cannot be asked, which means
+/// that its state is unknown.
+async fn reach<H: Host>(
+    client: &Client<'_, H>,
+    endpoint: &str,
+) -> Result<Result<H::Cluster, String>, Failure> {
+    if endpoint.starts_with(MEMBER_SCHEME) && client.host.page_endpoint().is_none() {
+        let why = "the member that was asked has not heard from it, and lacks its client URL";
+        return Ok(Err(why.into()));
+    }
+    let member = client.connect_to(endpoint)?;
+    Ok(member.why_not_asked().await.map_or(Ok(member), Err))
+}
+
+fn print_unknown(host: &impl Host, endpoint: &str, why: &str) {
+    host.print_error(format!("{endpoint} is unknown: {why}\n").as_bytes());
 }
 
 struct Health {
     endpoint: String,
     took: String,
     error: String,
+    /// Whether the member was asked. If not, `error` says why.
+    is_known: bool,
 }
 
 impl Json for Health {
@@ -51,8 +92,10 @@ pub(crate) async fn health<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
     let results = results.into_iter().collect::<Result<Vec<_>, _>>()?;
     match client.format {
         Format::Simple { .. } => {
-            for Health { endpoint, took, error } in &results {
-                if error.is_empty() {
+            for Health { endpoint, took, error, is_known } in &results {
+                if !is_known {
+                    print_unknown(client.host, endpoint, error);
+                } else if error.is_empty() {
                     let verdict = "is healthy: successfully committed proposal: took =";
                     client.host.print(format!("{endpoint} {verdict} {took}\n").as_bytes());
                 } else {
@@ -75,8 +118,9 @@ pub(crate) async fn health<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
         Format::Json { .. } => client.print(Some(json(&results)))?,
         Format::Table => {
             let row = |health: &Health| {
-                let Health { endpoint, took, error } = health;
-                let is_healthy = error.is_empty().to_string();
+                let Health { endpoint, took, error, is_known } = health;
+                let is_healthy =
+                    if *is_known { error.is_empty().to_string() } else { "unknown".into() };
                 vec![endpoint.clone(), is_healthy, took.clone(), error.clone()]
             };
             let rows: Vec<_> = results.iter().map(row).collect();
@@ -84,9 +128,15 @@ pub(crate) async fn health<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
         }
         Format::Protobuf => client.print(None)?,
     }
-    match results.iter().all(|health| health.error.is_empty()) {
-        true => Ok(()),
-        false => Err(Failure::error("unhealthy cluster")),
+    if results.iter().any(|health| health.is_known && !health.error.is_empty()) {
+        return Err(Failure::error("unhealthy cluster"));
+    }
+    match results.iter().filter(|health| !health.is_known).count() {
+        0 => Ok(()),
+        unknown => {
+            let all = results.len();
+            Err(Failure::error(format!("the health of {unknown} of {all} endpoints is unknown")))
+        }
     }
 }
 
@@ -96,7 +146,10 @@ async fn check_health<H: Host>(
     client: &Client<'_, H>,
     endpoint: String,
 ) -> Result<Health, Failure> {
-    let member = client.connect_to(&endpoint)?;
+    let member = match reach(client, &endpoint).await? {
+        Ok(member) => member,
+        Err(error) => return Ok(Health { endpoint, took: "0s".into(), error, is_known: false }),
+    };
     let started = client.host.now();
     let read = RangeRequest { key: "health".into(), ..RangeRequest::default() };
     let read = client.call_at::<methods::Range>(&member, read).await;
@@ -112,7 +165,7 @@ async fn check_health<H: Host>(
             }
         },
     };
-    Ok(Health { endpoint, took, error })
+    Ok(Health { endpoint, took, error, is_known: true })
 }
 
 fn json<T: Json>(results: &[T]) -> Vec<u8> {
@@ -155,7 +208,14 @@ where
 {
     let (mut results, mut last_error) = (Vec::new(), None);
     for endpoint in endpoints(client).await? {
-        let member = client.connect_to(&endpoint)?;
+        let member = match reach(client, &endpoint).await? {
+            Ok(member) => member,
+            Err(why) => {
+                print_unknown(client.host, &endpoint, &why);
+                last_error = Some(Error::Unavailable(format!("{endpoint} was not asked")));
+                continue;
+            }
+        };
         match client.call_at::<M>(&member, request.clone()).await {
             Ok(answer) => results.push(EndpointAnswer { endpoint, name, answer }),
             Err(error) => {
@@ -294,7 +354,14 @@ pub(crate) async fn defrag<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
     let client = shell.connect().await?;
     let mut has_failed = false;
     for endpoint in endpoints(&client).await? {
-        let member = client.connect_to(&endpoint)?;
+        let member = match reach(&client, &endpoint).await? {
+            Ok(member) => member,
+            Err(why) => {
+                print_unknown(client.host, &endpoint, &why);
+                has_failed = true;
+                continue;
+            }
+        };
         let started = client.host.now();
         let answer = client.call_at::<methods::Defragment>(&member, DefragmentRequest {}).await;
         let took = go::format_duration(client.host.now() - started);

@@ -13,6 +13,9 @@ pub type ReadRange<'a> = Box<
     dyn Fn(RangeRequest) -> Pin<Box<dyn Future<Output = Result<RangeResponse, Error>> + 'a>> + 'a,
 >;
 
+/// The beginning of an endpoint that names a member without a client URL, as in `member://2`.
+pub const MEMBER_SCHEME: &str = "member://";
+
 /// The environment in which commands run: a native process or a browser page.
 pub trait Host {
     /// A connection to members.
@@ -21,6 +24,12 @@ pub trait Host {
     /// Connects to the cluster at these endpoints. This does not wait for the connection, so errors
     /// appear with the first call.
     fn connect(&self, target: Target) -> Result<Self::Cluster, String>;
+
+    /// The endpoint of the only cluster that a page reaches. It replaces the default of
+    /// `--endpoints`. `None` outside a page.
+    fn page_endpoint(&self) -> Option<String> {
+        None
+    }
 
     /// Returns the `/metrics` of the member at this endpoint. Not supported in a browser.
     fn metrics(&self, _: Target) -> impl Future<Output = Result<String, String>> {
@@ -121,6 +130,16 @@ pub trait Cluster {
 
     /// Opens a stream with its first request.
     fn open<M: Method>(&self, first: M::Request) -> Self::Stream<M>;
+
+    /// Refuses endpoints at which this connection would reach another cluster than they name.
+    fn check_endpoints(&self) -> impl Future<Output = Result<(), String>> {
+        std::future::ready(Ok(()))
+    }
+
+    /// The reason why another member would answer in place of the endpoint's own, if one would.
+    fn why_not_asked(&self) -> impl Future<Output = Option<String>> {
+        std::future::ready(None)
+    }
 
     /// The reason why no member can be reached, if that is the case.
     fn connection_error(&self) -> Option<String>;

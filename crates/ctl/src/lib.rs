@@ -34,7 +34,7 @@ mod txn;
 mod utl;
 mod watch;
 
-pub use host::{Cluster, File, Host, ReadRange, Stream, Target};
+pub use host::{Cluster, File, Host, MEMBER_SCHEME, ReadRange, Stream, Target};
 pub use methods::Method;
 pub use secrets::{HIDDEN, hide_secrets, without_login};
 pub use suggest::{Suggestion, runs_until_interrupted, suggest};

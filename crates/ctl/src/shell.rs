@@ -106,6 +106,9 @@ impl<'h, H: Host> Shell<'h, H> {
     /// Connects and logs in, as the flags and environment variables specify.
     pub(crate) async fn connect(mut self) -> Result<Client<'h, H>, Failure> {
         apply_env(self.host, &mut self.input)?;
+        if let Some(endpoint) = self.host.page_endpoint() {
+            self.input.set_if_unset("endpoints", &endpoint);
+        }
         let input = &self.input;
         if input.is_on("debug") {
             for flag in flags(&input.path[..1]) {
@@ -129,6 +132,8 @@ impl<'h, H: Host> Shell<'h, H> {
                 Err(error) => return Err(Failure::connection(error_text(&error))),
             },
         }
+        // The check follows the login, because only users may read the list of members.
+        client.cluster.check_endpoints().await.map_err(Failure::args)?;
         Ok(client)
     }
 }

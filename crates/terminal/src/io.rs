@@ -10,6 +10,7 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{Blob, MessagePort};
 
+use crate::endpoints::Page;
 use crate::files::{self, Files};
 use crate::session::Session;
 
@@ -19,9 +20,13 @@ extern "C" {
     #[derive(Clone)]
     pub type Io;
 
-    /// Opens a port through which the page forwards requests to a member.
+    /// Opens a port through which the page forwards requests: to this member of its own, or else
+    /// to any member.
     #[wasm_bindgen(method)]
-    pub(crate) fn connect(this: &Io) -> MessagePort;
+    pub(crate) fn connect(this: &Io, member: Option<&str>) -> MessagePort;
+
+    #[wasm_bindgen(method)]
+    fn describe(this: &Io) -> Description;
 
     #[wasm_bindgen(method)]
     pub(crate) fn print(this: &Io, text: &str);
@@ -46,11 +51,39 @@ extern "C" {
     #[wasm_bindgen(method)]
     fn save(this: &Io, name: &str, parts: &Array);
 
+    /// The page's description of itself, with the fields of [`Page`].
+    type Description;
+
+    #[wasm_bindgen(method, getter)]
+    fn url(this: &Description) -> Option<String>;
+
+    #[wasm_bindgen(method, getter, js_name = isServer)]
+    fn is_server(this: &Description) -> bool;
+
+    #[wasm_bindgen(method, getter, js_name = isInBrowser)]
+    fn is_in_browser(this: &Description) -> bool;
+
+    #[wasm_bindgen(method, getter)]
+    fn hosted(this: &Description) -> Vec<String>;
+
     #[wasm_bindgen(js_name = setTimeout)]
     fn set_timeout(callback: &js_sys::Function, milliseconds: i32);
 
     #[wasm_bindgen(js_namespace = performance, js_name = now)]
     fn now() -> f64;
+}
+
+impl Io {
+    /// The page that shows the terminal.
+    pub(crate) fn page(&self) -> Page {
+        let page = self.describe();
+        Page {
+            url: page.url(),
+            is_server: page.is_server(),
+            is_in_browser: page.is_in_browser(),
+            hosted: page.hosted(),
+        }
+    }
 }
 
 /// A terminal that runs one command.
@@ -85,7 +118,11 @@ impl Host for Terminal {
     type Cluster = Session;
 
     fn connect(&self, target: Target) -> Result<Session, String> {
-        Ok(Session::open(&self.io, target.token))
+        Ok(Session::new(&self.io, target.endpoints, target.token))
+    }
+
+    fn page_endpoint(&self) -> Option<String> {
+        Some(self.io.page().endpoint().to_owned())
     }
 
     fn print(&self, bytes: &[u8]) {

@@ -8,12 +8,15 @@
 //! The port carries `api::session`, Kvorum's own protocol between a client and a member.
 //! The module also parses backups and formats YAML for the page.
 
+mod endpoints;
+mod environment;
 mod files;
 mod io;
 mod line;
 mod session;
 mod yaml;
 
+use std::cell::RefCell;
 use std::pin::pin;
 
 use api::history::HistoryPartResponse;
@@ -25,6 +28,7 @@ use ctl::Suggestion;
 use futures_util::future::{Either, select};
 use wasm_bindgen::prelude::*;
 
+use crate::environment::Environment;
 use crate::io::{Io, Terminal};
 use crate::line::Line;
 use crate::session::Session;
@@ -33,6 +37,10 @@ const MAX_COMPLETION_KEYS: i64 = 200;
 /// The exit code of an interrupted command in shells.
 const EXIT_INTERRUPTED: u8 = 130;
 const EXIT_USAGE: u8 = 2;
+
+thread_local! {
+    static ENVIRONMENT: RefCell<Environment> = RefCell::default();
+}
 
 /// Runs a command line. Returns the exit code.
 #[wasm_bindgen]
@@ -44,7 +52,11 @@ pub async fn run(line: String, io: Io) -> u8 {
             return EXIT_USAGE;
         }
     };
-    let terminal = Terminal::new(io, line.variables);
+    if ENVIRONMENT.with_borrow_mut(|environment| environment.apply(&line)) {
+        return 0;
+    }
+    let variables = ENVIRONMENT.with_borrow(|environment| environment.with(line.variables));
+    let terminal = Terminal::new(io, variables);
     let work = pin!(ctl::run(&terminal, line.program, &line.words));
     match select(work, pin!(terminal.killed())).await {
         Either::Left((code, _)) => code,
@@ -65,7 +77,7 @@ pub async fn complete(line: String, io: Io) -> Vec<String> {
     let Some((before, partial)) = line::split_last(&line) else { return Vec::new() };
     match ctl::suggest(&before.words, &partial) {
         Suggestion::Words(words) => words,
-        Suggestion::Key => keys(&Session::open(&io, None), partial).await,
+        Suggestion::Key => keys(&Session::new(&io, Vec::new(), None), partial).await,
     }
 }
 

@@ -47,7 +47,8 @@ impl Line {
     }
 }
 
-fn variable(word: &str) -> Option<(&str, &str)> {
+/// Splits an assignment to one of etcdctl's variables into name and value.
+pub(crate) fn variable(word: &str) -> Option<(&str, &str)> {
     word.split_once('=').filter(|(name, _)| name.starts_with("ETCDCTL_"))
 }
 

@@ -2,10 +2,11 @@
 //! `MessagePort`. The page forwards the requests to a member.
 
 use std::any::Any;
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use api::cluster::MemberListRequest;
 use api::kv::{RangeRequest, RangeStreamResponse};
 use api::maintenance::SnapshotResponse;
 use api::session::{
@@ -21,12 +22,19 @@ use js_sys::Uint8Array;
 use wasm_bindgen::prelude::*;
 use web_sys::{MessageEvent, MessagePort};
 
+use crate::endpoints::Route;
 use crate::io::Io;
+
+const NOT_ASKED: &str = "a page can ask only its own server, and the members in its tab; use that \
+    member's page, or kvorum ctl in a shell";
 
 /// A session with a member. It ends when its last clone is dropped.
 #[derive(Clone)]
 pub(crate) struct Session {
-    connection: Rc<Connection>,
+    /// The endpoints that the user has named.
+    endpoints: Vec<String>,
+    /// The route to which the endpoints lead, and its connection, once they have been checked.
+    checked: Rc<OnceCell<(Route, Connection)>>,
     io: Io,
     credentials: Option<Credentials>,
 }
@@ -49,8 +57,11 @@ struct Pending {
 }
 
 impl Connection {
-    fn open(io: &Io) -> Self {
-        let port = io.connect();
+    fn open(io: &Io, route: &Route) -> Self {
+        let port = io.connect(match route {
+            Route::Hosted(name) => Some(name),
+            Route::Any | Route::Substitute => None,
+        });
         let pending = Rc::new(RefCell::new(Pending::default()));
         let shared = pending.clone();
         let on_message = Closure::new(move |event: MessageEvent| {
@@ -71,6 +82,19 @@ impl Connection {
         });
         port.set_onmessage(Some(on_message.as_ref().unchecked_ref()));
         Self { port, pending, _on_message: on_message }
+    }
+
+    async fn call(&self, request: Request, credentials: Option<Credentials>) -> CallResult {
+        let (sender, receiver) = oneshot::channel();
+        let id = {
+            let mut pending = self.pending.borrow_mut();
+            pending.last_call_id += 1;
+            let id = pending.last_call_id;
+            pending.calls.insert(id, sender);
+            id
+        };
+        self.send(&ClientMessage::Request(Call { id, request, credentials }));
+        receiver.await.unwrap_or_else(|_| Err(Error::Unavailable("the page is gone".into())))
     }
 
     fn send(&self, message: &ClientMessage) {
@@ -94,24 +118,55 @@ impl Drop for Connection {
 }
 
 impl Session {
-    /// Opens a session. `token` authenticates its requests.
-    pub(crate) fn open(io: &Io, token: Option<String>) -> Self {
+    /// Creates a session with these endpoints; without any, with the page's cluster. `token`
+    /// authenticates its requests.
+    pub(crate) fn new(io: &Io, endpoints: Vec<String>, token: Option<String>) -> Self {
         let credentials = token.map(Credentials::token);
-        Self { connection: Rc::new(Connection::open(io)), io: io.clone(), credentials }
+        Self { endpoints, checked: Rc::default(), io: io.clone(), credentials }
     }
 
     pub(crate) async fn send_request(&self, request: Request) -> CallResult {
-        let (sender, receiver) = oneshot::channel();
-        let id = {
-            let mut pending = self.connection.pending.borrow_mut();
-            pending.last_call_id += 1;
-            let id = pending.last_call_id;
-            pending.calls.insert(id, sender);
-            id
-        };
         let credentials = self.credentials.clone();
-        self.connection.send(&ClientMessage::Request(Call { id, request, credentials }));
-        receiver.await.unwrap_or_else(|_| Err(Error::Unavailable("the page is gone".into())))
+        match self.check().await {
+            Ok((Route::Substitute, _)) if is_about_one_member(&request) => {
+                Err(Error::Unimplemented(NOT_ASKED.into()))
+            }
+            Ok((_, connection)) => connection.call(request, credentials).await,
+            // Only users may list the members, so a login precedes the check of their URLs.
+            Err(Error::UserEmpty) if matches!(request, Request::Authenticate(_)) => {
+                Connection::open(&self.io, &Route::Any).call(request, credentials).await
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Finds the route for the endpoints, or refuses them.
+    async fn check(&self) -> Result<&(Route, Connection), Error> {
+        if let Some(checked) = self.checked.get() {
+            return Ok(checked);
+        }
+        let page = self.io.page();
+        let route = match self.endpoints.iter().all(|endpoint| page.has_address(endpoint)) {
+            true => Route::Any,
+            false => {
+                let request = Request::MemberList(MemberListRequest { linearizable: false });
+                let connection = Connection::open(&self.io, &Route::Any);
+                match connection.call(request, self.credentials.clone()).await? {
+                    Response::MemberList(list) => page.route(&self.endpoints, &list)?,
+                    _ => return Err(unsupported::<methods::MemberList>()),
+                }
+            }
+        };
+        Ok(self.checked.get_or_init(|| (route.clone(), Connection::open(&self.io, &route))))
+    }
+}
+
+/// Whether the answer to a request, or its effect, depends on the member that receives it.
+fn is_about_one_member(request: &Request) -> bool {
+    match request {
+        Request::Range(range) => range.serializable,
+        Request::Status(_) | Request::HashKv(_) | Request::Defragment(_) => true,
+        _ => false,
     }
 }
 
@@ -128,7 +183,8 @@ impl Cluster for Session {
         let kind = match M::PATH {
             methods::Watch::PATH => {
                 // Open a separate connection, because each one carries only one watch stream.
-                let connection = Connection::open(&self.io);
+                // `ctl` has checked the endpoints, and all members have the same events.
+                let connection = Connection::open(&self.io, &Route::Any);
                 let (watcher, responses) = mpsc::unbounded();
                 connection.pending.borrow_mut().watcher = Some(watcher);
                 StreamKind::Watch(connection, responses)
@@ -140,6 +196,24 @@ impl Cluster for Session {
         let mut stream = CallStream { session, kind, method: std::marker::PhantomData };
         stream.send(first);
         stream
+    }
+
+    async fn check_endpoints(&self) -> Result<(), String> {
+        self.check().await.map(drop).map_err(|error| match error {
+            Error::Invalid(why) => why,
+            error => format!(
+                "cannot check whether {} belongs to this page's cluster: {}",
+                self.endpoints.join(","),
+                error.text()
+            ),
+        })
+    }
+
+    async fn why_not_asked(&self) -> Option<String> {
+        match self.check().await {
+            Ok((route, _)) => (*route == Route::Substitute).then(|| NOT_ASKED.into()),
+            Err(error) => Some(error.text().to_owned()),
+        }
     }
 
     fn connection_error(&self) -> Option<String> {

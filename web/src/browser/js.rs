@@ -5,11 +5,16 @@ use wasm_bindgen::JsValue;
 
 pub(crate) fn object(properties: &[(&str, JsValue)]) -> JsValue {
     let object = Object::new();
-    for (name, value) in properties {
-        // Setting a property of a fresh plain object cannot fail.
-        let _ = Reflect::set(&object, &(*name).into(), value);
-    }
+    assign(&object, properties);
     object.into()
+}
+
+/// Sets properties of a plain object.
+pub(crate) fn assign(object: &JsValue, properties: &[(&str, JsValue)]) {
+    for (name, value) in properties {
+        // Setting a property of a plain object cannot fail.
+        let _ = Reflect::set(object, &(*name).into(), value);
+    }
 }
 
 /// The value of a property; `undefined` if it does not exist.

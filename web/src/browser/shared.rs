@@ -2,6 +2,7 @@
 //! tabs of this browser. It replaces the hub when the page comes from a static web host.
 
 use js_sys::{Array, Uint8Array};
+use leptos::prelude::window;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 use web_sys::{MessageEvent, MessagePort, SharedWorker, WorkerOptions, WorkerType};
@@ -15,8 +16,11 @@ const LOCK_WAIT_MS: u32 = 5000;
 const SCRIPT: &str = "tabs.js";
 
 /// Opens a port to the relay, and sends it `secret`, which identifies this page. Returns `None` if
-/// the browser has no `SharedWorker`.
+/// the browser has no `SharedWorker`, or no Web Locks, by which tabs share members.
 pub(crate) fn port(secret: &str) -> Option<MessagePort> {
+    if !window().is_secure_context() {
+        return None;
+    }
     let options = WorkerOptions::new();
     options.set_type(WorkerType::Module);
     let worker = SharedWorker::new_with_worker_options(SCRIPT, &options).ok()?;

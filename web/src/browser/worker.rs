@@ -182,7 +182,7 @@ fn encode(message: &ToWorker) -> JsValue {
         }
         ToWorker::Client { session, body } => js::object(&[
             ("type", "client".into()),
-            // Sessions are counted from 1, so a JavaScript number holds them exactly.
+            // Session numbers are below 2^53, so a JavaScript number holds them exactly.
             ("session", (*session as f64).into()),
             ("body", Uint8Array::from(body.as_slice()).into()),
         ]),

@@ -118,7 +118,8 @@ impl Page {
         names
     }
 
-    pub(super) fn hosted(self) -> Vec<String> {
+    /// The names of the members of this page.
+    pub(crate) fn hosted(self) -> Vec<String> {
         self.lifecycles.with_untracked(|lifecycles| lifecycles.keys().cloned().collect())
     }
 

@@ -30,8 +30,8 @@ pub(crate) struct Host {
     worker: Option<Worker>,
     /// Whether [`ToWorker::Start`] was sent to the Worker.
     is_started: bool,
-    /// The member's Web Lock. `None` for a branch (a local copy of a server's keys), because a
-    /// branch must also work in insecure contexts, which have no Web Locks.
+    /// The member's Web Lock. A branch (a local copy of a server's keys) and a cluster without a
+    /// hub must also work in insecure contexts, which have no Web Locks.
     _lock: Option<LockGuard>,
     /// The lock that marks the member as active for other tabs.
     pub(super) active_lock: Option<LockGuard>,
@@ -46,11 +46,18 @@ impl Page {
     /// This runs when the page is loaded, and again when the cluster's name is given to another
     /// cluster.
     pub(super) fn start_members(self) {
+        let address = self.address();
         if !window().is_secure_context() {
-            self.cannot_host.set(Some(INSECURE.into()));
+            if !address.is_without_hub {
+                return self.cannot_host.set(Some(INSECURE.into()));
+            }
+            // An insecure page has no files, so its members run in memory and need no locks.
+            for name in address.members() {
+                self.add_host(name.clone(), None, Lifecycle::default());
+                self.start_worker(&name);
+            }
             return;
         }
-        let address = self.address();
         if let (Some(member), Some(key)) = (&address.member, &address.join) {
             self.invitation_keys
                 .update_value(|keys| drop(keys.insert(member.clone(), key.clone())));

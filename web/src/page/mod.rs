@@ -50,7 +50,7 @@ use litemap::LiteMap;
 use api::frame::MemberIdentity;
 use api::identity::ClusterId;
 use api::maintenance::AlarmMember;
-use api::report::{LinkState, MemberReport, Role};
+use api::report::MemberReport;
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
@@ -58,7 +58,7 @@ use crate::browser::channel::Channel;
 use crate::browser::worker::Backup;
 use crate::browser::{offline, time, visit};
 use crate::rules::address::Address;
-use crate::rules::card::{self, Card, Facts, State};
+use crate::rules::card::{self, Card, Facts, Location, State};
 use crate::rules::lifecycle::{Lifecycle, Storage};
 use crate::rules::native;
 use crate::rules::notice::{self, Notice, Situation};
@@ -116,6 +116,8 @@ pub(crate) struct Page {
     lifecycles: RwSignal<LiteMap<String, Lifecycle>>,
     /// Members whose lock any page of this browser holds.
     locked: RwSignal<BTreeSet<String>>,
+    /// Members that this page has seen running in this browser.
+    seen_here: StoredValue<BTreeSet<String>>,
     /// The directories in this browser under the cluster's name.
     directories: RwSignal<Directories>,
     /// Whether the browser denies the page access to files.
@@ -151,6 +153,7 @@ pub(crate) struct Page {
     hosts: StoredValue<LiteMap<String, members::Host>, LocalStorage>,
     pending_locks: StoredValue<u32>,
     requests: StoredValue<requests::Requests, LocalStorage>,
+    member_sessions: StoredValue<sessions::MemberSessions, LocalStorage>,
     channel: StoredValue<Option<Channel>, LocalStorage>,
     pending_rebind: StoredValue<Option<rebind::Resolver>, LocalStorage>,
     /// The invitation keys with which this page's members join, by member name.
@@ -192,6 +195,7 @@ impl Page {
             local_reports: local,
             lifecycles,
             locked: RwSignal::default(),
+            seen_here: StoredValue::default(),
             directories: RwSignal::default(),
             is_storage_denied: RwSignal::default(),
             quota: RwSignal::default(),
@@ -212,6 +216,7 @@ impl Page {
             hosts: StoredValue::new_local(LiteMap::new()),
             pending_locks: StoredValue::default(),
             requests: StoredValue::new_local(requests::Requests::default()),
+            member_sessions: StoredValue::new_local(sessions::MemberSessions::default()),
             channel: StoredValue::new_local(None),
             pending_rebind: StoredValue::new_local(None),
             invitation_keys: StoredValue::default(),
@@ -235,7 +240,8 @@ impl Page {
             page.watch_locks();
             page.start_members();
         }
-        if source == Source::Static {
+        // A service worker would also cache the pages of a server or a hub on the same host.
+        if source == Source::Static && !page.address().is_without_hub {
             spawn_local(offline::install());
         }
         page
@@ -264,13 +270,18 @@ impl Page {
 
     pub(crate) fn card(self, name: &str) -> Card {
         if self.source == Source::Server {
-            return self.remote_reports.with(|reports| native::card(name, reports.values().next()));
+            return self.remote_reports.with(|reports| {
+                // The server's relay also passes on the reports of guests.
+                let is_voter = |report: &&MemberReport| !report.observers.contains(&report.name);
+                native::card(name, reports.values().find(is_voter).or(reports.values().next()))
+            });
         }
+        let linked_as = self.linked_as(name);
         card::card(&Facts {
             lifecycle: self.lifecycle(name),
             is_locked_elsewhere: self.locked.with(|locked| locked.contains(name)),
             is_connected: self.present.with(|present| present.contains_key(name)),
-            is_linked_to_leader: self.is_linked_to_leader(name),
+            linked_as,
             report: self.report(name),
             binding: self.binding.get(),
             belongs_here: self.belongs_here(name),
@@ -279,12 +290,30 @@ impl Page {
         })
     }
 
-    fn is_linked_to_leader(self, name: &str) -> bool {
+    fn linked_as(self, name: &str) -> Option<State> {
         let (local, remote) = (self.local_reports.read(), self.remote_reports.read());
-        let leaders = local.values().chain(remote.values()).filter(|r| r.role == Role::Leader);
-        leaders
-            .flat_map(|leader| &leader.peers)
-            .any(|peer| peer.name == name && peer.link == LinkState::Up)
+        let reports: Vec<_> = local.values().chain(remote.values()).collect();
+        native::linked_as(name, &reports, self.address.with_value(Address::has_other_members))
+    }
+
+    /// Whether all members of the cluster are this browser's own. Otherwise its data may be that of
+    /// a server, a Durable Object or another person.
+    pub(crate) fn is_in_browser(self) -> bool {
+        let address = self.address();
+        let is_own = |name: &String| {
+            let card = self.card(name);
+            let runs_here = matches!(card.location, Location::Here | Location::OtherTab);
+            if runs_here && self.report(name).is_some() {
+                // The member is remembered, because the hub lists it for a moment after its end.
+                self.seen_here.update_value(|seen| _ = seen.insert(name.clone()));
+            }
+            let is_elsewhere = card.location == Location::OtherBrowser || card.state == State::Away;
+            !address.joins(name)
+                && (!is_elsewhere || self.seen_here.with_value(|seen| seen.contains(name)))
+        };
+        self.source.runs_members()
+            && !address.has_other_members()
+            && self.names().iter().all(is_own)
     }
 
     fn belongs_here(self, name: &str) -> bool {

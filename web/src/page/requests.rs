@@ -226,7 +226,12 @@ impl Page {
 
     /// Handles an answer from a member of this page.
     pub(super) fn member_answered(self, name: &str, session: u64, body: &[u8]) {
-        self.handle_answer(&Route::Local(name.into()), Input::Message { session, body });
+        match self.member_port(session) {
+            Some(port) => port.send(body),
+            None => {
+                self.handle_answer(&Route::Local(name.into()), Input::Message { session, body });
+            }
+        }
     }
 
     /// Handles an answer from a member behind the hub.

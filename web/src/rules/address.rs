@@ -4,6 +4,7 @@
 //! * `member=2` runs only this member. If it is not an initial member, it joins the cluster.
 //! * `members=1,2,a,b` lists the initial members, if some of them do not run in tabs.
 //! * `hub=http://HOST:PORT` selects a hub other than the page's host.
+//! * `hub=none` uses no hub: the cluster stays within this browser.
 //! * `#join=KEY&from=NAME` is an invitation. Browsers do not send the fragment to servers.
 
 use std::collections::BTreeSet;
@@ -19,6 +20,10 @@ pub const MEMBERS: [&str; 3] = ["1", "2", "3"];
 /// The default cluster.
 pub const DEFAULT_CLUSTER: &str = "default";
 
+/// The query of the cluster on which lessons run if the page's own cluster has members outside
+/// this browser.
+pub const PRACTICE: &str = "cluster=practice&hub=none";
+
 /// The members and the cluster for which the page is opened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address {
@@ -30,6 +35,8 @@ pub struct Address {
     pub initial: Vec<String>,
     /// The hub to join, if it is not the host of the page: `HOST:PORT` with `ws://` or `wss://`.
     pub hub: Option<String>,
+    /// Whether the page must not connect to a hub, even if its host is one.
+    pub is_without_hub: bool,
     /// The invitation key with which the page's member joins.
     pub join: Option<String>,
     /// The person who has made the invitation, if the link contains a name.
@@ -41,13 +48,21 @@ impl Address {
     pub fn parse(query: &str) -> Result<Self, String> {
         let initial = MEMBERS.map(String::from).to_vec();
         let cluster = DEFAULT_CLUSTER.into();
-        let mut address =
-            Self { cluster, member: None, initial, hub: None, join: None, from: None };
+        let mut address = Self {
+            cluster,
+            member: None,
+            initial,
+            hub: None,
+            is_without_hub: false,
+            join: None,
+            from: None,
+        };
         for pair in query.trim_start_matches('?').split(['&', '#']) {
             match pair.split_once('=') {
                 Some(("cluster", name)) => address.cluster = validate_name("cluster", name)?,
                 Some(("member", name)) => address.member = Some(validate_name("member", name)?),
                 Some(("members", names)) => address.initial = member_names(names)?,
+                Some(("hub", "none")) => address.is_without_hub = true,
                 Some(("hub", url)) => address.hub = Some(hub_url(url)?),
                 Some(("join", key)) => address.join = Some(validate_invitation(key)?),
                 Some(("from", name)) => address.from = sanitize_person_name(name),
@@ -55,6 +70,7 @@ impl Address {
                 _ => {}
             }
         }
+        address.hub.take_if(|_| address.is_without_hub);
         match &address.member {
             Some(member) if address.is_mixed() && !address.initial.contains(member) => {
                 let names = address.initial.join(", ");
@@ -106,6 +122,11 @@ impl Address {
         self.initial != MEMBERS
     }
 
+    /// Whether the address belongs to a cluster that has more than the three members of one page.
+    pub fn has_other_members(&self) -> bool {
+        self.is_mixed() || self.member.as_ref().is_some_and(|member| self.joins(member))
+    }
+
     /// Validates the address for a page that comes from `kvorum server` and runs no member. Such a
     /// page can show only that server's cluster.
     pub fn for_console(self) -> Result<Self, String> {
@@ -143,7 +164,8 @@ impl Address {
     }
 
     fn hub_parameter(&self) -> String {
-        self.hub.as_ref().map_or_else(String::new, |hub| format!("&hub={hub}"))
+        let hub = if self.is_without_hub { Some("none") } else { self.hub.as_deref() };
+        hub.map_or_else(String::new, |hub| format!("&hub={hub}"))
     }
 }
 
@@ -310,6 +332,16 @@ mod tests {
         for other in [address.member_url("2"), address.cluster_url("b")] {
             assert_eq!(parse(&other).hub, address.hub);
         }
+    }
+
+    #[test]
+    fn no_link_of_the_practice_cluster_leads_to_a_hub() {
+        let practice = parse(&format!("?hub=https://a.example&{PRACTICE}"));
+        for query in [practice.member_url("2"), practice.cluster_url("b")] {
+            let other = parse(&query);
+            assert_eq!((other.is_without_hub, other.hub), (true, None));
+        }
+        assert_eq!((practice.cluster.as_str(), practice.hub), ("practice", None));
     }
 
     #[test]

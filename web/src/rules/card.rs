@@ -16,8 +16,8 @@ pub struct Facts {
     pub is_locked_elsewhere: bool,
     /// Whether the member is connected to the hub.
     pub is_connected: bool,
-    /// Whether the leader is connected to the member, possibly through another relay.
-    pub is_linked_to_leader: bool,
+    /// The member's role according to a peer that is connected to it, possibly by another relay.
+    pub linked_as: Option<State>,
     /// The newest status report since the member last started.
     pub report: Option<MemberReport>,
     /// The cluster id, if any, to which the hub has bound this cluster's name.
@@ -240,8 +240,8 @@ fn unhosted_state(facts: &Facts) -> StateText {
             None => state_text(State::Waiting, "connected", None),
         };
     }
-    if facts.is_linked_to_leader {
-        return state_text(State::Follower, "follower", None);
+    if let Some(state) = facts.linked_as {
+        return state_text(state, state.role(), None);
     }
     if facts.is_locked_elsewhere {
         return if facts.binding == Binding::Unknown {
@@ -272,7 +272,7 @@ fn location(facts: &Facts) -> Location {
         Location::Here
     } else if facts.is_locked_elsewhere {
         Location::OtherTab
-    } else if facts.is_connected || facts.is_linked_to_leader {
+    } else if facts.is_connected || facts.linked_as.is_some() {
         Location::OtherBrowser
     } else {
         Location::Nowhere
@@ -401,7 +401,7 @@ mod tests {
 
     #[test]
     fn remote_members_show_the_reports_from_the_hub() {
-        let remote = card(&Facts { is_linked_to_leader: true, ..facts() });
+        let remote = card(&Facts { linked_as: Some(State::Follower), ..facts() });
         assert_eq!((remote.state, remote.location), (State::Follower, Location::OtherBrowser));
         assert!(!remote.can_remove, "a running member must not be removable");
         let elsewhere = Facts { is_connected: true, report: report(Role::Follower), ..facts() };

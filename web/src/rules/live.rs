@@ -3,20 +3,37 @@
 use api::kv::KeyValue;
 use api::report::MemberReport;
 
-use crate::rules::card::State;
+use crate::rules::card::{Card, Location, State};
 use crate::rules::lesson::Facts;
 use crate::rules::scene::{Log, Member, ProcessState, Role, Scene};
 
-/// Builds a member of the diagram from its state and its newest report. A stopped member has no
+/// Builds a member of the diagram from its card and its newest report. A stopped member has no
 /// report, so it is drawn as it was `before`, without its unsynced entries.
 pub fn member(
     name: &str,
-    state: State,
+    card: &Card,
     report: Option<&MemberReport>,
     frozen: bool,
     before: Option<&Member>,
 ) -> Member {
-    let Some(report) = report.filter(|_| state.runs()) else {
+    let role = match card.state {
+        State::Leader => Role::Leader,
+        State::Candidate => Role::Candidate,
+        _ => Role::Follower,
+    };
+    let is_server = matches!(card.location, Location::OtherServer | Location::SomeServer);
+    if report.is_none() && (card.state.runs() || is_server) {
+        let process_state =
+            if card.state.runs() { ProcessState::Reachable } else { ProcessState::Unreachable };
+        // The last known log is kept, for the case that the member turns out to have crashed.
+        return Member {
+            name: name.into(),
+            role,
+            process_state,
+            ..before.cloned().unwrap_or_default()
+        };
+    }
+    let Some(report) = report.filter(|_| card.state.runs()) else {
         let was = before.cloned().unwrap_or_default();
         let last = was.log.last.min(was.log.synced);
         let log = Log { last, ..was.log };
@@ -30,11 +47,7 @@ pub fn member(
     };
     Member {
         name: name.into(),
-        role: match state {
-            State::Leader => Role::Leader,
-            State::Candidate => Role::Candidate,
-            _ => Role::Follower,
-        },
+        role,
         process_state: if frozen { ProcessState::Frozen } else { ProcessState::Up },
         term: report.term,
         revision: report.revision,
@@ -85,14 +98,27 @@ mod tests {
         MemberReport { term: 2, last, synced, commit: 3, revision: 7, ..MemberReport::default() }
     }
 
+    fn card(state: State, location: Location) -> Card {
+        Card::read_only((state, String::new(), None), location)
+    }
+
+    #[test]
+    fn a_server_without_a_report_is_not_drawn_as_stopped() {
+        let drawn = |state| member("a", &card(state, Location::OtherServer), None, false, None);
+        let leader = drawn(State::Leader);
+        assert_eq!((leader.role, leader.process_state), (Role::Leader, ProcessState::Reachable));
+        assert_eq!(drawn(State::Stopped).process_state, ProcessState::Unreachable);
+    }
+
     #[test]
     fn a_crash_loses_unsynced_entries() {
-        let runs = member("1", State::Leader, Some(&report(5, 4)), false, None);
+        let runs =
+            member("1", &card(State::Leader, Location::Here), Some(&report(5, 4)), false, None);
         assert_eq!(
             (runs.role, runs.process_state, runs.log.last),
             (Role::Leader, ProcessState::Up, 5)
         );
-        let down = member("1", State::Stopped, None, false, Some(&runs));
+        let down = member("1", &card(State::Stopped, Location::Here), None, false, Some(&runs));
         assert_eq!((down.process_state, down.log.last, down.term), (ProcessState::Down, 4, 2));
     }
 

@@ -33,6 +33,22 @@ pub fn card(name: &str, server: Option<&MemberReport>) -> Card {
     Card::read_only(state, location)
 }
 
+/// The role of a member that sends this page no reports, if a peer is connected to it. The leader
+/// is that peer. If `leader_may_be_remote` and no leader reports, any member that knows one is.
+pub fn linked_as(
+    name: &str,
+    reports: &[&MemberReport],
+    leader_may_be_remote: bool,
+) -> Option<State> {
+    let leads = |report: &MemberReport| report.role == Role::Leader;
+    let asks_followers = leader_may_be_remote && !reports.iter().any(|report| leads(report));
+    let witness = reports.iter().find(|report| {
+        (leads(report) || asks_followers && report.leader.is_some())
+            && report.peers.iter().any(|peer| peer.name == name && peer.link == LinkState::Up)
+    })?;
+    Some(if witness.leader.as_deref() == Some(name) { State::Leader } else { State::Follower })
+}
+
 /// The state of another member, according to the server's own member.
 fn peer(name: &str, report: &MemberReport) -> StateText {
     let link = report.peers.iter().find(|peer| peer.name == name).map(|peer| peer.link);
@@ -40,14 +56,15 @@ fn peer(name: &str, report: &MemberReport) -> StateText {
         Role::Waiting { awaited } => awaited.iter().any(|other| other == name),
         _ => false,
     };
+    let note = Some(format!("As member {} sees it. Its figures are unknown here.", report.name));
     match link.unwrap_or(LinkState::Down) {
         _ if awaited => state_text(State::Stopped, "awaited", None),
         LinkState::Up if report.leader.as_deref() == Some(name) => {
-            state_text(State::Leader, "leader", None)
+            state_text(State::Leader, "leader", note)
         }
-        LinkState::Up if report.leader.is_some() => state_text(State::Follower, "follower", None),
+        LinkState::Up if report.leader.is_some() => state_text(State::Follower, "follower", note),
         // Without a leader the peer's role is unknown, so show only that it is reachable.
-        LinkState::Up => state_text(State::Follower, "reachable", None),
+        LinkState::Up => state_text(State::Follower, "reachable", note),
         LinkState::Greeting => state_text(State::Waiting, "greeting", None),
         LinkState::Down => {
             let note = format!("Member {} cannot reach it.", report.name);
@@ -103,6 +120,16 @@ mod tests {
         let report = report(waiting, None, [LinkState::Greeting; 2]);
         assert_eq!(card("c", Some(&report)).text, "awaited");
         assert_eq!(card("b", Some(&report)).state, State::Waiting);
+    }
+
+    #[test]
+    fn a_follower_tells_of_its_peers_if_the_leader_reports_elsewhere() {
+        let follower = report(Role::Follower, Some("b"), [LinkState::Down, LinkState::Up]);
+        let linked = |name, remote| linked_as(name, &[&follower], remote);
+        assert_eq!((linked("b", true), linked("c", true)), (Some(State::Leader), None));
+        assert_eq!(linked("b", false), None);
+        let leader = report(Role::Leader, Some("a"), [LinkState::Up; 2]);
+        assert_eq!(linked_as("c", &[&follower, &leader], true), Some(State::Follower));
     }
 
     #[test]

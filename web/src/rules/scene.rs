@@ -58,6 +58,17 @@ pub enum ProcessState {
     Frozen,
     /// The member has crashed or was stopped.
     Down,
+    /// The member runs, according to a peer. Its term and its log are unknown.
+    Reachable,
+    /// The member cannot be reached, and it is unknown whether it runs.
+    Unreachable,
+}
+
+impl ProcessState {
+    /// Whether the member's term and log are unknown, because it does not report to this page.
+    pub fn is_unreported(self) -> bool {
+        matches!(self, Self::Reachable | Self::Unreachable)
+    }
 }
 
 /// A member's log, by the indexes of entries. `applied <= committed <= last` and `synced <= last`.

@@ -9,7 +9,7 @@ use super::dialog::{RebindDialog, RebindPrompt};
 use super::first_commands::FirstCommands;
 use super::header::Header;
 use super::keys::KeysPanel;
-use super::lessons::{LessonPanel, Lessons};
+use super::lessons::{LessonPanel, Lessons, PracticeOffer};
 use super::live::Live;
 use super::login::LoginForm;
 use super::members::Members;
@@ -45,7 +45,8 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
     Effect::new(move |_| title.with(|title| document().set_title(title)));
     provide_context(page);
     let live = Live::open(page);
-    let lessons = lessons(page, live);
+    let is_in_browser = Memo::new(move |_| page.is_in_browser());
+    let lessons = lessons(page, live, is_in_browser);
     provide_context(Backups::new(page));
     if terminal::is_standalone() {
         return view! {
@@ -62,7 +63,9 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
             <LoginForm/>
             <Notices/>
             <BackupOffer/>
-            <LessonPanel lessons/>
+            <Show when=move || is_in_browser.get() fallback=move || view! { <PracticeOffer lessons/> }>
+                <LessonPanel lessons/>
+            </Show>
             <Members live lessons/>
             <FirstCommands/>
             <KeysPanel/>
@@ -76,14 +79,17 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
     .into_any()
 }
 
-fn lessons(page: Page, live: Live) -> Lessons {
+fn lessons(page: Page, live: Live, is_in_browser: Memo<bool>) -> Lessons {
     let facts = Signal::derive(move || {
         let mut facts = live.static_scene.with(live::facts);
         page.lesson_facts.add_to(&mut facts);
         facts
     });
     let lessons = Lessons::new(Stage::Live, facts);
-    let keys = Memo::new(move |_| lessons.lesson().map(|lesson| lesson.keys()).unwrap_or_default());
+    let keys = Memo::new(move |_| {
+        let lesson = lessons.lesson().filter(|_| is_in_browser.get());
+        lesson.map(|lesson| lesson.keys()).unwrap_or_default()
+    });
     let cluster = Memo::new(move |_| page.cluster_id());
     Effect::new(move |_| {
         // Restart the watches when the cluster changes, because its revisions start at 1 again.
@@ -92,7 +98,7 @@ fn lessons(page: Page, live: Live) -> Lessons {
     });
     // Remove all faults when a lesson is opened, because lessons assume a healthy cluster.
     Effect::new(move |_| {
-        if lessons.open.get().is_some() {
+        if lessons.open.get().is_some() && is_in_browser.get_untracked() {
             untrack(|| page.heal_all());
         }
     });

@@ -6,6 +6,7 @@ use wasm_bindgen_futures::spawn_local;
 use super::context::page;
 use super::terminal::TerminalInput;
 use crate::browser::{clipboard, time};
+use crate::page::Page;
 use crate::rules::address::DEFAULT_CLUSTER;
 use crate::rules::source::Source;
 
@@ -68,12 +69,16 @@ fn CopyButton(text: String) -> impl IntoView {
     }
 }
 
+/// The URL of the page's hub or server.
+pub(super) fn server_url(page: Page) -> String {
+    let own = || window().location().origin().unwrap_or_default();
+    // Convert the hub's `ws` or `wss` URL to `http` or `https`.
+    page.address().hub.map_or_else(own, |hub| hub.replacen("ws", "http", 1))
+}
+
 /// The flag with the address of this page's server, if that is not etcdctl's default.
 fn endpoint() -> String {
-    let location = window().location();
-    let own = || location.origin().unwrap_or_default();
-    // Convert the hub's `ws` or `wss` URL to `http` or `https`.
-    let address = page().address().hub.map_or_else(own, |hub| hub.replacen("ws", "http", 1));
+    let address = server_url(page());
     // Drop `http://`, because etcdctl defaults to plain HTTP.
     let address = address.strip_prefix("http://").unwrap_or(&address);
     if address == ETCDCTL_DEFAULT { String::new() } else { format!("--endpoints={address} ") }

@@ -157,7 +157,7 @@ fn Node(name: String, static_scene: Memo<Scene>, picked: RwSignal<Option<Part>>)
 /// The name of a member's state in the style sheet.
 fn role(member: &Member) -> &'static str {
     match (member.process_state, member.role) {
-        (ProcessState::Down, _) => "down",
+        (ProcessState::Down | ProcessState::Unreachable, _) => "down",
         (ProcessState::Frozen, _) => "frozen",
         (_, Role::Leader) => "leader",
         (_, Role::Candidate) => "candidate",
@@ -175,6 +175,9 @@ fn long_text(member: &Member) -> String {
 fn text(member: &Member) -> String {
     let role = match (member.process_state, member.role) {
         (ProcessState::Down, _) => return "not running".into(),
+        (ProcessState::Unreachable, _) => return "unreachable".into(),
+        (ProcessState::Reachable, Role::Leader) => return "leader".into(),
+        (ProcessState::Reachable, _) => return "reachable".into(),
         (ProcessState::Frozen, _) => "frozen",
         (_, Role::Leader) => "leader",
         (_, Role::Candidate) => "candidate",
@@ -201,14 +204,17 @@ fn Link(
         let pair = pair.read_value();
         static_scene.with(|s| s.fault(&pair.0, &pair.1))
     });
-    let is_down = Memo::new(move |_| {
+    let outage = Memo::new(move |_| {
         let pair = pair.read_value();
-        let is_end = |m: &&Member| m.name == pair.0 || m.name == pair.1;
         static_scene.with(|s| {
-            s.members.iter().filter(is_end).any(|m| m.process_state == ProcessState::Down)
+            let ends = || s.members.iter().filter(|m| m.name == pair.0 || m.name == pair.1);
+            match ends().all(|m| m.process_state.is_unreported()) {
+                true => Some("unknown"),
+                false => ends().any(|m| role(m) == "down").then_some("down"),
+            }
         })
     });
-    let state = move || fault.get().map(fault_label).or(is_down.get().then_some("down"));
+    let state = move || fault.get().map(fault_label).or(outage.get());
     let path = move || {
         let ((x1, y1), (x2, y2)) = ends.get();
         format!("M{x1} {y1}L{x2} {y2}")
@@ -233,7 +239,7 @@ fn Link(
             <path class="reach" d=path/>
             <path class="line" d=path/>
             <text class="about" dy="0.36em" transform=middle>
-                {move || fault.get().map(fault_label)}
+                {move || state().filter(|state| *state != "down")}
             </text>
         </g>
     }

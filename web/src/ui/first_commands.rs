@@ -26,6 +26,12 @@ pub(super) fn FirstCommands() -> impl IntoView {
 /// Explains why etcdctl in a shell cannot reach this cluster.
 #[component]
 fn ShellUnreachable(source: Source) -> impl IntoView {
+    if page().address().is_without_hub {
+        return view! {
+            <p>"A shell cannot reach this cluster: use the terminal of this page."</p>
+        }
+        .into_any();
+    }
     if source == Source::Static {
         return view! {
             <p>

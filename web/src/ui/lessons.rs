@@ -7,6 +7,7 @@ use super::command::Command;
 use super::word::Word;
 use super::{focus, highlight};
 use crate::browser::{self, storage, visit};
+use crate::rules::address::PRACTICE;
 use crate::rules::lesson::{Facts, Guess, Lesson, LessonProgress, Run, Stage, Step, runs};
 
 /// The file with the names of all lesson files in order, one per line.
@@ -128,6 +129,30 @@ pub fn LessonPanel(lessons: Lessons) -> impl IntoView {
                     Some(lesson) => view! { <LessonView lessons lesson/> }.into_any(),
                     None => view! { <List lessons/> }.into_any(),
                 }}
+            </aside>
+        </Show>
+    }
+}
+
+/// Replaces the panel of lessons on the page of a cluster that they must not change.
+#[component]
+pub(super) fn PracticeOffer(lessons: Lessons) -> impl IntoView {
+    let url = move || {
+        let file = lessons.open.get().unwrap_or_default();
+        format!("?{PRACTICE}&lesson={}", file.trim_end_matches(".md"))
+    };
+    view! {
+        <Show when=move || lessons.shown.get()>
+            <aside class="panel lessons" aria-labelledby="lesson-title">
+                <header>
+                    <h2 id="lesson-title">"Lessons"</h2>
+                    <CloseButton lessons/>
+                </header>
+                <p>
+                    "Lessons change keys and erase history. This cluster has members outside your \
+                    browser, so they get a cluster of their own."
+                </p>
+                <p><a href=url target="_blank">"Open the lessons in a new tab"</a></p>
             </aside>
         </Show>
     }

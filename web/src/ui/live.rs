@@ -65,8 +65,8 @@ impl Live {
         let frozen = self.page.experiments.frozen.get();
         let member = |name: String| {
             let before = before.and_then(|all| all.iter().find(|member| member.name == name));
-            let (state, report) = (self.page.card(&name).state, self.page.report(&name));
-            live::member(&name, state, report.as_ref(), frozen.contains(&name), before)
+            let (card, report) = (self.page.card(&name), self.page.report(&name));
+            live::member(&name, &card, report.as_ref(), frozen.contains(&name), before)
         };
         self.page.names().into_iter().map(member).collect()
     }
@@ -147,6 +147,10 @@ pub(super) fn LiveDiagram(live: Live) -> impl IntoView {
     // The first steps are not shown in a tab for a single member.
     let is_first = move || page.source.runs_members() && page.address().member.is_none();
     let controls = move || match picked.get() {
+        _ if !page.source.runs_members() => view! {
+            <p class="hint-line">"This page sees the log and the links of its own server only."</p>
+        }
+        .into_any(),
         None => view! {
             <p class="hint-line">"Pick a member to crash or freeze it, or a link to cut it."</p>
         }

@@ -66,6 +66,12 @@ pub(super) fn Members(live: Live, lessons: Lessons) -> impl IntoView {
                      runs in this page; their state is as reported by this page's server."
                 </p>
             </Show>
+            <Show when=move || page.address().is_without_hub>
+                <p class="about" data-field="practice">
+                    "This cluster is only in your browser. Nothing that you do on this page \
+                     reaches a server."
+                </p>
+            </Show>
             <Show when=move || page.source == Source::UntrustedHub>
                 <p class="about" data-field="private">
                     "This cluster is private: the hub forwards its messages but cannot read \

@@ -16,7 +16,11 @@ pub(super) fn Strips(scene: Memo<Scene>) -> impl IntoView {
         scene.with(|s| {
             let window = s.window(SHOWN_ENTRIES);
             let row = |m: &crate::rules::scene::Member| {
-                row(&m.name, m.process_state == ProcessState::Down, &m.log, &window)
+                let is_down = m.process_state == ProcessState::Down;
+                match m.process_state.is_unreported() {
+                    true => unknown_row(&m.name).into_any(),
+                    false => row(&m.name, is_down, &m.log, &window).into_any(),
+                }
             };
             s.members.iter().map(row).collect_view()
         })
@@ -42,6 +46,15 @@ fn row(name: &str, down: bool, log: &Log, window: &RangeInclusive<u64>) -> impl 
                 <span class="unseen">{summary(log)}</span>
             </td>
             <td class="last">{log.last}</td>
+        </tr>
+    }
+}
+
+fn unknown_row(name: &str) -> impl IntoView + use<> {
+    view! {
+        <tr data-log=name.to_owned()>
+            <th scope="row">{name.to_owned()}</th>
+            <td class="unknown" colspan="2">"unknown"</td>
         </tr>
     }
 }

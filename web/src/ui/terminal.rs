@@ -2,12 +2,16 @@
 
 use leptos::ev::{self, CustomEvent, KeyboardEvent};
 use leptos::prelude::*;
-use wasm_bindgen::JsCast;
+use wasm_bindgen::{JsCast, JsValue};
 use web_sys::{HtmlElement, MessagePort};
 
+use super::command::server_url;
 use super::context::page;
 use super::focus;
-use crate::browser::visit;
+use crate::browser::{js, visit};
+use crate::page::Page;
+use crate::rules::address::DEFAULT_CLUSTER;
+use crate::rules::source::Source;
 
 /// The key that opens and closes the terminal, unless the user is typing in a field.
 const KEY: &str = "`";
@@ -72,10 +76,14 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
         on_cleanup(move || on_key.remove());
     }
     let serve = move |event: CustomEvent| {
-        if let Ok(port) = event.detail().dyn_into::<MessagePort>() {
-            page.serve(port);
+        let detail = event.detail();
+        let Ok(port) = js::get(&detail, "port").dyn_into::<MessagePort>() else { return };
+        match js::get_string(&detail, "member") {
+            Some(name) => page.serve_by(name, port),
+            None => page.serve(port),
         }
     };
+    let describe = move |event: CustomEvent| untrack(|| describe(page, &event.detail()));
     view! {
         <aside class="dock" class:alone=alone aria-label="Terminal">
             <Show when=move || !alone>
@@ -89,7 +97,7 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
                 </button>
             </Show>
             <Show when=move || loaded.get()>
-                <kvorum-terminal hidden=move || !open.get() on:session=serve>
+                <kvorum-terminal hidden=move || !open.get() on:session=serve on:describe=describe>
                     {move || match failed.get() {
                         true => "The terminal could not be loaded. Reload the page.",
                         false => "Loading…",
@@ -98,6 +106,27 @@ pub(super) fn Terminal(alone: bool) -> impl IntoView {
             </Show>
         </aside>
     }
+}
+
+/// Tells the terminal which addresses and members are this page's. crates/terminal/src/endpoints.rs
+/// explains the properties.
+fn describe(page: Page, description: &JsValue) {
+    let address = page.address();
+    let is_url_of_another_cluster = match page.source {
+        Source::Hub => address.cluster != DEFAULT_CLUSTER,
+        Source::Static => address.is_without_hub,
+        Source::Branch => true,
+        Source::Server | Source::UntrustedHub => false,
+    };
+    let url = (!is_url_of_another_cluster).then(|| server_url(page));
+    let hosted: js_sys::Array = page.hosted().into_iter().map(JsValue::from).collect();
+    let properties = [
+        ("url", url.into()),
+        ("isServer", (page.source == Source::Server).into()),
+        ("isInBrowser", (page.source == Source::Branch || page.is_in_browser()).into()),
+        ("hosted", hosted.into()),
+    ];
+    js::assign(description, &properties);
 }
 
 /// Loads the script that defines the element `kvorum-terminal`.
