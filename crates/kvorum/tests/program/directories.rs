@@ -7,6 +7,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Instant;
 use std::{env, fs};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -14,8 +15,11 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
+use crate::common::WAIT;
+use crate::common::etcd::run;
 use crate::common::server::{Server, members};
 
+const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/directories");
 
 /// The requests whose answers are recorded for a new fixture. Keys and values are in base64. `AA==`
@@ -119,6 +123,65 @@ async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
     servers[0].start_and_wait().await;
     let read = post(&servers[0], "/v3/kv/range", &json!({ "key": key }).to_string()).await;
     assert_eq!(read["count"], "1");
+}
+
+/// The fixture `2da540c0` has the directories of a cluster of three, and its encrypted archive.
+#[test]
+fn the_cluster_and_the_archive_of_a_release_are_opened() {
+    let dir = tempfile::tempdir().expect("create a temp dir");
+    tar(&["-xzf"], &Path::new(FIXTURES).join("2da540c0/servers.tar.gz"), dir.path(), &[]);
+    let path = |name: &str| dir.path().join(name).display().to_string();
+    let at_fixture = |(mut server, peer): (Server, u16)| {
+        // The members dial the peer URLs that their directories have.
+        server.peer = peer;
+        let data = path(&format!("m/{}", server.name));
+        server.at(data.into())
+    };
+    let mut servers: Vec<_> =
+        members(&["a", "b", "c"]).into_iter().zip(7480..).map(at_fixture).collect();
+    servers.iter_mut().for_each(Server::start);
+    for server in &servers {
+        check_release(server);
+    }
+    let all = ["get", "", "--from-key"];
+    let keys = ctl(&servers[0], "root:secret", &all);
+    ctl(&servers[0], "root:secret", &["put", "new", "x"]);
+    assert_eq!(ctl(&servers[2], "root:secret", &["get", "new"]), "new\nx\n");
+
+    let mut restored = members(&["default"]).remove(0);
+    let mut restore = Command::new(KVORUM);
+    restore.args(["ctl", "archive", "restore", &path("archive")]);
+    restore.args(["--archive-key-file", &path("archive.key"), "--data-dir"]).arg(restored.data());
+    let output = restore.output().expect("run the command");
+    assert!(output.status.success(), "{output:?}");
+    restored.start();
+    check_release(&restored);
+    assert_eq!(ctl(&restored, "root:secret", &all), keys);
+}
+
+/// Compares a server with what the release 2da540c0 has answered.
+fn check_release(server: &Server) {
+    // Wait by a read with a login, because authentication is enabled.
+    let (started, read) = (Instant::now(), ["--user", "root:secret", "get", "a"]);
+    while run(KVORUM.as_ref(), &server.address(), &read, b"").code != Some(0) {
+        assert!(started.elapsed() < WAIT, "the server is not ready: {}", server.printed());
+    }
+    let root = |args: &[&str]| ctl(server, "root:secret", args);
+    assert_eq!(root(&["user", "list"]), "ann\nroot\n");
+    assert!(ctl(server, "ann:pw", &["user", "get", "ann"]).starts_with("User: ann\n"));
+    assert!(root(&["lease", "list"]).starts_with("found 2 leases\n"));
+    let hash = root(&["endpoint", "hashkv", "-w", "json"]);
+    let hash = &serde_json::from_str::<Value>(&hash).expect("JSON")[0]["HashKV"];
+    let found = json!([hash["header"]["revision"], hash["compact_revision"], hash["hash"]]);
+    assert_eq!(found, json!([362, 200, 2_619_846_039_u32]), "{}", server.name);
+}
+
+/// Runs a command of `kvorum ctl` that must succeed, and returns its output.
+fn ctl(server: &Server, user: &str, args: &[&str]) -> String {
+    let args = [&["--user", user], args].concat();
+    let printed = run(KVORUM.as_ref(), &server.address(), &args, b"");
+    assert_eq!(printed.code, Some(0), "{args:?}: {printed:?}");
+    printed.out
 }
 
 /// Saves a directory and the answers of its server.
