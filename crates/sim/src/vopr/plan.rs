@@ -49,6 +49,8 @@ pub struct Plan {
     /// Whether the cluster is private: members encrypt their traffic, and serve no clients through
     /// the hub.
     pub private: bool,
+    /// Whether clients write while an operator disarms the alarm NOSPACE, once the faults are over.
+    pub disarm_race: bool,
     /// The factor for all timeouts. It is above 1 if links or disks are slow during the whole run.
     pub timeout_factor: u64,
 }
@@ -109,6 +111,7 @@ impl Plan {
             staggered_start: random.in_1000(100),
             leases: Random::new(seed ^ 0x1ea5e).in_1000(200),
             private: Random::new(seed ^ 0x5ea1).in_1000(200),
+            disarm_race: Random::new(seed ^ 0xa1a).in_1000(250),
             timeout_factor: 1,
         };
         match random.between(0, 16) {

@@ -226,6 +226,9 @@ impl Simulation {
             self.start(&machine)?;
         }
         self.wait_for(LEADER_TIMEOUT_MS, "common leader", Cluster::has_leader)?;
+        if self.plan.disarm_race {
+            self.write_while_alarm_is_disarmed()?;
+        }
         self.clear_alarms()?;
         for machine in self.members.clone() {
             self.check_serves(&machine)?;

@@ -6,15 +6,19 @@ use api::kv::{
     CompactionRequest, Compare, CompareResult, DeleteRangeRequest, PutRequest, RangeRequest,
     RequestOp, TargetUnion, TxnRequest,
 };
-use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest};
+use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest, AlarmType};
 use api::session::{Call, ClientMessage, Request};
 use api::watch::WatchRequest;
 
+use super::Failure;
 use super::simulation::Simulation;
 use crate::invariants::watch_reliable::Watch;
 
 /// The maximum number of concurrent watches.
 const MAX_WATCHES: usize = 6;
+
+/// The number of puts at each member while an alarm is disarmed, one per latency of the network.
+const DISARM_ROUNDS: usize = 3;
 
 impl Simulation {
     pub(super) fn send_random_request(&mut self) {
@@ -166,6 +170,29 @@ impl Simulation {
             Request::Alarm(AlarmRequest { action, member_id, alarm })
         });
         [Request::DeleteRange(delete), Request::Compact(compact)].into_iter().chain(clear).collect()
+    }
+
+    /// Raises the alarm NOSPACE, and disarms it while clients of all members write. The leader
+    /// refuses puts until it has applied the disarming, so a refused put that got into its log
+    /// would take effect. While an alarm stays raised, it rejects such a put when it is applied,
+    /// which hides the fault.
+    pub(super) fn write_while_alarm_is_disarmed(&mut self) -> Result<(), Failure> {
+        let alarm = |action: AlarmAction| {
+            let (action, alarm) = (action.into(), AlarmType::NoSpace.into());
+            Request::Alarm(AlarmRequest { action, member_id: 1, alarm })
+        };
+        let members = self.members.clone();
+        // If the request fails, the puts are merely accepted.
+        let _ = self.request_and_wait(&members[0], alarm(AlarmAction::Activate))?;
+        self.request(&members[0], alarm(AlarmAction::Deactivate));
+        for _ in 0..DISARM_ROUNDS {
+            for machine in &members {
+                self.send_request(machine, Self::put);
+                self.check_step()?;
+            }
+            self.run(self.plan.latency_ms)?;
+        }
+        Ok(())
     }
 
     fn all_keys(&self) -> RangeRequest {
