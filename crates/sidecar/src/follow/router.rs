@@ -25,6 +25,8 @@ const MAX_PERMISSIONS: usize = 10_000;
 const PROBE_PATIENCE: Duration = Duration::from_secs(1);
 /// The memory overhead of the task that routes a request.
 const TASK_BYTES: usize = 3000;
+/// The most that the decoded lists of a request count, so that any one request fits into the limit.
+const LIST_BYTES: usize = 12 * 1024 * 1024;
 
 /// Where a request is served.
 enum Route {
@@ -43,7 +45,11 @@ impl Replica {
             ClientMessage::Request(call) => call.id,
             _ => SessionAnswer::WATCH,
         };
-        let bytes = u32::try_from(message.encoded_len() + TASK_BYTES).unwrap_or(u32::MAX);
+        let lists = match &message {
+            ClientMessage::Request(call) => api::lists::of_decoded(&call.request).min(LIST_BYTES),
+            _ => 0,
+        };
+        let bytes = u32::try_from(message.encoded_len() + lists + TASK_BYTES).unwrap_or(u32::MAX);
         let Ok(permit) = self.permits.clone().try_acquire_many_owned(bytes) else {
             return self.member.reply(session, id, Err(Error::TooManyRequests));
         };
