@@ -59,3 +59,11 @@ fn values_are_split_at_any_chunk_size() {
         assert_eq!(found, ["{\"a\":\"}\\\"{\"}", "[1]", "{\"b\":{}}", "oops", "{\"c\""], "{size}");
     }
 }
+
+#[test]
+fn many_values_in_one_chunk_are_split() {
+    // In quadratic time this would not end.
+    let mut values = gateway::Values::default();
+    values.add(("\n".repeat(1_000_000) + &"{}".repeat(1_000_000)).as_bytes());
+    assert_eq!(std::iter::from_fn(|| values.next_value()).count(), 1_000_000);
+}

@@ -192,6 +192,10 @@ impl Trial<'_> {
             let (name, channel) = (name.to_owned(), channel.clone());
             Caller { name, level, token, channel, has_certificate: false }
         };
+        if !self.is_open {
+            // A port without the API must refuse even root.
+            return vec![plain("root", Some(Level::Root), Some(self.token("root").await))];
+        }
         let mut callers = vec![
             plain("no login", Some(Level::Anyone), None),
             plain("a forged token", None, Some("abcdefghijklmnop.1".into())),
