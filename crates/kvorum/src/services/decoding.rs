@@ -1,5 +1,5 @@
 //! Limits the memory of decoded requests with lists ([`api::lists`]), for all callers together. A
-//! request waits in its encoded form until there is room, so none is refused for the size of others.
+//! request waits in its encoded form until there is room, and is not refused.
 
 use api::limits::{DECODED_BYTES, DECODED_SMALL_BYTES};
 use api::session::{Request, Response};
