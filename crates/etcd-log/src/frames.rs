@@ -25,6 +25,19 @@ pub(crate) const STATE: u64 = 3;
 const CHECKSUM: u64 = 4;
 pub(crate) const SNAPSHOT: u64 = 5;
 
+/// The bytes that follow a record's header, with the padding; 0 at the end of the records.
+#[must_use]
+pub fn frame_bytes(header: [u8; 8]) -> u64 {
+    let (bytes, padding) = split_header(u64::from_le_bytes(header));
+    (bytes as u64).saturating_add(padding as u64)
+}
+
+/// The lengths of a record and of its padding.
+fn split_header(header: u64) -> (usize, usize) {
+    let padding = if header >> 63 == 1 { (header >> 56) as usize & 7 } else { 0 };
+    (usize::try_from(header << 8 >> 8).unwrap_or(usize::MAX), padding)
+}
+
 /// The reason why there is no next record.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum End {
@@ -60,8 +73,7 @@ impl Frames {
             if length == 0 {
                 return Err(End::Clean);
             }
-            let padding = if length >> 63 == 1 { (length >> 56) as usize & 7 } else { 0 };
-            let bytes = usize::try_from(length << 8 >> 8).unwrap_or(usize::MAX);
+            let (bytes, padding) = split_header(length);
             let end = bytes.saturating_add(HEADER_BYTES + padding);
             if end > rest.len() {
                 return Err(End::Torn);

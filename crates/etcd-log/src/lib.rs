@@ -21,6 +21,7 @@ mod snapshot;
 
 pub use command::{Change, Command};
 pub use files::files;
+pub use frames::frame_bytes;
 pub use log::{Entry, Log, Position};
 pub use members::{Database, Member, Members, UrlUpdate};
 pub use snapshot::Snapshot;

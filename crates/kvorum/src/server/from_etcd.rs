@@ -13,6 +13,7 @@
 mod members;
 
 use std::fs;
+use std::io::{self, BufReader, Read};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -79,11 +80,24 @@ fn read_files(dir: &Path, applied: u64) -> Result<Option<Log>> {
     let files = etcd_log::files(names, applied).map_err(|why| log_error(dir, &why))?;
     let mut log = Log::default();
     for name in &files {
-        let file = fs::read(dir.join(name)).with_context(context)?;
+        let file = read_records(&dir.join(name)).with_context(context)?;
         let is_last = files.last() == Some(name);
         log.read(name, file.into(), is_last).map_err(|why| log_error(dir, &why))?;
     }
     Ok((!files.is_empty()).then_some(log))
+}
+
+/// Reads a file of the log without the zeros after its records: etcd preallocates 64 MB.
+fn read_records(path: &Path) -> io::Result<Vec<u8>> {
+    let (mut file, mut records) = (BufReader::new(fs::File::open(path)?), Vec::new());
+    loop {
+        let start = records.len();
+        file.by_ref().take(8).read_to_end(&mut records)?;
+        match records[start..].try_into().map_or(0, etcd_log::frame_bytes) {
+            0 => return Ok(records),
+            bytes => file.by_ref().take(bytes).read_to_end(&mut records)?,
+        };
+    }
 }
 
 /// Makes the store from etcd's database, and a log that continues etcd's.
