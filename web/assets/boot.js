@@ -15,6 +15,11 @@ for (const [, name, value] of theme) {
   }
 }
 
+if (asked.has("lab")) {
+  const link = '<link rel="stylesheet" href="assets/lab.css?{{build}}">';
+  document.head.insertAdjacentHTML("beforeend", link);
+}
+
 const path = asked.has("lab") ? "../lab/kvorum_lab" : "../kvorum_web";
 // Both come at once: the script does not wait for the module, nor the module for the script.
 const module = fetch(new URL(`${path}_bg.wasm?{{build}}`, import.meta.url));

@@ -8,6 +8,9 @@ import init, { complete, run, runsOn } from '../terminal/kvorum_terminal.js';
 const wasm = new URL('../terminal/kvorum_terminal_bg.wasm', import.meta.url);
 const module = init({ module_or_path: wasm });
 
+const href = new URL('terminal.css', import.meta.url);
+document.head.append(Object.assign(document.createElement('link'), { rel: 'stylesheet', href }));
+
 const WELCOME = 'etcdctl, for this cluster. Try: put greeting hello, or: help\n'
   + 'Tab completes, ↑ brings back, Ctrl-C ends a command.\n';
 /** Characters that are kept of what was said. */

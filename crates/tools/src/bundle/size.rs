@@ -18,13 +18,15 @@ const LOAD_MAX: usize = 1_000_000;
 pub(crate) const NODE_WASM: &str = "kvorum_worker_bg.wasm";
 
 /// Path prefixes of the files that a first visit does not load. They serve lessons, the terminal,
-/// embedding, the manual, old data formats, archives, or a page without a hub.
-const ON_DEMAND: [&str; 9] = [
+/// the Lab, embedding, the manual, backups, old data formats, archives, or a page without a hub.
+const ON_DEMAND: [&str; 11] = [
     "docs/",
     "lessons/",
     "assets/embed.js",
+    "assets/lab.css",
     "assets/manual.",
-    "assets/terminal.js",
+    "assets/reader.js",
+    "assets/terminal.",
     "convert.js",
     "folder.js",
     "offline.js",
