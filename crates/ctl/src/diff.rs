@@ -11,8 +11,11 @@ use api::{Bytes, Error, prefix_range};
 use crate::go::quoted;
 use crate::host::{Host, ReadRange};
 use crate::methods;
+use crate::print::{Format, Object};
 use crate::shell::{Client, Failure, Shell};
 
+/// The exit code of every error, which scripts must be able to tell from a difference.
+pub(crate) const TROUBLE: u8 = 2;
 /// Key-value pairs per range request.
 const PAGE_SIZE: i64 = 1000;
 
@@ -22,6 +25,8 @@ struct Side<'r, 'a> {
     /// The request for the next page; `None` after the last one.
     next: Option<RangeRequest>,
     pairs: VecDeque<KeyValue>,
+    /// The revision that is read, once the first page is there.
+    revision: i64,
 }
 
 impl Side<'_, '_> {
@@ -29,21 +34,31 @@ impl Side<'_, '_> {
     async fn fill(&mut self) -> Result<(), Error> {
         let Some(range) = self.next.take_if(|_| self.pairs.is_empty()) else { return Ok(()) };
         let page = (self.read)(range.clone()).await?;
+        self.revision = if range.revision > 0 { range.revision } else { page.header.revision };
         if page.more
             && let Some(last) = page.kvs.last()
         {
             let key = [&*last.key, &[0]].concat().into();
             // Pin the revision, so that all pages are consistent.
-            let revision = if range.revision > 0 { range.revision } else { page.header.revision };
-            self.next = Some(RangeRequest { key, revision, ..range });
+            self.next = Some(RangeRequest { key, revision: self.revision, ..range });
         }
         self.pairs.extend(page.kvs);
         Ok(())
     }
 }
 
-/// Prints the differences. Exits with 1 if there are any, like Unix `diff`.
+/// Prints the differences. Like diff(1), it exits with 1 if there are any, and with 2 on any error.
 pub(crate) async fn diff<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
+    shell.host.set_exit_code_of_print(TROUBLE);
+    match print_differences(shell).await {
+        Ok(false) => Ok(()),
+        Ok(true) => Err(Failure::silent(1)),
+        Err(failure) => Err(Failure { code: TROUBLE, ..failure }),
+    }
+}
+
+/// Returns whether there are differences.
+async fn print_differences<H: Host>(shell: Shell<'_, H>) -> Result<bool, Failure> {
     let prefix = match &*shell.input.args {
         [] => Bytes::new(),
         [prefix] => prefix.clone(),
@@ -74,9 +89,18 @@ pub(crate) async fn diff<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         let (key, range_end) = prefix_range(&prefix);
         Some(RangeRequest { key, range_end, revision, limit: PAGE_SIZE, ..<_>::default() })
     };
-    let side = |read, revision| Side { read, next: range(revision), pairs: VecDeque::new() };
+    let side =
+        |read, revision| Side { read, next: range(revision), pairs: VecDeque::new(), revision };
     let (mut old, mut new) = (side(&first, from), side(second.as_ref().unwrap_or(&first), to));
-    let mut has_differences = false;
+    let (mut has_differences, is_json) = (false, matches!(client.format, Format::Json { .. }));
+    old.fill().await?;
+    new.fill().await?;
+    if is_json {
+        // The document is closed only at the end, so that one with an error does not parse.
+        let (from, to) = (old.revision, new.revision);
+        let head = format!(r#"{{"from_revision":{from},"to_revision":{to},"differences":["#);
+        client.host.print(head.as_bytes());
+    }
     loop {
         old.fill().await?;
         new.fill().await?;
@@ -93,14 +117,40 @@ pub(crate) async fn diff<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
         {
             continue;
         }
-        has_differences = true;
-        let line = |sign: char, pair: Option<KeyValue>| {
-            pair.map(|pair| format!("{sign} {} {}\n", quoted(&pair.key), quoted(&pair.value)))
+        let text = match is_json {
+            true => json(before, after, has_differences),
+            false => lines(before, after),
         };
-        let lines = [line('-', before), line('+', after)].into_iter().flatten();
-        client.host.print(lines.collect::<String>().as_bytes());
+        client.host.print(text.as_bytes());
+        has_differences = true;
     }
-    if has_differences { Err(Failure::silent(1)) } else { Ok(()) }
+    if is_json {
+        client.host.print(b"]}\n");
+    }
+    Ok(has_differences)
+}
+
+fn lines(before: Option<KeyValue>, after: Option<KeyValue>) -> String {
+    let line = |sign: char, pair: Option<KeyValue>| {
+        pair.map(|pair| format!("{sign} {} {}\n", quoted(&pair.key), quoted(&pair.value)))
+    };
+    [line('-', before), line('+', after)].into_iter().flatten().collect()
+}
+
+/// One element of the list `differences`. The side that lacks the key is left out.
+fn json(before: Option<KeyValue>, after: Option<KeyValue>, needs_comma: bool) -> String {
+    let mut text = String::from(if needs_comma { "," } else { "" });
+    let mut object = Object::new(false, &mut text);
+    if let Some(pair) = before.as_ref().or(after.as_ref()) {
+        object.put_always("key", &pair.key);
+    }
+    for (name, pair) in [("from", before), ("to", after)] {
+        if let Some(pair) = pair {
+            object.put_always(name, &pair);
+        }
+    }
+    object.end();
+    text
 }
 
 fn reader<'a, H: Host>(client: &'a Client<'_, H>, cluster: &'a H::Cluster) -> ReadRange<'a> {

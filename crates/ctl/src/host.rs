@@ -44,6 +44,9 @@ pub trait Host {
     /// Prints to standard output.
     fn print(&self, bytes: &[u8]);
 
+    /// Sets the code with which the process ends if standard output cannot be written.
+    fn set_exit_code_of_print(&self, _code: u8) {}
+
     /// Prints to standard error.
     fn print_error(&self, bytes: &[u8]);
 

@@ -126,7 +126,9 @@ pub async fn run<H: Host>(host: &H, name: &str, words: &[Bytes]) -> u8 {
             };
             let message = hide_secrets(&message);
             host.print_error(format!("Error: {message}\n{usage}").as_bytes());
-            return 1;
+            let is_diff =
+                matches!(path.last().map(|last| &last.kind), Some(CommandKind::Leaf(Action::Diff)));
+            return if is_diff { diff::TROUBLE } else { 1 };
         }
     };
     let action = match input.command().kind {

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{BufRead, ErrorKind, IsTerminal, Read, Write};
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
 use api::Bytes;
@@ -17,11 +18,12 @@ use crate::server::offline;
 
 pub(crate) struct Terminal {
     started: Instant,
+    exit_code_of_print: AtomicU8,
 }
 
 impl Terminal {
     pub(crate) fn new() -> Self {
-        Self { started: Instant::now() }
+        Self { started: Instant::now(), exit_code_of_print: AtomicU8::new(1) }
     }
 }
 
@@ -44,8 +46,12 @@ impl Host for Terminal {
         let mut out = std::io::stdout().lock();
         if out.write_all(bytes).and_then(|()| out.flush()).is_err() {
             // Exit quietly: the reader, such as `head`, has closed the pipe.
-            std::process::exit(1);
+            std::process::exit(self.exit_code_of_print.load(Ordering::Relaxed).into());
         }
+    }
+
+    fn set_exit_code_of_print(&self, code: u8) {
+        self.exit_code_of_print.store(code, Ordering::Relaxed);
     }
 
     fn print_error(&self, bytes: &[u8]) {

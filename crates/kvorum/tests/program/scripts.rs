@@ -94,13 +94,37 @@ async fn diff_shows_what_has_changed() {
     assert_eq!(ctl(&["diff", "c", "--rev", "4"]), (Some(0), String::new()));
     let all = "- \"b\" \"two\\nlines\"\n- \"c\" \"1\"\n";
     assert_eq!(ctl(&["diff", "--to", &other.address()]), (Some(1), all.into()));
-    assert_eq!(ctl(&["diff"]).0, Some(128));
+    for wrong in
+        [&[][..], &["--rev", "99"], &["--rev", "x"], &["--nothing"], &["--rev=4", "-w", "x"]]
+    {
+        assert_eq!(ctl(&[&["diff"], wrong].concat()), (Some(2), String::new()), "{wrong:?}");
+    }
+    let (code, json) = ctl(&["diff", "--rev", "4", "-w", "json"]);
+    let json: serde_json::Value = serde_json::from_str(&json).expect("valid JSON");
+    let pair = |key, revision| {
+        serde_json::json!({
+            "key": key, "create_revision": revision, "mod_revision": revision,
+            "version": 1, "value": "MQ==",
+        })
+    };
+    assert_eq!(
+        (code, &json["from_revision"], &json["to_revision"]),
+        (Some(1), &4.into(), &6.into())
+    );
+    assert_eq!(
+        json["differences"][0],
+        serde_json::json!({ "key": "YQ==", "from": pair("YQ==", 2) })
+    );
+    assert_eq!(json["differences"][1]["from"], pair("Yg==", 3));
+    assert_eq!(json["differences"][1]["to"]["mod_revision"], 5);
+    let equal = "{\"from_revision\":4,\"to_revision\":6,\"differences\":[]}\n";
+    assert_eq!(ctl(&["diff", "c", "--rev", "4", "-w", "json"]), (Some(0), equal.into()));
 
     let dir = other.data().display().to_string();
     run(KVORUM.as_ref(), &other.address(), &["put", "c", "1"], b"");
     assert_eq!(
         ctl(&["diff", "--to-data-dir", &dir]).0,
-        Some(128),
+        Some(2),
         "a directory that is in use is refused"
     );
     other.kill();
