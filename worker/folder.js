@@ -86,7 +86,7 @@ function withFolders(make) {
 }
 
 /**
- * Archive storage with the methods of `Storage` in crates/sidecar/src/archive/objects.rs. A new
+ * Archive storage with the methods of `Storage` in crates/sidecar/src/archive/storage.rs. A new
  * file is empty until all of it is written, so an empty file counts as absent.
  */
 class Folder {
@@ -109,6 +109,12 @@ class Folder {
       await writable.close();
       return true;
     });
+  }
+
+  /** @param {string} name @param {Uint8Array<ArrayBuffer>} bytes */
+  async write(name, bytes) {
+    // A name is written again only with the same content, so a file that exists can stay.
+    await this.create(name, bytes);
   }
 
   /** @param {string} name */

@@ -1,7 +1,27 @@
 // Archive storage in an S3 bucket. It needs only `fetch` and Web Crypto, so Node and Cloudflare
-// share it. The methods are those of `Storage` in crates/sidecar/src/archive/objects.rs.
+// share it. The methods are those of `Storage` in crates/sidecar/src/archive/storage.rs.
 
 const REQUEST_TIMEOUT_MS = 120_000;
+/** The number of names after which a listing of objects may stop: `LIST_PAGE` of the sidecar. */
+const LIST_PAGE = 1000;
+
+/** Marks an error as one after which the sidecar repeats the request. @param {Error} error */
+const transient = (error) => Object.assign(error, { name: 'TransientError' });
+
+/**
+ * Says for each variable that AWS's tools obey, and `fetch` or this class not, what to do instead.
+ *
+ * @param {Record<string, string | undefined>} env
+ */
+export function unreadVariables(env) {
+  const usesProxy = env.NODE_USE_ENV_PROXY === '1' || (env.no_proxy || env.NO_PROXY) === '*';
+  const proxies = usesProxy ? [] : ['https_proxy', 'HTTPS_PROXY', 'http_proxy', 'HTTP_PROXY'];
+  return [
+    ['AWS_PROFILE', 'the keys come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'],
+    ...env.NODE_EXTRA_CA_CERTS ? [] : [['AWS_CA_BUNDLE', 'Node takes that file in NODE_EXTRA_CA_CERTS']],
+    ...proxies.map((name) => [name, 'Node 24 reads it with NODE_USE_ENV_PROXY=1']),
+  ].filter(([name]) => env[name]).map(([name, advice]) => `${name} is not read: ${advice}`);
+}
 
 /** @param {string} text */
 const utf8 = (text) => new TextEncoder().encode(text);
@@ -41,11 +61,14 @@ export class S3 {
    * @param {Record<string, string | undefined>} env the standard AWS_* environment variables
    */
   constructor(url, env) {
-    if (url.includes('@') || !env.AWS_ACCESS_KEY_ID || !env.AWS_SECRET_ACCESS_KEY) {
-      throw new Error('put the credentials for the archive into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
+    if (/^s3:\/\/([^/]*@|[^/]*:.*@)/.test(url) || !env.AWS_ACCESS_KEY_ID || !env.AWS_SECRET_ACCESS_KEY) {
+      const text = 'put the credentials for the archive into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
+      throw new Error(env.AWS_PROFILE ? `AWS_PROFILE is not read: ${text}` : text);
     }
     const [bucket, ...prefix] = url.slice('s3://'.length).split('/').filter(Boolean);
     if (!bucket) throw new Error('an archive is s3://BUCKET/PREFIX, and the bucket is missing');
+    // A URL drops these parts, so objects would be written under another prefix than is listed.
+    if (prefix.some((part) => part === '.' || part === '..')) throw new Error('a prefix cannot have . or .. as a part');
     this.#region = env.AWS_REGION || env.AWS_DEFAULT_REGION || 'us-east-1';
     const endpoint = env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL || `https://s3.${this.#region}.amazonaws.com`;
     if (endpoint.includes('@')) throw new TypeError('AWS_ENDPOINT_URL is logged, so it must have no password');
@@ -56,7 +79,12 @@ export class S3 {
 
   /** @param {string} name @param {Uint8Array<ArrayBuffer>} bytes */
   async create(name, bytes) {
-    return await this.#request('PUT', this.#path(name), bytes) !== undefined;
+    return await this.#request('PUT', this.#path(name), bytes, true) !== undefined;
+  }
+
+  /** @param {string} name @param {Uint8Array<ArrayBuffer>} bytes */
+  async write(name, bytes) {
+    await this.#request('PUT', this.#path(name), bytes);
   }
 
   /** @param {string} name */
@@ -72,7 +100,7 @@ export class S3 {
   /** @param {string} directory @param {string} after */
   async list(directory, after) {
     const prefix = `${this.#prefix}${directory}/`;
-    return this.#list('Key', { prefix, ...after && { 'start-after': this.#prefix + after } });
+    return this.#list('Key', { prefix, ...after && { 'start-after': this.#prefix + after } }, LIST_PAGE);
   }
 
   async directories() {
@@ -86,7 +114,7 @@ export class S3 {
   }
 
   /** @param {string} element @param {Record<string, string>} parameters */
-  async #list(element, parameters) {
+  async #list(element, parameters, enough = Infinity) {
     const names = [];
     let token = '';
     do {
@@ -95,30 +123,34 @@ export class S3 {
       const xml = new TextDecoder().decode(await this.#request('GET', `?${query.join('&')}`));
       names.push(...elements(xml, element).map((name) => name.slice(this.#prefix.length)));
       [token] = elements(xml, 'NextContinuationToken');
-    } while (token);
+    } while (token && names.length < enough);
     return names;
   }
 
   /**
-   * Returns the body of the response, or undefined if a PUT finds that the object exists.
+   * Returns the body of the response, or undefined if a conditional PUT finds that the object exists.
    *
    * @param {string} method
    * @param {string} target the path in the bucket, or a query
    * @param {Uint8Array<ArrayBuffer>} [body]
    */
-  async #request(method, target, body) {
+  async #request(method, target, body, isConditional = false) {
     const url = new URL(this.#bucket + target);
-    const headers = await this.#signedHeaders(method, url, body);
+    const headers = await this.#signedHeaders(method, url, body, isConditional);
     const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
-    const response = await fetch(url, { method, headers, body, signal }).catch((error) => {
-      throw new Error(`${url.origin}: ${error.cause?.message || error.message}`, { cause: error });
-    });
-    const answer = await response.arrayBuffer();
-    if (response.ok || (method === 'DELETE' && response.status === 404)) return answer;
-    if (body && response.status === 412) return undefined;
+    const lost = (/** @type {any} */ error) => {
+      const text = [`${url.origin}: ${error.cause?.message || error.message}`, ...unreadVariables(this.#env)];
+      throw transient(new Error(text.join('; '), { cause: error }));
+    };
+    const response = await fetch(url, { method, headers, body, signal }).catch(lost);
+    const [{ status }, answer] = [response, await response.arrayBuffer().catch(lost)];
+    if (response.ok || (method === 'DELETE' && status === 404)) return answer;
+    if (isConditional && (status === 412 || status === 304)) return undefined;
     // Report only the code and the message, because other elements may echo credentials.
     const xml = new TextDecoder().decode(answer);
-    throw new Error([`HTTP ${response.status}`, ...elements(xml, 'Code'), ...elements(xml, 'Message')].join(': '));
+    const error = new Error([`HTTP ${status}`, ...elements(xml, 'Code'), ...elements(xml, 'Message')].join(': '));
+    const mayPass = [408, 409, 429].includes(status) || (status >= 500 && status !== 501);
+    throw mayPass || elements(xml, 'Code')[0] === 'RequestTimeout' ? transient(error) : error;
   }
 
   /**
@@ -128,13 +160,13 @@ export class S3 {
    * @param {URL} url
    * @param {Uint8Array<ArrayBuffer>} [body]
    */
-  async #signedHeaders(method, url, body) {
+  async #signedHeaders(method, url, body, isConditional = false) {
     const { AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret, AWS_SESSION_TOKEN: session } = this.#env;
     const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
     const hash = await sha256(body ?? new Uint8Array());
     // The signature needs the headers in alphabetical order.
     const headers = {
-      ...body && { 'if-none-match': '*' },
+      ...isConditional && { 'if-none-match': '*' },
       'x-amz-content-sha256': hash,
       'x-amz-date': time,
       ...session && { 'x-amz-security-token': session },

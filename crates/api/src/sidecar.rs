@@ -92,6 +92,9 @@ pub struct MemberState {
     /// A revision at which the data differs from that of the followed cluster, or 0.
     #[prost(int64, tag = "10")]
     pub differs_at: i64,
+    /// Whether compacted history is kept only because it is not archived yet.
+    #[prost(bool, tag = "11")]
+    pub awaits_archive: bool,
 }
 
 /// A message of a client.
@@ -138,6 +141,9 @@ pub struct Archived {
     /// The history up to this revision is in the archive.
     #[prost(int64, tag = "1")]
     pub revision: i64,
+    /// Whether the last attempt to use the archive has failed.
+    #[prost(bool, tag = "2")]
+    pub is_failing: bool,
 }
 
 /// Lines for `endpoint status`. Empty ones are left out.

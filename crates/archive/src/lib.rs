@@ -18,9 +18,11 @@ mod object;
 mod part;
 mod rebuild;
 mod retention;
+mod survey;
 
 pub use name::{Catalog, ChangesName, EndMarker, Name, StateName};
 pub use object::{Invalid, Key, NONCE_BYTES, open, seal};
 pub use part::{Moment, Part, PartSplitter, Unversioned};
 pub use rebuild::{Gap, Rebuild, Rebuilt, RestorePoint};
-pub use retention::{Retention, expired_objects};
+pub use retention::{Retention, expired_objects, replacing_states};
+pub use survey::{Extent, Missing, Survey};

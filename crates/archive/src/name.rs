@@ -22,7 +22,7 @@ pub struct ChangesName {
     /// The object holds the changes after this revision.
     pub after: i64,
     /// Numbers the objects that begin after the same revision. There are several if only leases,
-    /// users or roles changed, which does not advance the revision.
+    /// users or roles changed, which does not advance the revision. Numbers may be skipped.
     pub number: u32,
 }
 
@@ -144,8 +144,20 @@ impl FromIterator<Name> for Catalog {
 impl Catalog {
     /// The pieces of a full state, in order.
     pub fn pieces_of(&self, state: StateName) -> impl Iterator<Item = Name> {
-        let pieces = self.pieces.iter().filter(move |piece| piece.0 == state);
+        let first = self.pieces.partition_point(|piece| piece.0 < state);
+        let pieces = self.pieces[first..].iter().take_while(move |piece| piece.0 == state);
         pieces.map(|&(state, after)| Name::Piece(state, after))
+    }
+
+    /// The pieces of a full state, and then its end marker.
+    pub fn objects_of(&self, state: StateName, marker: EndMarker) -> impl Iterator<Item = Name> {
+        self.pieces_of(state).chain([Name::End(state, marker)])
+    }
+
+    /// The objects of all complete states, and then those with changes.
+    pub fn objects(&self) -> impl Iterator<Item = Name> {
+        let states = self.states.iter().flat_map(|&(state, marker)| self.objects_of(state, marker));
+        states.chain(self.changes.iter().map(|&changes| Name::Changes(changes)))
     }
 
     /// The objects that may hold changes after `revision`. The first may begin before it.

@@ -95,6 +95,12 @@ impl Rebuild {
         self.is_complete
     }
 
+    /// The revision up to which all rows have been added.
+    #[must_use]
+    pub fn revision(&self) -> i64 {
+        self.revision
+    }
+
     /// Adds the next part.
     ///
     /// # Errors
@@ -102,6 +108,10 @@ impl Rebuild {
     pub fn add_part(&mut self, part: Part) -> Result<(), Gap> {
         if part.after > self.revision {
             return Err(Gap { after: self.revision, until: part.after });
+        }
+        // A part that ends earlier has older leases and users than the full state or part before.
+        if part.revision < self.revision {
+            return Ok(());
         }
         // Skip the rows that were already added: the parts of two leaders may overlap.
         let duplicates = part.rows.partition_point(|row| revision_of(row) <= self.revision);
@@ -113,7 +123,9 @@ impl Rebuild {
             self.unversioned[1] = new;
             self.unversioned_revision = part.revision;
         }
-        for moment in part.moments {
+        // Skip samples from before the full state, which may lack the rows of their revisions.
+        let known = self.moment.revision;
+        for moment in part.moments.into_iter().filter(|moment| moment.revision >= known) {
             if matches!(self.point, RestorePoint::Time(time_ms) if moment.time_ms > time_ms) {
                 self.is_complete = true;
                 break;
@@ -223,6 +235,19 @@ mod tests {
         rebuild.add_part(part(5, 5, &[(1000, 5)])).expect("there is no gap");
         assert!(rebuild.is_complete());
         assert_eq!(rebuild.finish().unversioned.leases.len(), 1);
+    }
+
+    #[test]
+    fn changes_from_before_a_state_do_not_set_it_back() {
+        let mut rebuild = Rebuild::new(RestorePoint::Time(3500));
+        rebuild.add_part(part(0, 8, &[(3000, 8)])).expect("there is no gap");
+        rebuild.add_part(part(5, 9, &[(2000, 7), (4000, 9)])).expect("there is no gap");
+        assert_eq!(rebuild.finish().moment.revision, 8);
+
+        let mut rebuild = Rebuild::new(RestorePoint::Newest);
+        rebuild.add_part(part(0, 8, &[(3000, 8)])).expect("there is no gap");
+        rebuild.add_part(part(5, 7, &[(2000, 7)])).expect("there is no gap");
+        assert_eq!(rebuild.finish().unversioned.leases[0].id, 8);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::name::{Catalog, Name};
+use crate::name::{Catalog, EndMarker, Name, StateName};
 
 /// How long history is kept: all recent changes, and before them daily and weekly full states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,11 +22,7 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 /// come first, so that a state never looks complete while pieces of it are missing.
 #[must_use]
 pub fn expired_objects(catalog: &Catalog, keep: &Retention, now_ms: u64) -> Vec<Name> {
-    let cutoff_ms = now_ms.saturating_sub(keep.all_ms);
-    // Find the newest state that is not after the cutoff. Every later revision can be restored from
-    // it, so it and all newer objects are kept.
-    let base_index = catalog.states.iter().rposition(|(_, marker)| marker.time_ms <= cutoff_ms);
-    let Some(base_index) = base_index else { return Vec::new() };
+    let Some(base_index) = base_index(catalog, keep, now_ms) else { return Vec::new() };
     let mut periods = BTreeSet::new();
     let mut is_kept = |time_ms: u64| {
         let age = now_ms.saturating_sub(time_ms);
@@ -53,10 +49,38 @@ pub fn expired_objects(catalog: &Catalog, keep: &Retention, now_ms: u64) -> Vec<
         .collect()
 }
 
+/// The states that take the place of the [`expired_objects`]: the one from which all kept changes
+/// are restored, and those that stand for the day or week of a deleted state.
+#[must_use]
+pub fn replacing_states(
+    catalog: &Catalog,
+    keep: &Retention,
+    now_ms: u64,
+) -> BTreeSet<(StateName, EndMarker)> {
+    let expired: BTreeSet<Name> = expired_objects(catalog, keep, now_ms).into_iter().collect();
+    let base_index = base_index(catalog, keep, now_ms).filter(|_| !expired.is_empty());
+    let Some(base_index) = base_index else { return BTreeSet::new() };
+    let (mut replacing, mut kept) = (BTreeSet::from([catalog.states[base_index]]), None);
+    for &(state, marker) in &catalog.states[..base_index] {
+        match expired.contains(&Name::End(state, marker)) {
+            true => replacing.extend(kept),
+            false => kept = Some((state, marker)),
+        }
+    }
+    replacing
+}
+
+/// Finds the newest state that is older than the changes to keep. Every later revision can be
+/// restored from it, so it and all newer objects are kept.
+fn base_index(catalog: &Catalog, keep: &Retention, now_ms: u64) -> Option<usize> {
+    let cutoff_ms = now_ms.saturating_sub(keep.all_ms);
+    catalog.states.iter().rposition(|(_, marker)| marker.time_ms <= cutoff_ms)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::name::{ChangesName, EndMarker, StateName};
+    use crate::name::ChangesName;
 
     const HOUR_MS: u64 = 60 * 60 * 1000;
 
@@ -79,8 +103,7 @@ mod tests {
         let keep = Retention { all_ms: 48 * HOUR_MS, days_ms: 7 * DAY_MS, weeks_ms: 21 * DAY_MS };
         let now = hours * HOUR_MS;
         let deleted: BTreeSet<Name> = expired_objects(&catalog, &keep, now).into_iter().collect();
-        let remaining: Catalog =
-            names_of(&catalog).filter(|name| !deleted.contains(name)).collect();
+        let remaining: Catalog = catalog.objects().filter(|name| !deleted.contains(name)).collect();
 
         let first = remaining.changes[0].after as u64;
         assert_eq!(first, hours - 48, "exactly 48 hours of changes must be kept");
@@ -95,11 +118,8 @@ mod tests {
         }
         assert_eq!(remaining.pieces.len(), remaining.states.len());
         assert!(expired_objects(&remaining, &keep, now).is_empty(), "a second run deleted objects");
-    }
-
-    fn names_of(catalog: &Catalog) -> impl Iterator<Item = Name> {
-        let states = catalog.states.iter().map(|&(state, marker)| Name::End(state, marker));
-        let pieces = catalog.pieces.iter().map(|&(state, after)| Name::Piece(state, after));
-        states.chain(pieces).chain(catalog.changes.iter().map(|&name| Name::Changes(name)))
+        let replacing = replacing_states(&catalog, &keep, now);
+        assert!(replacing.iter().eq(&remaining.states[..=days.len()]), "{replacing:?}");
+        assert!(replacing_states(&remaining, &keep, now).is_empty());
     }
 }

@@ -408,7 +408,7 @@ const COMMANDS: &[Command] = &[
     ),
     command(
         "archive",
-        "list|restore",
+        "list|verify|restore",
         "Restore a point in time from an archive of `kvorum server --archive`",
         &[],
         Archive,

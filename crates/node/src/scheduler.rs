@@ -46,6 +46,9 @@ pub(crate) enum Next {
 /// The delay before a job that ran out of disk space is retried.
 pub(crate) const RETRY_MS: u64 = 1000;
 
+/// How long a physical compaction waits for an archive that is not known to fail.
+pub(crate) const ARCHIVE_WAIT_MS: u64 = 2000;
+
 /// The delay before a failed copy is retried.
 const COPY_RETRY_MS: u64 = 60_000;
 
@@ -66,6 +69,7 @@ pub(crate) struct StoreScheduler {
     pub(crate) history_until: u64,
     /// The last archived revision, which purges must not pass; `i64::MAX` without an archive.
     pub(crate) archived: i64,
+    pub(crate) is_archive_failing: bool,
     /// Jobs that need disk space are not tried before `space_retry_at`, and copies not before
     /// `copy_retry_at`.
     pub(crate) space_retry_at: u64,

@@ -1,9 +1,22 @@
-// Archive storage in a directory: see `Storage` in crates/sidecar/src/archive/objects.rs.
+// Archive storage in a directory: see `Storage` in crates/sidecar/src/archive/storage.rs.
 
 /// <reference types="node" />
 
-import { link, mkdir, open, readFile, readdir, rm, rmdir } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { link, mkdir, open, readFile, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+
+/** Returns a catch handler that ignores errors with these codes. @param {string[]} codes */
+const ignoring = (...codes) => (/** @type {NodeJS.ErrnoException} */ error) => {
+  if (!codes.includes(error.code ?? '')) throw error;
+  return undefined;
+};
+
+/** @param {string} path */
+async function syncDirectory(path) {
+  const directory = await open(path);
+  // Windows and some network file systems have no such call: they make a name durable themselves.
+  await directory.sync().catch(ignoring('EINVAL', 'ENOTSUP', 'ENOSYS', 'EPERM')).finally(() => directory.close());
+}
 
 export class Directory {
   #path;
@@ -15,21 +28,36 @@ export class Directory {
 
   /** @param {string} name @param {Uint8Array} bytes */
   async create(name, bytes) {
-    const path = join(this.#path, name);
+    // A hard link never replaces a file. Where there are none, as on FAT, SMB and many FUSE file
+    // systems, this fails, and the sidecar uses `write`.
+    return this.#put(name, bytes, (from, to) => link(from, to).then(() => true, ignoring('EEXIST')));
+  }
+
+  /** @param {string} name @param {Uint8Array} bytes */
+  async write(name, bytes) {
+    await this.#put(name, bytes, rename);
+  }
+
+  /**
+   * Writes a file atomically and durably. Returns whether `publish` has returned true.
+   *
+   * @param {string} name
+   * @param {Uint8Array} bytes
+   * @param {(from: string, to: string) => Promise<unknown>} publish gives the file its final name
+   */
+  async #put(name, bytes, publish) {
+    const path = resolve(this.#path, name);
     const temporary = join(dirname(path), `.new-${crypto.randomUUID()}`);
-    await mkdir(dirname(path), { recursive: true });
+    const firstNew = await mkdir(dirname(path), { recursive: true });
     try {
       // The archive holds all data, so only its owner may read it.
       const file = await open(temporary, 'wx', 0o600);
       await file.writeFile(bytes).then(() => file.sync()).finally(() => file.close());
-      // Unlike a rename, a link never replaces another file.
-      await link(temporary, path);
-      const parent = await open(dirname(path));
-      await parent.sync().finally(() => parent.close());
-      return true;
-    } catch (error) {
-      if (/** @type {NodeJS.ErrnoException} */ (error).code === 'EEXIST') return false;
-      throw error;
+      const isNew = await publish(temporary, path) === true;
+      for (let named = path; named.length >= (firstNew ?? path).length; named = dirname(named)) {
+        await syncDirectory(dirname(named));
+      }
+      return isNew;
     } finally {
       await rm(temporary, { force: true });
     }
@@ -49,11 +77,13 @@ export class Directory {
 
   /** @param {string} directory @param {string} after @returns {Promise<string[]>} */
   async list(directory, after) {
-    const names = await Promise.all((await this.#entries(directory)).map((entry) => {
+    const names = await Promise.all((await this.#entries(directory)).map(async (entry) => {
       const name = `${directory}/${entry.name}`;
-      return entry.isDirectory() ? this.list(name, after) : name;
+      if (entry.isDirectory()) return this.list(name, after);
+      // Skip empty files: a page leaves one if its browser is killed during a write.
+      return name > after && (await stat(join(this.#path, name)).catch(ignoring('ENOENT')))?.size ? [name] : [];
     }));
-    return names.flat().filter((name) => name > after);
+    return names.flat();
   }
 
   async directories() {

@@ -6,7 +6,7 @@
 import { accessTo } from '../access.js';
 import { instantiate } from '../kvorum_sidecar.js';
 import { checkOptions } from '../options.js';
-import { S3 } from '../s3.js';
+import { S3, unreadVariables } from '../s3.js';
 import { Upstream } from '../upstream.js';
 import { Directory } from './directory.js';
 import { secured } from './https.js';
@@ -59,6 +59,7 @@ function archiveOptions(options) {
     throw new TypeError('the key of an archive must be a string or a Uint8Array');
   }
   const storage = scheme === 's3' ? new S3(url, process.env) : new Directory(url.replace('file://', ''));
+  if (scheme === 's3') for (const text of unreadVariables(process.env)) process.emitWarning(text);
   const texts = Object.entries(options).map(([name, value]) => [name, textOf(value)]);
   return { ...Object.fromEntries(texts), storage, key: typeof key === 'string' ? new TextEncoder().encode(key) : key };
 }

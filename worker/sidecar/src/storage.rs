@@ -5,8 +5,12 @@ use api::Bytes;
 use async_trait::async_trait;
 use js_sys::{Array, Promise, Uint8Array};
 use send_wrapper::SendWrapper;
+use sidecar::archive::Transient;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
+
+/// The `name` of the errors that are [`Transient`].
+const TRANSIENT: &str = "TransientError";
 
 #[wasm_bindgen]
 extern "C" {
@@ -15,6 +19,9 @@ extern "C" {
 
     #[wasm_bindgen(method)]
     fn create(this: &Storage, name: &str, bytes: Vec<u8>) -> Promise;
+
+    #[wasm_bindgen(method)]
+    fn write(this: &Storage, name: &str, bytes: Vec<u8>) -> Promise;
 
     #[wasm_bindgen(method)]
     fn read(this: &Storage, name: &str) -> Promise;
@@ -33,8 +40,12 @@ pub(crate) struct JsStorage(pub(crate) SendWrapper<Storage>);
 
 #[async_trait]
 impl sidecar::archive::Storage for JsStorage {
-    async fn create(&self, name: &str, bytes: Vec<u8>) -> Result<bool> {
-        resolve(self.0.create(name, bytes), JsValue::is_truthy).await
+    async fn create(&self, name: &str, bytes: Bytes) -> Result<bool> {
+        resolve(self.0.create(name, bytes.into()), JsValue::is_truthy).await
+    }
+
+    async fn write(&self, name: &str, bytes: Bytes) -> Result<()> {
+        resolve(self.0.write(name, bytes.into()), |_| ()).await
     }
 
     async fn read(&self, name: &str) -> Result<Bytes> {
@@ -59,7 +70,11 @@ fn resolve<T>(promise: Promise, convert: fn(&JsValue) -> T) -> impl Future<Outpu
     SendWrapper::new(async move {
         match JsFuture::from(promise).await {
             Ok(value) => Ok(convert(&value)),
-            Err(error) => Err(anyhow!("{}", error.unchecked_into::<js_sys::Error>().message())),
+            Err(error) => {
+                let error = error.unchecked_into::<js_sys::Error>();
+                let text = String::from(error.message());
+                Err(if error.name() == TRANSIENT { Transient(text).into() } else { anyhow!(text) })
+            }
         }
     })
 }

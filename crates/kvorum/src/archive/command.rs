@@ -1,7 +1,7 @@
-//! `kvorum ctl archive`: lists the time ranges in an archive, and restores a point in time.
+//! `kvorum ctl archive`: its arguments, and the restore of a point in time.
 
 use std::ffi::OsString;
-use std::fmt::Write as _;
+use std::fmt;
 use std::fs::{self, Permissions};
 use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt as _;
@@ -10,19 +10,23 @@ use std::process::ExitCode;
 
 use anyhow::{Result, anyhow, bail};
 use api::{Code, Error};
-use archive::{Catalog, Moment, Name, Rebuilt, RestorePoint};
+use archive::{Moment, Rebuilt, RestorePoint};
 use backup::Metadata;
 use clap::{Parser, Subcommand};
 use ctl::File as _;
 use sidecar::archive::{Archive, format_time, parse_moment};
+use tracing::{Event, Level};
+use tracing_subscriber::Registry;
+use tracing_subscriber::fmt::format::{DefaultFields, Writer};
+use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields as _};
 
-use super::KeyArgs;
+use super::{KeyArgs, inspect};
 use crate::ctl::files;
 
 /// A restore writes to this directory, and renames it to `member` once it is complete.
 const STAGING_DIR: &str = "member.new";
 
-/// List and restore what `kvorum server --archive` has written
+/// List, verify and restore what `kvorum server --archive` has written
 #[derive(Debug, Parser)]
 #[command(name = "archive", bin_name = "kvorum ctl archive")]
 struct ArchiveCli {
@@ -32,34 +36,45 @@ struct ArchiveCli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Show the time ranges that can be restored
+    /// Show the time ranges that can be restored, and the holes between them
     List {
-        /// The archive, as in `kvorum server --archive`
-        url: String,
         #[command(flatten)]
-        key: KeyArgs,
+        from: Source,
+        /// Trust the names of the objects instead of reading them: lost objects go unnoticed
+        #[arg(long)]
+        quick: bool,
     },
+    /// Read all objects, and name those that are missing or damaged
+    Verify(Source),
     /// Restore a point in time to a data directory, or to a backup for etcd
     Restore(RestoreArgs),
 }
 
 #[derive(Debug, clap::Args)]
-struct RestoreArgs {
+struct Source {
     /// The archive, as in `kvorum server --archive`
     url: String,
+    /// The cluster, if the archive has several
+    #[arg(long, value_name = "ID")]
+    cluster: Option<String>,
+    #[command(flatten)]
+    key: KeyArgs,
+}
+
+#[derive(Debug, clap::Args)]
+struct RestoreArgs {
+    #[command(flatten)]
+    from: Source,
     /// The backup file to write, for `etcdutl snapshot restore` or Kvorum
     #[arg(required_unless_present = "data_dir", conflicts_with = "data_dir")]
     file: Option<PathBuf>,
     /// The data directory to create, for `kvorum server --data-dir`
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// A revision, a time in UTC such as "2026-12-31 23:59:00", or how long ago, such as 10m
-    /// [default: the latest revision]
+    /// A revision, a time in UTC such as "2026-12-31 23:59:00", a time with an offset such as
+    /// 2026-12-31T23:59:00+01:00, or how long ago, such as 10m [default: the latest revision]
     #[arg(long, value_name = "MOMENT", value_parser = parse_moment)]
     at: Option<RestorePoint>,
-    /// The cluster to restore, if the archive has several
-    #[arg(long, value_name = "ID")]
-    cluster: Option<String>,
     /// Increase the revision by this number, so that clients never see it decrease
     #[arg(long, value_name = "N", default_value_t = 0, requires = "mark_compacted",
         value_parser = clap::value_parser!(i64).range(0..))]
@@ -67,22 +82,15 @@ struct RestoreArgs {
     /// Mark all history as compacted, so that watchers start over
     #[arg(long, requires = "bump_revision")]
     mark_compacted: bool,
-    #[command(flatten)]
-    key: KeyArgs,
 }
 
 /// Runs the command with the arguments that follow `archive`.
 pub(crate) async fn run(argv: Vec<OsString>) -> ExitCode {
     let cli = crate::args::parse::<ArchiveCli>(std::iter::once("archive".into()).chain(argv));
-    let result = match cli.command {
-        Command::List { url, key } => list(&url, &key).await,
-        Command::Restore(args) => restore(&args).await,
-    };
-    match result {
-        Ok(text) => {
-            print!("{text}");
-            ExitCode::SUCCESS
-        }
+    let log = tracing_subscriber::fmt().with_max_level(Level::WARN).with_writer(std::io::stderr);
+    log.event_format(Warning).init();
+    match dispatch(cli.command).await {
+        Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("Error: {}", ctl::hide_secrets(&format!("{error:#}")));
             ExitCode::FAILURE
@@ -90,60 +98,44 @@ pub(crate) async fn run(argv: Vec<OsString>) -> ExitCode {
     }
 }
 
-async fn list(url: &str, key: &KeyArgs) -> Result<String> {
-    let archive = key.open(url)?;
-    let mut ranges = Vec::new();
-    for cluster in archive.clusters().await? {
-        // The catalog omits changes that are not needed for the given point. Ask for revision 0, so
-        // that it omits none.
-        let catalog = archive.catalog(&cluster, RestorePoint::Revision(0)).await?;
-        let spans = restorable_ranges(&archive, &cluster, &catalog).await?;
-        ranges.extend(spans.into_iter().map(|(first, last)| (first, last, cluster.clone())));
-    }
-    ranges.sort_unstable_by_key(|(first, ..)| first.time_ms);
-    let mut text = format!("{:16}  {:20}  {:20}  REVISIONS\n", "CLUSTER", "FROM", "UNTIL");
-    for (first, last, cluster) in ranges {
-        let (from, until) = (format_time(first.time_ms), format_time(last.time_ms));
-        writeln!(text, "{cluster}  {from}  {until}  {} to {}", first.revision, last.revision)?;
-    }
-    Ok(text)
-}
-
-/// The first and the last point in time of each gapless range in a cluster's archive. An archive
-/// consists of states (full copies of the store) and of objects with the changes between them.
-async fn restorable_ranges(
-    archive: &Archive,
-    cluster: &str,
-    catalog: &Catalog,
-) -> Result<Vec<(Moment, Moment)>> {
-    let mut ranges: Vec<(Moment, Moment)> = Vec::new();
-    for (index, &(state, marker)) in catalog.states.iter().enumerate() {
-        let moment = Moment { time_ms: marker.time_ms, revision: state.revision };
-        let next = catalog.states.get(index + 1);
-        // The last object with changes between this state and the next, if any.
-        let changes = catalog.changes.iter().rev().find(|changes| {
-            changes.after >= state.revision
-                && next.is_none_or(|(next, _)| changes.after < next.revision)
-        });
-        let end = match changes {
-            Some(&changes) => {
-                let part = archive.read(cluster, Name::Changes(changes)).await?;
-                part.moments.last().copied().unwrap_or(moment)
-            }
-            None => moment,
-        };
-        match ranges.last_mut() {
-            Some((_, last)) if !marker.after_gap && last.revision >= state.revision => *last = end,
-            _ => ranges.push((moment, end)),
+async fn dispatch(command: Command) -> Result<()> {
+    match command {
+        Command::List { from, quick } => {
+            inspect::list(&from.open().await?, from.cluster.as_deref(), quick).await
         }
+        Command::Verify(from) => {
+            inspect::verify(&from.open().await?, from.cluster.as_deref()).await
+        }
+        Command::Restore(args) => restore(&args).await,
     }
-    Ok(ranges)
 }
 
-/// Restores the requested point in time. Returns the message to print.
-async fn restore(args: &RestoreArgs) -> Result<String> {
-    let archive = args.key.open(&args.url)?;
-    let cluster = archive.choose(args.cluster.as_deref()).await?;
+impl Source {
+    async fn open(&self) -> Result<Archive> {
+        self.key.find(self.key.open(&self.url)?).await
+    }
+}
+
+/// Formats a log event as the other commands print a warning.
+struct Warning;
+
+impl FormatEvent<Registry, DefaultFields> for Warning {
+    fn format_event(
+        &self,
+        context: &FmtContext<'_, Registry, DefaultFields>,
+        mut writer: Writer<'_>,
+        event: &Event<'_>,
+    ) -> fmt::Result {
+        write!(writer, "Warning: ")?;
+        context.field_format().format_fields(writer.by_ref(), event)?;
+        writeln!(writer)
+    }
+}
+
+/// Restores the requested point in time.
+async fn restore(args: &RestoreArgs) -> Result<()> {
+    let archive = args.from.open().await?;
+    let cluster = archive.choose(args.from.cluster.as_deref()).await?;
     let point = args.at.unwrap_or(RestorePoint::Newest);
     let rebuilt = archive.rebuild(&cluster, point).await?;
     let Moment { time_ms, revision } = rebuilt.moment;
@@ -162,7 +154,8 @@ async fn restore(args: &RestoreArgs) -> Result<String> {
     };
     let bump_note =
         if args.mark_compacted { format!(", which is now {bumped}") } else { String::new() };
-    Ok(format!("restored revision {revision}{bump_note}, of {}: {hint}\n", format_time(time_ms)))
+    println!("restored revision {revision}{bump_note}, of {}: {hint}", format_time(time_ms));
+    Ok(())
 }
 
 /// Creates a data directory from which a member starts a new cluster.

@@ -1,22 +1,28 @@
 //! `--archive` and `kvorum ctl archive`: their flags, and the storage in a bucket or a directory.
 //! The crate `sidecar` writes and reads the archive.
 
+mod aws;
+mod bucket;
 pub(crate) mod command;
+mod directory;
 mod http;
-mod location;
+mod inspect;
+mod proxy;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use archive::{Key, RestorePoint, Retention};
 use clap::ArgAction;
-use sidecar::archive::{Archive, Settings, parse_keep};
+use sidecar::archive::{Archive, PROBE, Settings, Storage, parse_keep};
 use sidecar::parse_duration;
+use tracing::warn;
 
-use self::location::Location;
+use self::bucket::{Bucket, encoded_url};
+use self::directory::{Directory, with_hint};
 
 /// The file in which a restored data directory records the id of the archived cluster.
 const ORIGIN_FILE: &str = "member/archive";
@@ -25,7 +31,7 @@ const ORIGIN_FILE: &str = "member/archive";
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ArchiveArgs {
     /// Where to archive all changes: s3://BUCKET/PREFIX, with the credentials in AWS_ACCESS_KEY_ID
-    /// and AWS_SECRET_ACCESS_KEY, or a directory
+    /// and AWS_SECRET_ACCESS_KEY or of AWS_PROFILE, or a directory
     #[arg(long, env = "KVORUM_ARCHIVE", value_name = "URL")]
     archive: Option<String>,
     /// How often changes are archived
@@ -54,14 +60,41 @@ pub(crate) struct KeyArgs {
 }
 
 impl KeyArgs {
+    /// Opens `s3://BUCKET/PREFIX`, `file:///DIR` or a directory.
     fn open(&self, url: &str) -> Result<Archive> {
         let read = |path: &PathBuf| {
             let context = || format!("the key in {}", path.display());
-            Key::new(&fs::read(path).with_context(context)?).with_context(context)
+            let secret = fs::read(path).map_err(|error| with_hint(error, "LoadCredential="));
+            Key::new(&secret.with_context(context)?).with_context(context)
         };
         let key = self.archive_key_file.as_ref().map(read).transpose()?;
-        let storage = Arc::new(Location::open(url)?);
+        let storage: Arc<dyn Storage> = match url.split_once("://").unwrap_or(("file", url)) {
+            ("file", dir) => Arc::new(Directory(dir.into())),
+            ("s3", name) => Arc::new(Bucket::open(name)?),
+            (scheme, _) => {
+                bail!("an archive is s3://BUCKET/PREFIX or a directory, not {scheme}://")
+            }
+        };
         Ok(Archive { url: url.to_owned(), storage, key, memory_bytes: u64::MAX })
+    }
+
+    /// The archive to read: the given one or, if that is empty, the one that an earlier version has
+    /// written under the percent-encoded prefix.
+    async fn find(&self, archive: Archive) -> Result<Archive> {
+        let Some(url) = encoded_url(&archive.url) else { return Ok(archive) };
+        let earlier = self.open(&url)?;
+        // Only later versions write the probe: with it, the other prefix is another archive's own.
+        if !earlier.clusters().await.is_ok_and(|clusters| !clusters.is_empty())
+            || earlier.storage.read(PROBE).await.is_ok()
+        {
+            return Ok(archive);
+        }
+        if archive.clusters().await?.is_empty() {
+            warn!("reading {url}, where an earlier version has stored this archive");
+            return Ok(earlier);
+        }
+        warn!("the moments that an earlier version has archived are in {url}");
+        Ok(archive)
     }
 }
 
@@ -77,10 +110,11 @@ impl ArchiveArgs {
         let Some(url) = &self.archive else { return Ok(None) };
         let archive = self.key.open(url).context("--archive")?;
         let point = self.archive_restore.then_some(RestorePoint::Newest);
-        if let Some(is_alone) = is_alone
-            && let Some(cluster) = archive.to_restore(point, is_alone).await?
-        {
-            command::restore_newest(&archive, &cluster, dir).await?;
+        if let Some(is_alone) = is_alone {
+            let source = self.key.find(archive.clone()).await?;
+            if let Some(cluster) = source.to_restore(point, is_alone).await? {
+                command::restore_newest(&source, &cluster, dir).await?;
+            }
         }
         let origin = fs::read_to_string(dir.join(ORIGIN_FILE)).ok();
         Ok(Some(Settings {

@@ -11,7 +11,7 @@ use crate::common::server::{self, Load, Server};
 
 impl Bucket {
     /// Gives a server the flags and variables to archive into this bucket.
-    fn archive(&self, server: Server, url: &str) -> Server {
+    pub(crate) fn archive(&self, server: Server, url: &str) -> Server {
         let server = server.with(&["--archive", url, "--archive-interval", "200ms"]);
         self.env().into_iter().fold(server, |server, (name, value)| server.with_env(name, value))
     }
@@ -22,19 +22,19 @@ fn kvorum() -> &'static Path {
 }
 
 /// Runs a `kvorum ctl` command that must succeed, and returns its output.
-fn ctl(server: &Server, args: &[&str]) -> String {
+pub(crate) fn ctl(server: &Server, args: &[&str]) -> String {
     let printed = run(kvorum(), &server.address(), args, b"");
     assert_eq!(printed.code, Some(0), "{args:?}: {printed:?}");
     printed.out
 }
 
-fn archive(env: &[(&'static str, String)], args: &[&str]) -> Output {
+pub(crate) fn archive(env: &[(&'static str, String)], args: &[&str]) -> Output {
     let mut command = Command::new(kvorum());
     command.args(["ctl", "archive"]).args(args).envs(env.iter().cloned());
     command.output().expect("run the command")
 }
 
-fn text(output: &Output) -> String {
+pub(crate) fn text(output: &Output) -> String {
     String::from_utf8_lossy(&[&*output.stdout, &output.stderr].concat()).into_owned()
 }
 
@@ -43,7 +43,7 @@ fn now() -> Duration {
 }
 
 /// Waits until all writes before this call have been archived.
-async fn wait_until_archived(servers: &[&Server]) {
+pub(crate) async fn wait_until_archived(servers: &[&Server]) {
     let (started, written) = (Instant::now(), now());
     loop {
         for server in servers {
@@ -64,7 +64,7 @@ async fn wait_until_archived(servers: &[&Server]) {
 }
 
 /// Starts a new server on this data directory.
-async fn started_from(data: &Path) -> Server {
+pub(crate) async fn started_from(data: &Path) -> Server {
     let mut server = server::members(&["default"]).remove(0).at(data.into());
     server.start_and_wait().await;
     server
@@ -233,20 +233,8 @@ async fn compacted_history_stays_until_it_is_archived() {
     ctl(&server, &["put", "k", "2"]);
     ctl(&server, &["del", "k"]);
     ctl(&server, &["put", "k", "3"]);
-    let address = server.address();
-    let compaction = tokio::task::spawn_blocking(move || {
-        run(kvorum(), &address, &["compact", "5", "--physical", "--command-timeout", "20s"], b"")
-    });
-    // Wait until the compaction is applied, which makes reads at revision 3 fail.
-    let is_compacted =
-        || run(kvorum(), &server.address(), &["get", "k", "--rev", "3"], b"").code != Some(0);
-    let started = Instant::now();
-    while !is_compacted() {
-        assert!(started.elapsed() < WAIT, "the compaction is not applied");
-    }
+    ctl(&server, &["compact", "5", "--physical", "--command-timeout", "20s"]);
     bucket.listen();
-    let compacted = compaction.await.expect("no panic");
-    assert_eq!(compacted.code, Some(0), "{compacted:?}");
     wait_until_archived(&[&server]).await;
 
     let list = text(&archive(&bucket.env(), &["list", url]));

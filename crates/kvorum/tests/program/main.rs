@@ -5,6 +5,7 @@
 mod common;
 
 mod archive;
+mod archive_storage;
 mod backup;
 mod bad_input;
 mod bucket;

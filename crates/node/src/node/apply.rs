@@ -280,9 +280,11 @@ impl Node {
         let Some(caller) = caller else { return Ok(()) };
         match purges.filter(|revision| result.is_ok() && !self.is_purged(*revision)) {
             Some(revision) => {
-                let deadline = self.clock.now + self.config.timing.request_ms();
+                let since = self.clock.now;
+                let deadline = since + self.config.timing.request_ms();
                 self.wait(caller, deadline, Error::Timeout, move |node| {
-                    node.is_purged(revision).then(|| Ok(node.compaction_response()))
+                    (node.is_purged(revision) || node.gives_up_on_archive(since))
+                        .then(|| Ok(node.compaction_response()))
                 });
             }
             None => self.answer(caller, result),

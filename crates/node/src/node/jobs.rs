@@ -29,7 +29,7 @@ use crate::identity::Stored;
 use crate::io::Output;
 use crate::log::LogPosition;
 use crate::raft_node::RaftNode;
-use crate::scheduler::{JobKind, Next, RETRY_MS};
+use crate::scheduler::{ARCHIVE_WAIT_MS, JobKind, Next, RETRY_MS};
 
 impl Node {
     /// Gives the host a job, if there is one and none is in progress.
@@ -108,9 +108,23 @@ impl Node {
         let due =
             idle && (needed || !is_history_in_use && !self.snapshots.is_sending(self.clock.now));
         let base = self.state.store.base().filter(|_| due)?;
-        let awaits_archive =
-            base.summary().next_purge() > self.scheduler.archived && !self.is_short_of_space();
-        (base.summary().needs_purge() && !awaits_archive).then_some((JobKind::Purge, Job::Purge))
+        let is_ready = base.summary().needs_purge() && !self.awaits_archive();
+        is_ready.then_some((JobKind::Purge, Job::Purge))
+    }
+
+    /// Whether the next purge would delete history that is not archived yet, and can wait.
+    pub(super) fn awaits_archive(&self) -> bool {
+        let summary = self.state.store.base().map(|base| base.summary());
+        summary
+            .is_some_and(|base| base.needs_purge() && base.next_purge() > self.scheduler.archived)
+            && !self.is_short_of_space()
+    }
+
+    /// Whether a physical compaction that was applied at `since` is answered before its purge,
+    /// which waits for an archive that is away or slow.
+    pub(super) fn gives_up_on_archive(&self, since: u64) -> bool {
+        self.awaits_archive()
+            && (self.scheduler.is_archive_failing || self.clock.now >= since + ARCHIVE_WAIT_MS)
     }
 
     /// Whether the disk or the quota is nearly full, so that purges must not wait for the archive.

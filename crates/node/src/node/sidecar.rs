@@ -69,7 +69,10 @@ impl Node {
                 }
             }
             FromSidecar::Reply(reply) => self.reply_for_sidecar(reply),
-            FromSidecar::Archived(archived) => self.scheduler.archived = archived.revision,
+            FromSidecar::Archived(archived) => {
+                self.scheduler.archived = archived.revision;
+                self.scheduler.is_archive_failing = archived.is_failing;
+            }
             FromSidecar::Status(lines) => self.sidecar.lines = lines,
             FromSidecar::Nothing => {}
         }
@@ -150,6 +153,7 @@ impl Node {
             followed: followed.cluster,
             is_finishing: followed.is_finishing,
             differs_at: followed.differs_at,
+            awaits_archive: self.awaits_archive(),
         };
         let before = std::mem::replace(&mut self.sidecar.sent, state);
         (before != state).then(|| Output::Sidecar(state.into()))

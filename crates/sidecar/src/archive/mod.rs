@@ -2,22 +2,35 @@
 //! copy of the whole store).
 //!
 //! ```text
-//!  node ◄─ HistoryPart ─ upload, series ──► objects ──► rebuild ──► a new cluster, or a backup
-//!                        (at the leader)                   └──────► reader: keys for a branch
+//!  node ◄─ HistoryPart ─ upload, series, upkeep ─► writer ─► objects ─► storage
+//!                        (at the leader)                        ▲
+//!            a new cluster, a backup, a branch ◄─ rebuild ──────┤
+//!            what is missing or damaged ◄──────── verify ───────┘
 //! ```
 //!
 //! The history is read in the same way as for a backup, so writes never wait for the archive. The
 //! crate `archive` defines the names and contents of the objects.
 
+mod history;
 mod objects;
+mod observer;
 mod reader;
 mod rebuild;
+mod resume;
+mod samples;
 mod series;
 mod settings;
+mod storage;
+mod upkeep;
 mod upload;
+mod verify;
+mod writer;
 
 pub use archive::{Key, Rebuilt, RestorePoint};
 
-pub use self::objects::{Archive, Storage};
+pub use self::objects::Archive;
 pub use self::settings::{Settings, format_time, parse_keep, parse_moment};
+pub use self::storage::{LIST_PAGE, Storage, Transient};
 pub(crate) use self::upload::Archiving;
+pub use self::verify::Report;
+pub use self::writer::PROBE;

@@ -1,37 +1,16 @@
-//! Reads, writes and lists the objects of an archive. Each cluster has a directory with *full
+//! Reads and lists the objects of an archive. Each cluster has a directory with *full
 //! states* (copies of the whole store) and the changes between them.
 
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
-use api::Bytes;
-use archive::{Catalog, Key, Name, Part, RestorePoint, Retention};
-use async_trait::async_trait;
-use futures_util::future::try_join_all;
+use archive::{Catalog, ChangesName, Key, Name, Part, RestorePoint};
+use futures_util::{Stream, StreamExt as _, stream};
 
-use crate::runtime::{now_ms, random};
+use super::storage::{Storage, list_all, retried};
 
 /// The maximum number of concurrent requests to the storage.
 pub(super) const MAX_CONCURRENT: usize = 16;
-
-/// A bucket or a directory. Names consist of letters, digits, `-` and `/`.
-#[async_trait]
-pub trait Storage: Send + Sync {
-    /// Creates an object. Returns false, and changes nothing, if it already exists.
-    async fn create(&self, name: &str, bytes: Vec<u8>) -> Result<bool>;
-
-    /// Reads an object.
-    async fn read(&self, name: &str) -> Result<Bytes>;
-
-    /// Removes an object, if it exists.
-    async fn remove(&self, name: &str) -> Result<()>;
-
-    /// The objects in a directory and its subdirectories whose names sort after `after`.
-    async fn list(&self, directory: &str, after: &str) -> Result<Vec<String>>;
-
-    /// Lists the top-level directories.
-    async fn directories(&self) -> Result<Vec<String>>;
-}
 
 /// An archive, which may hold the histories of several clusters.
 #[derive(Clone)]
@@ -49,11 +28,8 @@ pub struct Archive {
 impl Archive {
     /// The ids of the archived clusters, sorted.
     pub async fn clusters(&self) -> Result<Vec<String>> {
-        let mut names = self
-            .storage
-            .directories()
-            .await
-            .with_context(|| format!("cannot list {}", self.url))?;
+        let names = retried(|| self.storage.directories()).await;
+        let mut names = names.with_context(|| format!("cannot list {}", self.url))?;
         names.retain(|name| name.len() == 16 && u64::from_str_radix(name, 16).is_ok());
         names.sort_unstable();
         Ok(names)
@@ -79,81 +55,69 @@ impl Archive {
         Ok(newest.map(|(_, cluster)| cluster))
     }
 
-    /// The last archived revision. The search starts at `known`, which is known to be archived.
-    pub(super) async fn last_revision(&self, cluster: &str, known: i64) -> Result<i64> {
-        let directory = format!("{cluster}/changes");
-        let listed = self.storage.list(&directory, &format!("{directory}/{known:019}")).await;
-        let names = listed.with_context(|| format!("cannot list {}", self.url))?;
-        let changes = |name: &String| match name_in(cluster, name) {
-            Some(Name::Changes(changes)) => Some(changes),
-            _ => None,
-        };
-        match names.iter().filter_map(changes).max() {
-            // There are no later changes, but a full state may have a later revision.
-            None => {
-                let states = self.storage.list(&format!("{cluster}/states"), "").await?;
-                let catalog: Catalog =
-                    states.iter().filter_map(|name| name_in(cluster, name)).collect();
-                Ok(catalog.states.last().map_or(known, |(state, _)| state.revision.max(known)))
-            }
-            Some(last) => Ok(self.read(cluster, Name::Changes(last)).await?.revision.max(known)),
-        }
-    }
-
-    /// Deletes the objects that the retention policy no longer needs.
-    pub(super) async fn delete_expired(&self, cluster: &str, keep: &Retention) -> Result<()> {
-        let catalog = self.catalog(cluster, RestorePoint::Revision(0)).await?;
-        let deleted = archive::expired_objects(&catalog, keep, now_ms());
-        // Delete end markers first, so that a partly deleted state never looks complete.
-        let (ends, others): (Vec<Name>, Vec<Name>) =
-            deleted.into_iter().partition(|name| matches!(name, Name::End(..)));
-        for names in ends.chunks(MAX_CONCURRENT).chain(others.chunks(MAX_CONCURRENT)) {
-            let names: Vec<String> = names.iter().map(|name| format!("{cluster}/{name}")).collect();
-            try_join_all(names.iter().map(|name| self.storage.remove(name))).await?;
-        }
-        Ok(())
-    }
-
-    /// Writes an object unless it already exists. Returns whether it was written, and its size.
-    pub(super) async fn create(
+    /// The last object with changes among those that begin at or after `from`.
+    pub(super) async fn last_changes(
         &self,
         cluster: &str,
-        name: Name,
-        part: &Part,
-    ) -> Result<(bool, u64)> {
-        let name = format!("{cluster}/{name}");
-        let key = self.key.as_ref().map(|key| Ok::<_, anyhow::Error>((key, random()?)));
-        let bytes = archive::seal(&name, part, key.transpose()?);
-        let length = bytes.len() as u64;
-        let created = self.storage.create(&name, bytes).await;
-        Ok((created.with_context(|| format!("cannot write {name}"))?, length))
+        from: i64,
+    ) -> Result<Option<ChangesName>> {
+        Ok(self.changes(cluster, from).await?.pop())
     }
 
     /// Reads an object.
     pub async fn read(&self, cluster: &str, name: Name) -> Result<Part> {
         let name = format!("{cluster}/{name}");
         let context = || format!("cannot read {name} in {}", self.url);
-        let bytes = self.storage.read(&name).await.with_context(context)?;
+        let bytes = retried(|| self.storage.read(&name)).await.with_context(context)?;
         archive::open(&name, &bytes, self.key.as_ref()).with_context(context)
+    }
+
+    /// Reads objects in order, and as many at once as fit in memory at 16 MiB each.
+    pub(super) fn read_all<'a>(
+        &'a self,
+        cluster: &'a str,
+        names: Vec<Name>,
+    ) -> impl Stream<Item = (Name, Result<Part>)> + Send + Unpin + 'a {
+        let concurrency = usize::try_from(self.memory_bytes >> 24)
+            .unwrap_or(MAX_CONCURRENT)
+            .clamp(2, MAX_CONCURRENT);
+        stream::iter(names)
+            .map(move |name| async move { (name, self.read(cluster, name).await) })
+            .buffered(concurrency)
     }
 
     /// Lists a cluster's full states, and the changes that are needed to restore `point`.
     pub async fn catalog(&self, cluster: &str, point: RestorePoint) -> Result<Catalog> {
-        let context = || format!("cannot list {}", self.url);
-        let parse = |name: &String| name_in(cluster, name);
-        let states = self.storage.list(&format!("{cluster}/states"), "").await;
-        let states = states.with_context(context)?;
-        let catalog: Catalog = states.iter().filter_map(parse).collect();
+        let mut catalog = self.states(cluster).await?;
         let state = point.state(&catalog);
-        let earlier = catalog.states.iter().take_while(|&&other| Some(other) != state);
-        // List from the previous state on. A changes object may begin before the chosen state and
-        // end after it, but it never spans two states.
-        let start_after = match (state, earlier.last()) {
-            (Some(_), Some((before, _))) => format!("{cluster}/changes/{:019}", before.revision),
-            _ => String::new(),
-        };
-        let changes = self.storage.list(&format!("{cluster}/changes"), &start_after).await;
-        Ok(states.iter().chain(&changes.with_context(context)?).filter_map(parse).collect())
+        let earlier = catalog.states.iter().take_while(|&&other| Some(other) != state).last();
+        // An object with changes may begin before the chosen state and end after it. That object
+        // rarely begins before the previous state, so try a listing from there first.
+        if let Some(((state, _), &(before, _))) = state.zip(earlier) {
+            catalog.changes = self.changes(cluster, before.revision).await?;
+            if catalog.changes.first().is_some_and(|first| first.after <= state.revision) {
+                return Ok(catalog);
+            }
+        }
+        catalog.changes = self.changes(cluster, 0).await?;
+        Ok(catalog)
+    }
+
+    /// Lists only the full states of a cluster.
+    pub(super) async fn states(&self, cluster: &str) -> Result<Catalog> {
+        self.list(cluster, "states", String::new()).await
+    }
+
+    /// Lists the objects with changes that begin at or after a revision.
+    async fn changes(&self, cluster: &str, from: i64) -> Result<Vec<ChangesName>> {
+        let after = format!("{cluster}/changes/{from:019}");
+        Ok(self.list(cluster, "changes", after).await?.changes)
+    }
+
+    async fn list(&self, cluster: &str, kind: &str, after: String) -> Result<Catalog> {
+        let names = list_all(&*self.storage, &format!("{cluster}/{kind}"), after).await;
+        let names = names.with_context(|| format!("cannot list {}", self.url))?;
+        Ok(names.iter().filter_map(|name| name_in(cluster, name)).collect())
     }
 }
 

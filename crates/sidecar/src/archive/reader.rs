@@ -71,7 +71,10 @@ impl Reader {
         }
         cache.truncate(CACHED_MAX - 1);
         let cluster = format!("{:016x}", self.member.state().cluster);
-        let rebuilt = self.archive.rebuild_prefix(&cluster, at, &prefix).await?;
+        let (rebuilt, gap) = self.archive.rebuild_prefix(&cluster, at, &prefix).await?;
+        if let Some(gap) = gap {
+            anyhow::bail!("{gap}: name that revision, or a later time");
+        }
         let mut pairs = BTreeMap::new();
         for row in rebuilt.rows {
             // Decoding from a slice copies the pair, so that the rest of the history can be freed.

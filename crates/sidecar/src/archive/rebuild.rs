@@ -4,10 +4,14 @@ use anyhow::{Context, Result, bail, ensure};
 use api::Message as _;
 use api::history::HistoryRow;
 use api::kv::KeyValue;
-use archive::{Catalog, EndMarker, Name, Rebuild, Rebuilt, RestorePoint, StateName};
-use futures_util::{StreamExt as _, stream};
+use archive::{Catalog, EndMarker, Name, Part, Rebuild, Rebuilt, RestorePoint, StateName};
+use futures_util::StreamExt as _;
+use tracing::warn;
 
-use super::objects::{Archive, MAX_CONCURRENT};
+use super::objects::Archive;
+use super::settings::format_time;
+use super::verify::is_damage;
+use crate::runtime::now_ms;
 
 impl Archive {
     /// Chooses the archived cluster that a member without data restores; `None` to start empty.
@@ -56,63 +60,138 @@ impl Archive {
         }
     }
 
-    /// Rebuilds the store at a restore point.
+    /// Rebuilds the store at a restore point. For a time in the future, or in a gap that the writer
+    /// has marked, it warns and returns the last moment before.
     pub async fn rebuild(&self, cluster: &str, point: RestorePoint) -> Result<Rebuilt> {
-        self.rebuild_prefix(cluster, point, &[]).await
+        if let RestorePoint::Time(time_ms) = point
+            && time_ms > now_ms()
+        {
+            warn!("{} is in the future: the newest moment is restored", format_time(time_ms));
+        }
+        let (rebuilt, gap) = self.rebuild_prefix(cluster, point, &[]).await?;
+        if let Some(gap) = gap {
+            warn!("{gap}: changes before the requested time may be missing");
+        }
+        Ok(rebuilt)
     }
 
-    /// Like [`rebuild`](Self::rebuild), but keeps only the keys that begin with `prefix`.
+    /// Rebuilds the keys that begin with `prefix`. If the point is a time that may lie in a gap,
+    /// also returns a description of that gap.
     pub(super) async fn rebuild_prefix(
         &self,
         cluster: &str,
         point: RestorePoint,
         prefix: &[u8],
-    ) -> Result<Rebuilt> {
-        let catalog = self.catalog(cluster, point).await?;
-        let Some((state, marker)) = point.state(&catalog) else {
+    ) -> Result<(Rebuilt, Option<String>)> {
+        let mut catalog = self.catalog(cluster, point).await?;
+        let Some(mut state) = point.state(&catalog) else {
             bail!("{} does not reach back that far: see `kvorum ctl archive list`", self.url)
         };
-        let (mut rebuild, mut bytes) = (Rebuild::new(point), 0);
-        // Limit concurrent downloads to what fits in memory, at 16 MiB per object.
-        let concurrency = usize::try_from(self.memory_bytes >> 24)
-            .unwrap_or(MAX_CONCURRENT)
-            .clamp(2, MAX_CONCURRENT);
-        let mut parts = stream::iter(objects_to_restore(&catalog, state, marker))
-            .map(|name| self.read(cluster, name))
-            .buffered(concurrency);
-        while !rebuild.is_complete()
-            && let Some(part) = parts.next().await
-        {
-            let mut part = part?;
-            if !prefix.is_empty() {
-                part.rows =
-                    part.rows.iter().filter_map(|row| copy_if_within(row, prefix)).collect();
+        let wanted = state;
+        let next = catalog.states.iter().find(|&&other| other > wanted).copied();
+        let mut damage = None;
+        let mut download = loop {
+            let mut download = Download::new(self, cluster, point, prefix);
+            match download.add_state(&catalog, state).await {
+                Ok(()) => break download,
+                Err(error) if !is_damage(&error) || error.is::<TooLarge>() => return Err(error),
+                Err(error) => {
+                    // An earlier state and the changes after it lead to the same store.
+                    let error = damage.take().unwrap_or(error);
+                    catalog = self.catalog(cluster, RestorePoint::Revision(0)).await?;
+                    let earlier = catalog.states.iter().rfind(|&&other| other < state);
+                    let Some(&earlier) = earlier else { return Err(error) };
+                    (state, damage) = (earlier, Some(error));
+                }
             }
-            bytes += part.encoded_len() as u64;
-            ensure!(
-                bytes <= self.memory_bytes,
-                "this point in time has more than {} bytes of history, which this host cannot \
-                 hold: restore it with `kvorum ctl archive restore`",
-                self.memory_bytes
-            );
-            rebuild.add_part(part).with_context(|| {
-                format!("the point in time cannot be restored from {}", self.url)
-            })?;
+        };
+        // The time of a gap's beginning is not known, because an idle cluster writes nothing.
+        let gap_end = next.filter(|(_, marker)| marker.after_gap);
+        let gap_end = gap_end.filter(|_| matches!(point, RestorePoint::Time(_)));
+        let changes = catalog.changes_after(state.0.revision).iter();
+        let changes = changes
+            .filter(|changes| gap_end.is_none_or(|(end, _)| changes.after < end.revision))
+            .map(|&changes| Name::Changes(changes));
+        let added = download.add(changes.collect()).await;
+        let rebuild = download.rebuild;
+        let last = rebuild.revision();
+        // Changes may lag behind a new state, but then its revision was not reported as archived.
+        let is_cut_off = last < wanted.0.revision && (added.is_err() || wanted.1.after_gap);
+        match damage {
+            Some(error) if is_cut_off => return Err(error),
+            Some(error) => warn!("an earlier full state is used, up to revision {last}: {error:#}"),
+            None => {}
         }
-        let rebuilt = rebuild.finish();
+        added?;
         if let RestorePoint::Revision(revision) = point {
-            let last = rebuilt.moment.revision;
             ensure!(last >= revision, "{} ends at revision {last}", self.url);
         }
-        Ok(rebuilt)
+        let gap = gap_end.filter(|(end, _)| !rebuild.is_complete() && last < end.revision);
+        let gap = gap.map(|(_, marker)| {
+            let until = format_time(marker.time_ms);
+            format!("{} has a hole from revision {last} until {until}", self.url)
+        });
+        Ok((rebuild.finish(), gap))
     }
 }
 
-/// The objects of a full state (a copy of the whole store), followed by the changes after it.
-fn objects_to_restore(catalog: &Catalog, state: StateName, marker: EndMarker) -> Vec<Name> {
-    let changes =
-        catalog.changes_after(state.revision).iter().map(|&changes| Name::Changes(changes));
-    catalog.pieces_of(state).chain([Name::End(state, marker)]).chain(changes).collect()
+/// A rebuild, and the source of its parts.
+struct Download<'a> {
+    archive: &'a Archive,
+    cluster: &'a str,
+    prefix: &'a [u8],
+    rebuild: Rebuild,
+    bytes: u64,
+}
+
+impl<'a> Download<'a> {
+    fn new(archive: &'a Archive, cluster: &'a str, point: RestorePoint, prefix: &'a [u8]) -> Self {
+        Self { archive, cluster, prefix, rebuild: Rebuild::new(point), bytes: 0 }
+    }
+
+    async fn add_state(&mut self, catalog: &Catalog, state: (StateName, EndMarker)) -> Result<()> {
+        self.add(catalog.objects_of(state.0, state.1).collect()).await
+    }
+
+    /// Adds these objects, until the rebuild is complete.
+    async fn add(&mut self, names: Vec<Name>) -> Result<()> {
+        let Archive { url, memory_bytes, .. } = self.archive;
+        let mut parts = self.archive.read_all(self.cluster, names);
+        while !self.rebuild.is_complete()
+            && let Some((_, part)) = parts.next().await
+        {
+            let part = self.within_prefix(part?);
+            self.bytes += part.encoded_len() as u64;
+            ensure!(self.bytes <= *memory_bytes, TooLarge(*memory_bytes));
+            self.rebuild.add_part(part).with_context(|| {
+                format!("{url} has a hole before this point in time (`kvorum ctl archive verify`)")
+            })?;
+        }
+        Ok(())
+    }
+
+    fn within_prefix(&self, mut part: Part) -> Part {
+        if !self.prefix.is_empty() {
+            let rows = part.rows.iter().filter_map(|row| copy_if_within(row, self.prefix));
+            part.rows = rows.collect();
+        }
+        part
+    }
+}
+
+/// The history exceeds this limit of the host, in bytes.
+#[derive(Debug)]
+struct TooLarge(u64);
+
+impl std::fmt::Display for TooLarge {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            f,
+            "this point in time has more than {} bytes of history, which this host cannot hold: \
+             restore it with `kvorum ctl archive restore`",
+            self.0
+        )
+    }
 }
 
 /// Copies a row if its key has the prefix. A shared row would keep its whole object in memory.

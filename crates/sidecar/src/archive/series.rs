@@ -4,330 +4,241 @@
 //!
 //! ```text
 //!  resume ──► upload, every few seconds ──► …
-//!    │          └─ compacted before it was archived ─► a new state, after a gap
+//!    │          ├─ compacted before it was archived ─► a new state, after a gap
+//!    │          └─ objects were lost or damaged ─────► a new state
 //!    └─ no state yet ─► the first state
 //! ```
+//!
+//! A majority confirms the leader before each object. So a deposed leader has at most one write on
+//! its way, which begins where the first object of the next leader begins, and has no more changes.
+//! A conditional write keeps one of the two. Without conditions both are kept: a leader then adds
+//! its raft term to the number of its first object, and never sends two contents under one name.
 
 use std::sync::Arc;
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
-use api::history::{HistoryPartRequest, HistoryPartResponse, HistoryRow};
-use api::maintenance::{StatusRequest, StatusResponse};
-use archive::{
-    Catalog, ChangesName, EndMarker, Moment, Name, Part, PartSplitter, RestorePoint, Retention,
-    StateName, Unversioned,
-};
-use mvcc::history::decode_row_key;
-use tokio::sync::oneshot;
-use tracing::{info, warn};
+use anyhow::{Context, Result};
+use api::Message as _;
+use api::maintenance::StatusResponse;
+use archive::{ChangesName, Moment, Name, Part, PartSplitter, RestorePoint, Unversioned};
+use tracing::warn;
 
-use super::objects::Archive;
+use super::history::{confirmed_status, read_history, status};
+use super::resume::{check_owner, find_end};
+use super::samples::Samples;
 use super::settings::Settings;
+use super::upkeep::Upkeep;
+use super::writer::{FullState, Writer};
 use crate::member::Member;
-use crate::runtime::{now_ms, random};
+use crate::runtime::now_ms;
 
-/// A new full state is due once the changes since the previous state exceed both this size and the
-/// size of the store.
-const STATE_BYTES: u64 = 64 * 1024 * 1024;
-/// A new full state is due after this time, if anything has changed.
-const STATE_INTERVAL_MS: u64 = 24 * 60 * 60 * 1000;
-const STATE_RETRY_MS: u64 = 60 * 60 * 1000;
+/// One object in this many repeats the leases, users and roles, so that readers soon find them.
+pub(super) const UNVERSIONED_EVERY: usize = 16;
+
+/// The reason for a call of [`Series::tick`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Occasion {
+    /// Time has passed, but no upload is due.
+    Tick,
+    /// An upload is due.
+    Due,
+    /// The member shuts down, and its peers may be gone already.
+    Stop,
+}
 
 /// The leader's position in its cluster's archive.
 pub(super) struct Series {
-    archive: Archive,
-    keep: Option<Retention>,
+    writer: Writer,
     member: Arc<Member>,
-    cluster: String,
+    upkeep: Upkeep,
+    /// The raft term in which this member leads.
+    term: u64,
+    /// Whether another leader has taken over, or has written the next object.
+    pub(super) is_superseded: bool,
     /// The name of the next object. Everything up to its revision is in the archive.
     pub(super) next: ChangesName,
+    /// The content of the next object, if a write of it has failed and may yet take effect.
+    unconfirmed: Option<Part>,
     /// The leases, users and roles that were last archived.
     unversioned: Option<Unversioned>,
-    /// Samples of the revision that are not archived yet.
-    moments: Vec<Moment>,
+    /// The number of objects that were written without them since.
+    without_unversioned: usize,
     /// The raft applied index at the time of the last upload.
     applied: u64,
+    /// Whether the newest moment cannot be restored until there is a new full state.
+    is_broken: bool,
     /// Every change that was acknowledged before this time is in the archive.
-    pub(super) archived_until_ms: u64,
-    state_ms: u64,
-    /// The size of the changes archived since the last full state.
-    changed_bytes: u64,
-    /// Receives the result of the task that writes a full state. Dropping it cancels the task.
-    state_task: Option<oneshot::Receiver<Result<(EndMarker, Part)>>>,
+    pub(super) archived_until_ms: Option<u64>,
 }
 
 impl Series {
-    /// Finds the end of the archive, or writes the first full state if there is none.
+    /// Finds the end of the archive, or writes the first full state if there is none. Returns
+    /// `None` if the member no longer leads.
     pub(super) async fn resume(
         settings: &Settings,
         member: &Arc<Member>,
         cluster: String,
-    ) -> Result<Self> {
-        let archive = &settings.archive;
+    ) -> Result<Option<Self>> {
+        let term = confirmed_status(member).await?.raft_term;
+        if !member.state().leads {
+            return Ok(None);
+        }
+        let catalog = settings.archive.catalog(&cluster, RestorePoint::Newest).await?;
+        let newest = RestorePoint::Newest.state(&catalog);
+        if newest.is_none() {
+            check_owner(settings, member, &cluster).await?;
+        }
+        let writer = Writer::probe(&settings.archive, cluster).await?;
+        let next = find_end(&writer, member, &catalog).await?;
+        let (state, next, unversioned) = match newest {
+            // The first object repeats leases and users, because the last ones are not known.
+            Some((name, marker)) => {
+                (FullState { name, marker, pieces: catalog.pieces_of(name).count() }, next, None)
+            }
+            // There are changes without a state if the state was lost.
+            None => {
+                let (state, end) = writer.write_state(member, false).await?;
+                (state, next, end.unversioned.filter(|_| next.is_none()))
+            }
+        };
         let mut series = Self {
-            archive: archive.clone(),
-            keep: settings.keep,
+            upkeep: Upkeep::new(writer.clone(), settings.keep, member.clone(), state),
+            writer,
             member: member.clone(),
-            cluster,
+            term,
+            is_superseded: false,
             next: ChangesName::default(),
-            unversioned: None,
-            moments: Vec::new(),
+            unconfirmed: None,
+            unversioned,
+            without_unversioned: 0,
             applied: 0,
-            archived_until_ms: 0,
-            state_ms: 0,
-            changed_bytes: 0,
-            state_task: None,
+            is_broken: false,
+            archived_until_ms: None,
         };
-        let catalog = archive.catalog(&series.cluster, RestorePoint::Newest).await?;
-        let Some((state, marker)) = RestorePoint::Newest.state(&catalog) else {
-            let others = archive.clusters().await?;
-            let origin_in_token = || format!("{:016x}", member.state().restored_from);
-            let origin = settings.origin.clone().unwrap_or_else(origin_in_token);
-            ensure!(
-                // Accept this cluster's own directory too: an interrupted first state leaves it.
-                others.is_empty() || others.contains(&origin) || others.contains(&series.cluster),
-                "{} holds the history of another cluster, {}. Set --archive to another directory \
-                 or prefix. To continue with that cluster's data instead, start all members with \
-                 empty data directories and --archive-restore",
-                archive.url,
-                others.join(", ")
-            );
-            series.start_from_state(false).await?;
-            return Ok(series);
-        };
-        series.state_ms = marker.time_ms;
-        series.next.after = state.revision;
-        let changes = catalog.changes.last().filter(|changes| changes.after >= state.revision);
-        let end = match changes {
-            Some(&changes) => {
-                let part = archive.read(&series.cluster, Name::Changes(changes)).await?;
-                series.next = changes.following(&part);
-                part
-            }
-            None => archive.read(&series.cluster, Name::End(state, marker)).await?,
-        };
-        ensure!(
-            series.matches_archive(series.last_row(&end, &catalog).await?).await?,
-            "{} differs from this cluster's history up to revision {}: the cluster continued \
-             from older data. Set --archive to another directory or prefix",
-            archive.url,
-            series.next.after
-        );
-        series.unversioned = end.unversioned;
-        series.archived_until_ms = end.moments.last().map_or(0, |moment| moment.time_ms);
-        Ok(series)
+        if newest.is_none() {
+            series.upkeep.adopt(state);
+        }
+        series.begin_at(next.unwrap_or(ChangesName { after: state.name.revision, number: 0 }))?;
+        Ok(Some(series))
     }
 
-    /// The last archived row. Searches backwards, because the last objects may hold no rows.
-    async fn last_row(&self, end: &Part, catalog: &Catalog) -> Result<Option<HistoryRow>> {
-        if let Some(row) = end.rows.last() {
-            return Ok(Some(row.clone()));
-        }
-        let changes = catalog.changes.iter().rev().map(|&changes| Name::Changes(changes));
-        let state = catalog.states.last().map(|(state, _)| *state);
-        let pieces: Vec<Name> =
-            state.into_iter().flat_map(|state| catalog.pieces_of(state)).collect();
-        for name in changes.chain(pieces.into_iter().rev()) {
-            if let Some(row) = self.archive.read(&self.cluster, name).await?.rows.pop() {
-                return Ok(Some(row));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Whether this member's history contains the last archived row. It does not if the cluster was
-    /// re-created from a member that lacked the latest changes.
-    async fn matches_archive(&self, last: Option<HistoryRow>) -> Result<bool> {
-        self.member.catch_up().await?;
-        if status(&self.member).await?.header.revision < self.next.after {
-            return Ok(false);
-        }
-        let Some(last) = last else { return Ok(true) };
-        let at = decode_row_key(&last.key).map_err(|damage| anyhow!("{}", damage.0))?;
-        if at.main <= self.member.state().purged {
-            // Assume a match: the row may have been compacted, so it cannot be compared.
-            return Ok(true);
-        }
-        let request = HistoryPartRequest { main: at.main, sub: at.sub, ..<_>::default() };
-        Ok(read_history(&self.member, request).await?.rows.first() == Some(&last))
-    }
-
-    /// Writes a full state, and continues the series after it.
-    async fn start_from_state(&mut self, after_gap: bool) -> Result<()> {
-        let (marker, end) =
-            write_state(&self.archive, &self.member, &self.cluster, after_gap).await?;
-        self.next = ChangesName { after: end.revision, number: 0 };
-        self.unversioned = end.unversioned;
-        self.moments.retain(|moment| moment.revision > end.revision);
-        (self.archived_until_ms, self.state_ms, self.changed_bytes) =
-            (marker.time_ms, marker.time_ms, 0);
-        info!(revision = end.revision, "the archive has a full state");
+    /// Names the first object, so that it sorts after any that an earlier leader has on its way.
+    fn begin_at(&mut self, next: ChangesName) -> Result<()> {
+        let skipped = if self.writer.is_conditional { 0 } else { self.term };
+        let number = u32::try_from(u64::from(next.number) + skipped).ok();
+        let number =
+            number.context("the objects of this revision have no number left: put a key")?;
+        self.next = ChangesName { number, ..next };
         Ok(())
     }
 
-    /// Samples the store's revision. If `is_due`, also uploads the new changes.
-    pub(super) async fn tick(&mut self, is_due: bool) -> Result<()> {
-        let (before_ms, status) = (now_ms(), status(&self.member).await?);
-        if status.raft_applied_index == self.applied {
-            self.archived_until_ms = before_ms;
+    /// Uploads the new changes if that is due, and advances `archived_until_ms` if there are none.
+    pub(super) async fn tick(&mut self, occasion: Occasion, samples: &Samples) -> Result<()> {
+        let before_ms = now_ms();
+        let Some(status) = self.confirm(occasion).await? else { return Ok(()) };
+        if let Some(fault) = self.upkeep.tick(u64::try_from(status.db_size_in_use).unwrap_or(0)) {
+            warn!("the archive cannot be restored, and gets a new full state: {fault}");
+            (self.is_broken, self.archived_until_ms) = (true, Some(0));
             return Ok(());
         }
-        let (time_ms, revision) = (now_ms(), status.header.revision);
-        if revision > self.moments.last().map_or(self.next.after, |moment| moment.revision) {
-            self.moments.push(Moment { time_ms, revision });
+        let is_current = status.raft_applied_index == self.applied
+            && self.unconfirmed.is_none()
+            && !self.is_broken
+            && !self.member.state().awaits_archive;
+        if !is_current {
+            if occasion == Occasion::Tick || !self.upload(occasion, samples).await? {
+                return Ok(());
+            }
+            if self.is_broken {
+                let (state, _) = self.writer.write_state(&self.member, false).await?;
+                self.upkeep.adopt(state);
+                self.is_broken = false;
+            }
+            self.applied = status.raft_applied_index;
         }
-        if !is_due {
-            return Ok(());
+        if occasion != Occasion::Stop {
+            self.archived_until_ms = Some(before_ms);
         }
-        if !self.upload().await? {
-            return Ok(());
-        }
-        self.applied = status.raft_applied_index;
-        self.renew_state(&status).await
+        Ok(())
+    }
+
+    /// The member's status, if it still leads in the same term.
+    async fn confirm(&mut self, occasion: Occasion) -> Result<Option<StatusResponse>> {
+        let status = match occasion == Occasion::Stop && self.writer.is_conditional {
+            true => status(&self.member).await?,
+            false => confirmed_status(&self.member).await?,
+        };
+        self.is_superseded |= status.raft_term != self.term || !self.member.state().leads;
+        Ok((!self.is_superseded).then_some(status))
     }
 
     /// Uploads the new changes. Returns false if it stopped early: because some changes were
-    /// already compacted, or because another leader had written the next object.
-    async fn upload(&mut self) -> Result<bool> {
+    /// already purged, or because this leader is superseded.
+    async fn upload(&mut self, occasion: Occasion, samples: &Samples) -> Result<bool> {
+        if !self.write_unconfirmed().await? {
+            return Ok(false);
+        }
         let (mut splitter, mut read_ms) = (PartSplitter::new(self.next.after), None);
         while let Some(request) = splitter.next_request() {
             let response = read_history(&self.member, request).await?;
-            let last = Moment {
-                time_ms: *read_ms.get_or_insert_with(now_ms),
-                revision: response.header.revision,
-            };
+            let read_ms = *read_ms.get_or_insert_with(now_ms);
             if self.member.state().purged > self.next.after {
-                warn!(
-                    "some changes after revision {} were compacted and purged to free space before \
-                     they could be archived: the archive continues with a new full state",
-                    self.next.after
-                );
-                self.start_from_state(true).await?;
+                self.continue_after_gap().await?;
                 return Ok(false);
             }
             let Some(mut part) = splitter.add_response(response) else { continue };
-            let known = self.moments.iter().filter(|moment| moment.revision <= part.revision);
-            part.moments = known.copied().collect();
+            part.moments = samples.between(part.after, part.revision);
+            part.moments.retain(|moment| moment.time_ms <= read_ms);
             if splitter.next_request().is_none() {
-                part.moments.push(last);
+                part.moments.push(Moment { time_ms: read_ms, revision: part.revision });
             }
-            if !self.add(part).await? {
+            let same = part.unversioned.take_if(|new| self.unversioned.as_ref() == Some(new));
+            // The revision of a replica of a prefix rises without rows. Only a purge needs those.
+            let frees_purge = part.revision > part.after && self.member.state().awaits_archive;
+            if part.rows.is_empty() && part.unversioned.is_none() && !frees_purge {
+                continue;
+            }
+            if self.confirm(occasion).await?.is_none() {
+                return Ok(false);
+            }
+            if self.without_unversioned + 1 >= UNVERSIONED_EVERY {
+                part.unversioned = part.unversioned.or(same);
+            }
+            self.unconfirmed = Some(part);
+            if !self.write_unconfirmed().await? {
                 return Ok(false);
             }
         }
         Ok(true)
     }
 
-    /// Uploads a part as the next object. If another leader has already written that object, skips
-    /// past it and returns false.
-    async fn add(&mut self, mut part: Part) -> Result<bool> {
-        part.unversioned.take_if(|new| self.unversioned.as_ref() == Some(new));
-        let is_new = !part.rows.is_empty() || part.unversioned.is_some();
-        let mut is_own_object = true;
-        if is_new {
-            let name = Name::Changes(self.next);
-            let (created, bytes) = self.archive.create(&self.cluster, name, &part).await?;
-            if !created {
-                // Continue after the other leader's object: it too holds only committed changes.
-                part = self.archive.read(&self.cluster, name).await?;
-                (is_own_object, self.unversioned) = (false, None);
-            }
-            self.next = self.next.following(&part);
-            self.changed_bytes += bytes;
+    /// Writes the next object, if there is one. Returns false if another leader has written it.
+    async fn write_unconfirmed(&mut self) -> Result<bool> {
+        let Some(part) = &mut self.unconfirmed else { return Ok(true) };
+        if !self.writer.write(Name::Changes(self.next), part).await? {
+            // Resuming compares the other object with this member's history.
+            self.is_superseded = true;
+            return Ok(false);
         }
-        self.moments.retain(|moment| moment.revision > part.revision);
-        self.archived_until_ms =
-            part.moments.last().map_or(self.archived_until_ms, |moment| moment.time_ms);
-        if part.unversioned.is_some() {
-            self.unversioned = part.unversioned;
+        self.next = self.next.following(part);
+        self.upkeep.changed_bytes += part.encoded_len() as u64;
+        match part.unversioned.take() {
+            None => self.without_unversioned += 1,
+            written => (self.unversioned, self.without_unversioned) = (written, 0),
         }
-        Ok(is_own_object)
+        self.unconfirmed = None;
+        Ok(true)
     }
 
-    /// Collects the result of the background task that writes a full state, and starts one if due.
-    async fn renew_state(&mut self, status: &StatusResponse) -> Result<()> {
-        if let Some(state) = self.state_task.take_if(|state| !state.is_empty()) {
-            match state.await? {
-                Ok((marker, end)) => {
-                    self.state_ms = marker.time_ms;
-                    info!(revision = end.revision, "the archive has a new full state");
-                }
-                Err(error) => {
-                    self.state_ms = now_ms().saturating_sub(STATE_INTERVAL_MS - STATE_RETRY_MS);
-                    warn!("cannot archive a new full state; changes are still archived: {error:#}");
-                }
-            }
-        }
-        let store_bytes = u64::try_from(status.db_size_in_use).unwrap_or(0);
-        let is_old = self.changed_bytes > 0 && now_ms() > self.state_ms + STATE_INTERVAL_MS;
-        let is_due = is_old || self.changed_bytes > store_bytes.max(STATE_BYTES);
-        if is_due && self.state_task.is_none() {
-            self.changed_bytes = 0;
-            let (archive, member) = (self.archive.clone(), self.member.clone());
-            let (cluster, keep) = (self.cluster.clone(), self.keep);
-            let work = async move {
-                let state = write_state(&archive, &member, &cluster, false).await?;
-                if let Some(keep) = keep
-                    && let Err(error) = archive.delete_expired(&cluster, &keep).await
-                {
-                    warn!("cannot delete expired objects from the archive: {error:#}");
-                }
-                Ok(state)
-            };
-            let (mut done, state) = oneshot::channel();
-            self.state_task = Some(state);
-            self.member.spawn(async move {
-                tokio::select! {
-                    result = work => drop(done.send(result)),
-                    () = done.closed() => {}
-                }
-            });
-        }
-        Ok(())
+    /// Writes a full state, and continues the series after it.
+    async fn continue_after_gap(&mut self) -> Result<()> {
+        warn!(
+            "some changes after revision {} were compacted and purged to free space before they \
+             could be archived: the archive continues with a new full state",
+            self.next.after
+        );
+        let (state, end) = self.writer.write_state(&self.member, true).await?;
+        self.upkeep.adopt(state);
+        (self.unversioned, self.is_broken) = (end.unversioned, false);
+        self.begin_at(ChangesName { after: end.revision, number: 0 })
     }
-}
-
-/// Writes a full state. Returns the name and content of its end marker.
-async fn write_state(
-    archive: &Archive,
-    member: &Member,
-    cluster: &str,
-    after_gap: bool,
-) -> Result<(EndMarker, Part)> {
-    let mut splitter = PartSplitter::new(0);
-    let random = u32::from_le_bytes(random()?);
-    let (mut state, mut marker) = (None, EndMarker { time_ms: 0, after_gap });
-    while let Some(request) = splitter.next_request() {
-        let response = read_history(member, request).await?;
-        let state = *state.get_or_insert_with(|| {
-            marker.time_ms = now_ms();
-            StateName { revision: response.header.revision, random }
-        });
-        let Some(mut part) = splitter.add_response(response) else { continue };
-        let unversioned = part.unversioned.take();
-        archive.create(cluster, Name::Piece(state, part.after), &part).await?;
-        if splitter.next_request().is_none() {
-            let Part { revision, compact_revision, .. } = part;
-            let moments = vec![Moment { time_ms: marker.time_ms, revision }];
-            let end = Part {
-                after: revision,
-                revision,
-                compact_revision,
-                moments,
-                unversioned,
-                rows: Vec::new(),
-            };
-            archive.create(cluster, Name::End(state, marker), &end).await?;
-            return Ok((marker, end));
-        }
-    }
-    bail!("the member has no history")
-}
-
-async fn read_history(member: &Member, request: HistoryPartRequest) -> Result<HistoryPartResponse> {
-    member.call(request).await.context("the member's history cannot be read")
-}
-
-pub(super) async fn status(member: &Member) -> Result<StatusResponse> {
-    member.call(StatusRequest {}).await.context("the member does not answer")
 }

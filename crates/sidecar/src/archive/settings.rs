@@ -8,6 +8,9 @@ use super::objects::Archive;
 use crate::duration::parse_duration;
 use crate::runtime::now_ms;
 
+/// The end of the year 9999, after which a time cannot be formatted.
+const LAST_TIME_MS: u64 = 253_402_300_799_999;
+
 /// Where a member archives, and how.
 #[derive(Clone)]
 pub struct Settings {
@@ -46,7 +49,7 @@ pub fn parse_keep(text: &str) -> Result<Retention, String> {
     }
 }
 
-/// Parses a restore point: a revision, a time in UTC, or an age such as `10m`.
+/// Parses a restore point: a revision, a time in UTC or with an offset, or an age such as `10m`.
 pub fn parse_moment(text: &str) -> Result<RestorePoint, String> {
     if let Ok(revision) = text.parse::<i64>() {
         return match revision {
@@ -58,19 +61,39 @@ pub fn parse_moment(text: &str) -> Result<RestorePoint, String> {
         let ago = u64::try_from(ago.as_millis()).unwrap_or(u64::MAX);
         return Ok(RestorePoint::Time(now_ms().saturating_sub(ago)));
     }
-    let time = humantime::parse_rfc3339_weak(text).ok();
-    let unix_time = time.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
-    let unix_time = unix_time.and_then(|unix_time| u64::try_from(unix_time.as_millis()).ok());
-    unix_time.map(RestorePoint::Time).ok_or_else(|| {
-        "a point in time is a revision, a time in UTC such as \"2026-12-31 23:59:00\", or how \
-         long ago, such as 10m"
+    parse_time(text).map(RestorePoint::Time).ok_or_else(|| {
+        "a point in time is a revision, a time in UTC such as \"2026-12-31 23:59:00\", a time with \
+         an offset such as 2026-12-31T23:59:00+01:00, or how long ago, such as 10m"
             .into()
     })
 }
 
+/// Parses a time to milliseconds since 1970. Its offset may be `+01:00`, `+0100` or `+01`.
+fn parse_time(text: &str) -> Option<u64> {
+    let (time, offset_ms) = match text.rfind(['+', '-']).filter(|&at| at > "2026-12-31".len()) {
+        None => (text, 0),
+        Some(at) => {
+            let (time, offset) = text.split_at(at);
+            let (hours, rest) = offset[1..].split_at_checked(2)?;
+            let minutes =
+                if rest.is_empty() { "00" } else { rest.strip_prefix(':').unwrap_or(rest) };
+            let number = |digits: &str, limit| {
+                digits.parse::<i64>().ok().filter(|&number| digits.len() == 2 && number < limit)
+            };
+            let ms = (number(hours, 24)? * 60 + number(minutes, 60)?) * 60_000;
+            let time = Some(time.trim_end()).filter(|time| !time.ends_with('Z'))?;
+            (time, if offset.starts_with('-') { -ms } else { ms })
+        }
+    };
+    // `date -Ins` puts a comma before the fraction.
+    let time = humantime::parse_rfc3339_weak(&time.replace(',', ".")).ok()?;
+    let time_ms = u64::try_from(time.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok()?;
+    time_ms.checked_add_signed(-offset_ms).filter(|&time_ms| time_ms <= LAST_TIME_MS)
+}
+
 /// Formats a time in UTC.
 pub fn format_time(time_ms: u64) -> impl std::fmt::Display {
-    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(time_ms))
+    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(time_ms.min(LAST_TIME_MS)))
 }
 
 #[cfg(test)]
@@ -84,6 +107,13 @@ mod tests {
         assert_eq!(parse_moment("1970-01-01T00:01:00.5Z"), Ok(RestorePoint::Time(60_500)));
         let Ok(RestorePoint::Time(ago)) = parse_moment("10m") else { panic!("no time") };
         assert!(now_ms().abs_diff(ago).abs_diff(600_000) < 10_000);
+        for time in ["T02:31:00+02:30", " 02:31:00 +0230", "T02:01:00,0+02", "T00:00:00-00:01"] {
+            let parsed = parse_moment(&format!("1970-01-01{time}"));
+            assert_eq!(parsed, Ok(RestorePoint::Time(60_000)), "{time}");
+        }
+        for offset in ["+", "+1", "+24:00", "+01:60", "+01:", "+01:0", "Z+01:00", "+é"] {
+            assert!(parse_moment(&format!("2000-01-01T00:00:00{offset}")).is_err(), "{offset}");
+        }
         for invalid in ["0", "yesterday", ""] {
             assert!(parse_moment(invalid).is_err(), "{invalid:?}");
         }

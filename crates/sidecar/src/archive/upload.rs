@@ -10,8 +10,10 @@ use archive::Moment;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
+use super::observer::Observer;
 use super::reader::Reader;
-use super::series::{Series, status};
+use super::samples::Samples;
+use super::series::{Occasion, Series};
 use super::settings::{Settings, format_time};
 use crate::member::Member;
 use crate::runtime::{elapsed_since, now_ms, timeout};
@@ -36,9 +38,15 @@ impl Archiving {
     pub(crate) fn start(settings: Settings, member: &Arc<Member>) -> Self {
         let (stop, stopped) = watch::channel(());
         let reader = Arc::new(Reader::new(settings.archive.clone(), member.clone()));
-        let (series, archived, awaited, failures) = <_>::default();
-        let archiver =
-            Archiver { settings, member: member.clone(), series, archived, awaited, failures };
+        let archiver = Archiver {
+            samples: Samples::start(member, TICK.min(settings.interval)),
+            settings,
+            member: member.clone(),
+            series: None,
+            archived: Moment::default(),
+            observer: Observer::default(),
+            failures: 0,
+        };
         member.spawn(archiver.run(stopped));
         Self { stop, reader }
     }
@@ -57,13 +65,12 @@ impl Archiving {
 struct Archiver {
     settings: Settings,
     member: Arc<Member>,
+    samples: Samples,
     /// The archive's end, while this member leads.
     series: Option<Series>,
     /// The archive is known to hold all changes up to this revision and before this time.
     archived: Moment,
-    /// On a non-leader: a (time, revision) sample that the archive has not reached yet. Once it
-    /// has, `archived.time_ms` advances to that time.
-    awaited: Option<Moment>,
+    observer: Observer,
     failures: u32,
 }
 
@@ -83,6 +90,7 @@ impl Archiver {
             }
             let pause = match self.failures {
                 0 if state.leads && self.series.is_none() => Duration::ZERO,
+                0 if state.awaits_archive => Duration::ZERO,
                 0 if state.leads => self.settings.interval,
                 0 => CHECK_INTERVAL,
                 failures => TICK * failures.min(MAX_BACKOFF_TICKS),
@@ -90,7 +98,9 @@ impl Archiver {
             let is_due = is_stopping || elapsed_since(last_ms) >= pause;
             let cluster = format!("{:016x}", state.cluster);
             let result = match state.leads {
-                true => self.upload(cluster, is_due).await,
+                true if is_stopping => self.upload(cluster, Occasion::Stop).await,
+                true if is_due => self.upload(cluster, Occasion::Due).await,
+                true => self.upload(cluster, Occasion::Tick).await,
                 false => self.check_end(&cluster, is_due).await,
             };
             if is_due {
@@ -105,43 +115,33 @@ impl Archiver {
         }
     }
 
-    /// The leader's tick: samples the revision and, if `is_due`, uploads the new changes.
-    async fn upload(&mut self, cluster: String, is_due: bool) -> Result<()> {
+    /// The leader's tick: continues the series, which it first resumes if there is none.
+    async fn upload(&mut self, cluster: String, occasion: Occasion) -> Result<()> {
         let series = match &mut self.series {
             Some(series) => series,
-            None if !is_due => return Ok(()),
-            none => none.insert(Series::resume(&self.settings, &self.member, cluster).await?),
+            None if occasion == Occasion::Tick => return Ok(()),
+            none => {
+                let series = Series::resume(&self.settings, &self.member, cluster).await?;
+                let Some(series) = series else { return Ok(()) };
+                none.insert(series)
+            }
         };
-        series.tick(is_due).await?;
-        self.archived = Moment { time_ms: series.archived_until_ms, revision: series.next.after };
-        self.member.host.set_archived_until(series.archived_until_ms / 1000);
-        Ok(())
+        let result = series.tick(occasion, &self.samples).await;
+        let time_ms = series.archived_until_ms.unwrap_or(self.archived.time_ms);
+        self.archived = Moment { time_ms, revision: series.next.after };
+        self.member.host.set_archived_until(time_ms / 1000);
+        self.series.take_if(|series| series.is_superseded);
+        result
     }
 
-    /// A non-leader's tick: checks how far the leader has archived. This member keeps the later
-    /// history, so that it can continue the archive if it becomes the leader.
+    /// A non-leader's tick: checks how far the leader has archived.
     async fn check_end(&mut self, cluster: &str, is_due: bool) -> Result<()> {
         self.series = None;
         self.member.host.set_archived_until(0);
         if !is_due {
             return Ok(());
         }
-        let (time_ms, status) = (now_ms(), status(&self.member).await?);
-        // Take a sample only if there is a leader: otherwise this revision may be stale.
-        let revision = status.header.revision;
-        let now = (status.leader != 0).then_some(Moment { time_ms, revision });
-        if self.archived.revision < revision {
-            self.archived.revision =
-                self.settings.archive.last_revision(cluster, self.archived.revision).await?;
-        }
-        for moment in [self.awaited.take(), now].into_iter().flatten() {
-            if moment.revision > self.archived.revision {
-                self.awaited = Some(moment);
-                break;
-            }
-            self.archived.time_ms = self.archived.time_ms.max(moment.time_ms);
-        }
-        Ok(())
+        self.observer.check(&self.settings.archive, &self.member, cluster, &mut self.archived).await
     }
 
     /// Reports the archive's progress to the node, and logs failure and recovery.
@@ -162,7 +162,9 @@ impl Archiver {
             _ => {}
         }
         self.failures = failures;
-        self.member.host.send(Archived { revision: self.archived.revision }.into());
+        let revision = self.archived.revision;
+        self.samples.forget_until(revision);
+        self.member.host.send(Archived { revision, is_failing: failures > 0 }.into());
         self.member.update_status(|lines| lines.archive = line);
     }
 }
