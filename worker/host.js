@@ -281,6 +281,8 @@ export class Host {
       const [backup, token] = await sidecar.restore(members.length === 1);
       if (backup) this.#module.restore({ ...this.#options, token }, disk, backup);
     }
+    // The member's first turn comes before the sidecar starts, and must not purge what is not archived.
+    if (sidecar) this.#options = { ...this.#options, archives: true };
     this.run(disk);
     if (sidecar) this.attach(sidecar);
   }
