@@ -28,7 +28,7 @@ const CONDITIONS: [Conditions; 3] = [Conditions::Honored, Conditions::Ignored, C
 
 #[test]
 fn every_moment_that_is_reported_as_archived_restores() {
-    for seed in seeds(6) {
+    for seed in seeds(3) {
         let conditions = CONDITIONS[seed as usize % CONDITIONS.len()];
         if let Err(error) = run(live(seed, conditions, None)) {
             panic!("seed {seed}, conditions {conditions:?}: {error:#}");

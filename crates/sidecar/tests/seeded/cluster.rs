@@ -63,8 +63,6 @@ pub(crate) fn start(
     let (all, inboxes): (Vec<Events>, Vec<_>) =
         directories.iter().map(|_| mpsc::unbounded_channel()).unzip();
     for (own, events) in all.iter().enumerate() {
-        let tasks = SidecarTasks { archives: true, ..<_>::default() };
-        let _ = events.send(Event::Input(Input::Sidecar(tasks.into())));
         for link in (0..all.len()).filter(|&link| link != own) {
             let _ = events
                 .send(Event::Input(Input::LinkUp { link: link as u32, kind: LinkKind::Peer }));
@@ -151,7 +149,9 @@ async fn serve(
 ) {
     let Opened { mut journal, mut store_worker, .. } = opened;
     let (started, mut id, mut callers) = (Instant::now(), 0, BTreeMap::new());
-    let mut event = Event::Input(Input::Tick);
+    // The node must know of the archive before its first turn, in which it could purge.
+    let tasks = SidecarTasks { archives: true, ..<_>::default() };
+    let mut event = Event::Input(Input::Sidecar(tasks.into()));
     loop {
         is_frozen.wait_for(|is_frozen| !is_frozen).await.unwrap();
         let now = started.elapsed().as_millis() as u64;
