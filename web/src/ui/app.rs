@@ -63,7 +63,10 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
             <LoginForm/>
             <Notices/>
             <BackupOffer/>
-            <Show when=move || is_in_browser.get() fallback=move || view! { <PracticeOffer lessons/> }>
+            <Show
+                when=move || is_in_browser.get()
+                fallback=move || view! { <PracticeOffer lessons/> }
+            >
                 <LessonPanel lessons/>
             </Show>
             <Members live lessons/>
