@@ -1,6 +1,8 @@
 //! Code that all commands share: connecting and logging in, timeouts, errors and exit codes.
 
+use std::cell::RefCell;
 use std::pin::pin;
+use std::rc::Rc;
 use std::time::Duration;
 
 use api::auth::AuthenticateRequest;
@@ -100,6 +102,10 @@ pub(crate) struct Client<'h, H: Host> {
     pub(crate) format: Format,
     pub(crate) cluster: H::Cluster,
     target: Target,
+    /// The user's name and password, to log in again when the token has ended.
+    login: Option<AuthenticateRequest>,
+    /// The connection with the newest token, once the token of `cluster` has ended.
+    renewed: RefCell<Option<Rc<H::Cluster>>>,
 }
 
 impl<'h, H: Host> Shell<'h, H> {
@@ -122,15 +128,28 @@ impl<'h, H: Host> Shell<'h, H> {
         let login = login(self.host, input).await?;
         let cluster = self.host.connect(target.clone()).map_err(Failure::args)?;
         let Self { host, input } = self;
-        let mut client = Client { host, input, format, cluster, target };
+        let mut client = Client {
+            host,
+            input,
+            format,
+            cluster,
+            target,
+            login: None,
+            renewed: RefCell::default(),
+        };
         match login {
             Login::Anonymous => {}
             Login::Token(token) => client.set_token(token)?,
-            Login::User(request) => match client.call::<methods::Authenticate>(request).await {
-                Ok(answer) => client.set_token(answer.token)?,
-                Err(error) if error.text() == "etcdserver: authentication is not enabled" => {}
-                Err(error) => return Err(Failure::connection(error_text(&error))),
-            },
+            Login::User(request) => {
+                match client.call::<methods::Authenticate>(request.clone()).await {
+                    Ok(answer) => {
+                        client.set_token(answer.token)?;
+                        client.login = Some(request);
+                    }
+                    Err(error) if error.text() == "etcdserver: authentication is not enabled" => {}
+                    Err(error) => return Err(Failure::connection(error_text(&error))),
+                }
+            }
         }
         // The check follows the login, because only users may read the list of members.
         client.cluster.check_endpoints().await.map_err(Failure::args)?;
@@ -215,7 +234,7 @@ impl<H: Host> Client<'_, H> {
 
     /// Sends a request, and waits for its answer within `--command-timeout`.
     pub(crate) async fn call<M: Method>(&self, request: M::Request) -> Result<M::Response, Error> {
-        self.call_at::<M>(&self.cluster, request).await
+        self.with_command_timeout(&self.cluster, self.call_untimed::<M>(request)).await
     }
 
     /// Like [`call`](Self::call), but on the given connection.
@@ -244,12 +263,29 @@ impl<H: Host> Client<'_, H> {
         }
     }
 
-    /// Sends a request, and waits for its answer without a timeout.
+    /// Sends a request, and waits for its answer without a timeout. If the token has ended, logs in
+    /// again and repeats the request, as etcdctl does.
     pub(crate) async fn call_untimed<M: Method>(
         &self,
         request: M::Request,
     ) -> Result<M::Response, Error> {
-        self.call_untimed_at::<M>(&self.cluster, request).await
+        let renewed = self.renewed.borrow().clone();
+        let cluster = renewed.as_deref().unwrap_or(&self.cluster);
+        let Some(login) = &self.login else {
+            return self.call_untimed_at::<M>(cluster, request).await;
+        };
+        let ended = match self.call_untimed_at::<M>(cluster, request.clone()).await {
+            Err(error @ (Error::InvalidAuthToken | Error::AuthOldRevision)) => error,
+            answer => return answer,
+        };
+        let connect = |token| {
+            let target = Target { token, ..self.target.clone() };
+            self.host.connect(target).map_err(|_| ended.clone())
+        };
+        let answer = connect(None)?.call::<methods::Authenticate>(login.clone()).await?;
+        let cluster = Rc::new(connect(Some(answer.token))?);
+        self.renewed.replace(Some(cluster.clone()));
+        self.call_untimed_at::<M>(&cluster, request).await
     }
 
     /// Like [`call_untimed`](Self::call_untimed), but on the given connection.
