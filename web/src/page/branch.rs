@@ -106,7 +106,9 @@ impl Branch {
         let folder = self.record.get_untracked().folder;
         let copy = KeyCopy::read(self.origin, &folder, &parameter("at"), self.progress).await;
         let copy = copy.map_err(|error| match error {
-            Error::UserEmpty | Error::InvalidAuthToken => "Log in to copy the keys.".into(),
+            Error::UserEmpty | Error::InvalidAuthToken | Error::AuthOldRevision => {
+                "Log in to copy the keys.".into()
+            }
             Error::PermissionDenied => {
                 "You may not read all of this. Go back, and choose a folder that you may read. \
                  Only root may read the archive."

@@ -27,7 +27,7 @@ impl Page {
         let login = self.login;
         match error {
             Error::UserEmpty => login.required.set(true),
-            Error::InvalidAuthToken => {
+            Error::InvalidAuthToken | Error::AuthOldRevision => {
                 let user = login.user.get_untracked();
                 match user.zip(login.password.get_value()) {
                     // Set `required` first, so that only one renewal runs. If the password is

@@ -6,6 +6,7 @@ use api::cluster::Invitation;
 use api::{Bytes, Result};
 use sha2::{Digest, Sha256};
 
+use super::AuthInfo;
 use super::passwords::SALT_BYTES;
 
 /// Creates and verifies tokens that contain their user, such as JWTs. The host (the code that runs
@@ -63,12 +64,16 @@ impl SecretRng {
     }
 }
 
-/// etcd's "simple" tokens: random strings that each member maps to their users.
+/// etcd's "simple" tokens: random strings that each member maps to their users. Also knows which
+/// signed token has made the latest changes of users and roles.
 #[derive(Default)]
 pub(crate) struct Tokens {
     by_token: BTreeMap<String, Token>,
     /// Logins up to this log index create no token, because they predate the restart.
     ignored_up_to: u64,
+    /// The login that has made all changes of users and roles since it began, and the auth revision
+    /// after them.
+    sole_author: Option<(AuthInfo, u64)>,
 }
 
 struct Token {
@@ -98,6 +103,21 @@ impl Tokens {
         Some(&token.user)
     }
 
+    /// Whether a signed token with this user and auth revision is still good at auth revision
+    /// `current`. Every change of users or roles ends it, unless the token itself has made the
+    /// change: a script can set up users and roles with one login.
+    pub(crate) fn is_current(&self, auth: &AuthInfo, current: u64) -> bool {
+        auth.revision == current
+            || self.sole_author.as_ref().is_some_and(|(by, after)| by == auth && *after == current)
+    }
+
+    /// Notes a change of users or roles, which has raised the auth revision from `before` to
+    /// `after`. `author` is `None` if the change ends its author's own login.
+    pub(crate) fn note_change(&mut self, author: Option<&AuthInfo>, before: u64, after: u64) {
+        let author = author.filter(|author| self.is_current(author, before));
+        self.sole_author = author.map(|author| (author.clone(), after));
+    }
+
     /// Removes the tokens of a user, who has to log in again.
     pub(crate) fn forget(&mut self, user: &str) {
         self.by_token.retain(|_, token| token.user != user);
@@ -105,6 +125,7 @@ impl Tokens {
 
     pub(crate) fn clear(&mut self) {
         self.by_token.clear();
+        self.sole_author = None;
     }
 }
 
@@ -133,6 +154,23 @@ mod tests {
         tokens.add(8, "u".into(), "ann", (0, 10));
         assert_eq!(tokens.user("t", 1, 10), None);
         assert_eq!(tokens.user("u", 1, 10), Some("ann"));
+    }
+
+    #[test]
+    fn only_its_own_changes_leave_a_signed_token_current() {
+        let login = |user: &str, revision| AuthInfo { user: user.into(), revision, member: false };
+        let (root, other, mut tokens) = (login("root", 5), login("admin", 5), Tokens::default());
+        assert_eq!(
+            [4, 5, 6].map(|current| tokens.is_current(&root, current)),
+            [false, true, false]
+        );
+        tokens.note_change(Some(&root), 5, 6);
+        tokens.note_change(Some(&root), 6, 7);
+        assert!(tokens.is_current(&root, 7) && !tokens.is_current(&root, 8));
+        assert!(!tokens.is_current(&other, 7) && !tokens.is_current(&login("root", 4), 7));
+        tokens.note_change(Some(&other), 7, 8);
+        tokens.note_change(Some(&root), 8, 9);
+        assert!(!tokens.is_current(&root, 9) && !tokens.is_current(&other, 9));
     }
 
     #[test]

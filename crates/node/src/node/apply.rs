@@ -61,14 +61,14 @@ impl State {
         match (checked, self.users.lease_keys(auth, &request, &self.store)) {
             (Err(error), _) => Work::Done(Err(error)),
             (Ok(()), Some(keys)) => Work::Check(keys, request),
-            (Ok(()), None) => self.begin_allowed(request),
+            (Ok(()), None) => match self.apply_users_as(auth, &request) {
+                Some(result) => Work::Done(result),
+                None => self.begin_allowed(request),
+            },
         }
     }
 
     fn begin_allowed(&mut self, request: Request) -> Work {
-        if let Some(result) = self.apply_users(&request) {
-            return Work::Done(result);
-        }
         let Self { store, alarms, level, .. } = self;
         match request {
             Request::Follow(part) => Work::Done(self.follow(part)),

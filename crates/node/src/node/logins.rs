@@ -13,6 +13,27 @@ use crate::io::Output;
 use crate::raft_node::RaftStart;
 
 impl State {
+    /// Applies an allowed request of `author` about users and roles; `None` for other requests.
+    pub(super) fn apply_users_as(
+        &mut self,
+        author: &AuthInfo,
+        request: &Request,
+    ) -> Option<Result<Response>> {
+        let before = self.users.revision();
+        let result = self.apply_users(request)?;
+        let ends_login = match request {
+            Request::AuthDisable(_) => true,
+            Request::UserDelete(delete) => delete.name == author.user,
+            Request::UserChangePassword(change) => change.name == author.user,
+            _ => false,
+        };
+        let after = self.users.revision();
+        if after != before {
+            self.tokens.note_change((!ends_login).then_some(author), before, after);
+        }
+        Some(result)
+    }
+
     /// Applies or answers a request about users and roles; `None` for other requests.
     pub(super) fn apply_users(&mut self, request: &Request) -> Option<Result<Response>> {
         let mut result = self.users.apply(request)?;
@@ -62,7 +83,24 @@ impl Node {
             }
             token => self.user_of_token(token).ok_or(Error::InvalidAuthToken)?,
         };
-        Ok(AuthInfo { user, revision, member: false })
+        let auth = AuthInfo { user, revision, member: false };
+        // This check is not repeated when a command is applied: all versions must get the same
+        // result from the same log.
+        match self.state.tokens.is_current(&auth, auth_revision) {
+            true => Ok(auth),
+            false if revision == 0 => Err(Error::UserEmpty),
+            false => Err(Error::AuthOldRevision),
+        }
+    }
+
+    /// Whether the check of a request's token must wait until this member has caught up with the
+    /// leader. A member that lags would take an old signed token for a current one, and only for
+    /// access to keys is the auth revision checked again when the command is applied.
+    pub(super) fn needs_current_users(&self, request: &Request) -> bool {
+        self.config.logins.signed.is_some()
+            && self.state.users.is_enabled()
+            && request.is_change()
+            && !matches!(request, Request::Put(_) | Request::DeleteRange(_) | Request::Txn(_))
     }
 
     /// The user of a token, and the auth revision for which the token is valid.

@@ -165,9 +165,12 @@ impl Node {
             return Err(Error::PermissionDenied);
         }
         let authorized = self.authorize(caller.session, credentials.as_ref(), &request);
-        let is_local = authorized.is_ok() && check::is_local(&request);
+        let is_final = authorized
+            .as_ref()
+            .is_ok_and(|auth| auth.member || !self.needs_current_users(&request));
+        let is_local = is_final && check::is_local(&request);
         match authorized {
-            Ok(auth) if !is_read(&request) => return self.serve(caller, request, auth),
+            Ok(auth) if is_final && !is_read(&request) => return self.serve(caller, request, auth),
             _ => {}
         }
         let deadline = self.clock.now + self.config.timing.request_ms();
