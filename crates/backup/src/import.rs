@@ -34,6 +34,8 @@ pub(crate) type Result<T> = std::result::Result<T, Invalid>;
 
 /// The maximum depth of a tree. Valid files stay far below it; it stops cycles in damaged files.
 const MAX_DEPTH: usize = 32;
+/// The maximum number of buckets. etcd has about a dozen.
+const MAX_BUCKETS: usize = 256;
 
 /// An opened backup.
 pub struct Import {
@@ -60,8 +62,10 @@ impl Import {
         let mut import = Self { file, page_size, pages, buckets: BTreeMap::new() };
         for item in import.pairs(Some(&Bucket::Root(root))) {
             match item? {
-                Item::Bucket(name, bucket) => import.buckets.insert(name, bucket),
-                Item::Pair(..) => return Err(Invalid::Foreign),
+                Item::Bucket(name, bucket) if import.buckets.len() < MAX_BUCKETS => {
+                    import.buckets.insert(name, bucket)
+                }
+                Item::Bucket(..) | Item::Pair(..) => return Err(Invalid::Foreign),
             };
         }
         if import.buckets.contains_key(KEY.as_bytes()) { Ok(import) } else { Err(Invalid::Foreign) }
@@ -187,7 +191,8 @@ impl Import {
 
     fn pairs(&self, bucket: Option<&Bucket>) -> Pairs {
         let (file, page_size) = (self.file.clone(), self.page_size);
-        let mut pairs = Pairs { file, page_size, stack: Vec::new(), failed: None };
+        let mut pairs =
+            Pairs { unread: file.len(), file, page_size, stack: Vec::new(), failed: None };
         let root = match bucket {
             None => Ok(None),
             Some(Bucket::Root(id)) => pairs.page(*id).map(Some),
@@ -210,6 +215,9 @@ pub(crate) enum Item {
 pub(crate) struct Pairs {
     file: Bytes,
     page_size: usize,
+    /// The size of the file, less the pages that were entered. In a damaged file many branches may
+    /// lead to one page, and this ends the walk.
+    unread: usize,
     /// The path from the root page to the next item.
     stack: Vec<PageCursor>,
     failed: Option<Invalid>,
@@ -221,6 +229,9 @@ struct PageCursor {
     is_branch: bool,
     count: usize,
     next: usize,
+    /// The size of the page, less the keys and values that were read. In a damaged page they may
+    /// overlap, and would add up to much more than the file.
+    unread: usize,
 }
 
 impl PageCursor {
@@ -232,7 +243,7 @@ impl PageCursor {
             LEAF => false,
             _ => return Err(Invalid::Page(id)),
         };
-        Ok(Self { id, page, is_branch, count: usize::from(count), next: 0 })
+        Ok(Self { id, unread: page.len(), page, is_branch, count: usize::from(count), next: 0 })
     }
 
     /// Reads the next element: `Ok` with a child's page id in a branch, `Err` with an item in a
@@ -251,6 +262,7 @@ impl PageCursor {
         if end > self.page.len() {
             return None;
         }
+        self.unread = self.unread.checked_sub(end - begin)?;
         let (key, value) = (self.page.slice(begin..middle), self.page.slice(middle..end));
         if flags as u32 & BUCKET == 0 {
             return Some(Err(Item::Pair(key, value)));
@@ -264,7 +276,7 @@ impl PageCursor {
 }
 
 impl Pairs {
-    fn page(&self, id: u64) -> Result<PageCursor> {
+    fn page(&mut self, id: u64) -> Result<PageCursor> {
         let read = || {
             let offset = usize::try_from(id).ok()?.checked_mul(self.page_size)?;
             let first = self.file.get(offset..offset.checked_add(self.page_size)?)?;
@@ -272,7 +284,9 @@ impl Pairs {
             let end = offset.checked_add(self.page_size.checked_mul(overflow.checked_add(1)?)?)?;
             (end <= self.file.len()).then(|| self.file.slice(offset..end))
         };
-        PageCursor::new(id, read().ok_or(Invalid::Page(id))?)
+        let page = read().ok_or(Invalid::Page(id))?;
+        self.unread = self.unread.checked_sub(page.len()).ok_or(Invalid::Page(id))?;
+        PageCursor::new(id, page)
     }
 
     fn advance(&mut self) -> Result<Option<Item>> {
@@ -307,5 +321,54 @@ impl Iterator for Pairs {
             self.stack.clear();
         }
         item
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::pages::{PAGE, Pages, Tree};
+
+    /// A database whose bucket `key` has these pages, from page 2 on, and `others` more buckets.
+    /// Each page is given as its flags, and the two halves of the element that it has 200 times.
+    fn database(tree: &[(u16, [u64; 2])], others: usize) -> Result<Import> {
+        let with_root = |root| {
+            let mut pages = Pages { next: 0, out: Vec::new() };
+            pages.write_meta(root);
+            pages.write_meta(root);
+            for (flags, element) in tree {
+                let element = element.map(u64::to_le_bytes).concat();
+                let header = [&[0; 8][..], &flags.to_le_bytes(), &[200, 0, 0, 0, 0, 0]].concat();
+                pages.out.extend([header, element.repeat(200)].concat());
+                pages.next += 1;
+                pages.out.resize(pages.next as usize * PAGE, 0);
+            }
+            let mut buckets = Tree::default();
+            for name in (0..others).map(|number| format!("{number:03}")).chain([KEY.into()]) {
+                buckets.add_bucket(&mut pages, &name, 2);
+            }
+            (buckets.finish(&mut pages), pages.out)
+        };
+        Import::open(with_root(with_root(0).0).1.into())
+    }
+
+    fn count_rows(tree: &[(u16, [u64; 2])]) -> Result<usize> {
+        database(tree, 0)?.rows().try_fold(0, |count, row| row.map(|_| count + 1))
+    }
+
+    #[test]
+    fn a_file_yields_no_more_than_it_holds() {
+        let empty_pairs = (LEAF, [0, 0]);
+        assert_eq!(count_rows(&[empty_pairs]), Ok(200));
+        let to_one_page = [(BRANCH, [0, 3]), (BRANCH, [0, 4]), empty_pairs];
+        assert_eq!(count_rows(&to_one_page), Err(Invalid::Page(4)));
+        let overlapping_values = (LEAF, [0, 800 << 32]);
+        assert_eq!(count_rows(&[overlapping_values]), Err(Invalid::Page(2)));
+    }
+
+    #[test]
+    fn the_number_of_buckets_is_limited() {
+        let open = |others| database(&[(LEAF, [0, 0])], others).map(drop);
+        assert_eq!((open(MAX_BUCKETS - 1), open(MAX_BUCKETS)), (Ok(()), Err(Invalid::Foreign)));
     }
 }
