@@ -32,7 +32,7 @@ impl ChangesName {
     pub fn following(self, part: &Part) -> Self {
         match part.revision > self.after {
             true => Self { after: part.revision, number: 0 },
-            false => Self { number: self.number + 1, ..self },
+            false => Self { number: self.number.saturating_add(1), ..self },
         }
     }
 }

@@ -17,7 +17,7 @@ pub fn files(
     let first =
         files.iter().rposition(|((_, first_index), _)| *first_index <= applied).unwrap_or(0);
     let needed = files.split_off(first);
-    if let Some(pair) = needed.windows(2).find(|pair| pair[0].0.0 + 1 != pair[1].0.0) {
+    if let Some(pair) = needed.windows(2).find(|pair| pair[1].0.0 - pair[0].0.0 != 1) {
         return Err(Invalid::Gap(pair[0].1.clone(), pair[1].1.clone()));
     }
     Ok(needed.into_iter().map(|(_, name)| name).collect())
