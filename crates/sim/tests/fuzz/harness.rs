@@ -1,30 +1,43 @@
 //! The fuzzer that all targets share: it mutates inputs of a corpus, and limits time and memory.
+//!
+//! Each target runs in a process of its own, whose memory the system limits. That process writes
+//! each input to a file before it runs it, so the test knows the input however the process ends.
 
 use std::collections::BTreeSet;
-use std::fs;
+use std::fs::{self, File};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::PathBuf;
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::{Duration, Instant, SystemTime};
 
 use sim::random::Random;
 
-/// The default time for each target.
-const SECONDS: u64 = 6;
+/// The default time for a target that only parses.
+pub(crate) const PARSER_SECONDS: u64 = 3;
 /// The maximum number and size of inputs in the in-memory corpus.
 const CORPUS_INPUTS: usize = 4096;
 const INPUT_BYTES: usize = 64 * 1024;
 /// The maximum number and size of inputs that each target saves in the repository.
 const SAVED_INPUTS: usize = 48;
 const SAVED_BYTES: usize = 2048;
-/// The memory limit for all targets together. Valid input needs a tenth of it.
-const MEMORY_KIB: u64 = 1024 * 1024;
+/// The memory limit for each target. Only Linux enforces it.
+const MEMORY_KIB: u64 = 256 * 1024;
 const INPUT_TIMEOUT: Duration = Duration::from_secs(20);
+/// The variable that tells the process of a target where to write its current input.
+const CURRENT_INPUT: &str = "KVORUM_FUZZ_CURRENT_INPUT";
 
-/// Runs a target with mutations of the valid inputs `seeds`. `run` panics if it finds a bug, and
-/// otherwise describes the outcome.
-pub(crate) fn fuzz(name: &str, seeds: Vec<Vec<u8>>, mut run: impl FnMut(&[u8]) -> String) {
-    let seconds = env_number("KVORUM_FUZZ_SECONDS").unwrap_or(SECONDS);
+/// Runs a target with mutations of the valid inputs `seeds`, by default for this many seconds.
+/// `run` panics if it finds a bug, and otherwise describes the outcome.
+pub(crate) fn fuzz(
+    name: &str,
+    seconds: u64,
+    seeds: Vec<Vec<u8>>,
+    mut run: impl FnMut(&[u8]) -> String,
+) {
+    let Some(current) = std::env::var_os(CURRENT_INPUT) else { return supervise(name) };
+    let current = File::create(current).expect("create the file for the current input");
+    let seconds = env_number("KVORUM_FUZZ_SECONDS").unwrap_or(seconds);
     let extends_corpus = std::env::var_os("KVORUM_FUZZ_KEEP").is_some();
     let saved = load_corpus(name);
     // By default the random seed depends only on the corpus, so that failures can be reproduced.
@@ -36,7 +49,7 @@ pub(crate) fn fuzz(name: &str, seeds: Vec<Vec<u8>>, mut run: impl FnMut(&[u8]) -
         false => hash(&saved.concat()),
     });
     let mut fuzzer =
-        Fuzzer { name, random: Random::new(seed), seen: BTreeSet::new(), corpus: vec![] };
+        Fuzzer { current, random: Random::new(seed), seen: BTreeSet::new(), corpus: vec![] };
     for input in saved.iter().cloned().chain(seeds) {
         fuzzer.try_one(input, &mut run);
     }
@@ -48,7 +61,7 @@ pub(crate) fn fuzz(name: &str, seeds: Vec<Vec<u8>>, mut run: impl FnMut(&[u8]) -
         if let Some(input) = new.filter(|input| extends_corpus && input.len() <= SAVED_BYTES)
             && saved < SAVED_INPUTS
         {
-            fuzzer.write("", &input);
+            save(name, "", &input);
             saved += 1;
         }
     }
@@ -56,13 +69,59 @@ pub(crate) fn fuzz(name: &str, seeds: Vec<Vec<u8>>, mut run: impl FnMut(&[u8]) -
     println!("fuzz {name}: {inputs} inputs, {} outcomes, seed {seed}", fuzzer.seen.len());
 }
 
+/// Runs the current test again in a process with limited memory, and saves the input that fails.
+fn supervise(name: &str) {
+    let file =
+        |kind| std::env::temp_dir().join(format!("fuzz-{}-{name}.{kind}", std::process::id()));
+    let (current, log) = (file("input"), file("log"));
+    let output = File::create(&log).expect("create the log");
+    let mut child = Command::new("sh")
+        .args(["-c", &format!("ulimit -d {MEMORY_KIB}; exec \"$0\" \"$@\"")])
+        .arg(std::env::current_exe().expect("the path of this program"))
+        .args(["--nocapture", "--quiet", "--exact"])
+        .arg(std::thread::current().name().expect("the thread has the name of its test"))
+        .env(CURRENT_INPUT, &current)
+        .stdout(output.try_clone().expect("share the log"))
+        .stderr(output)
+        .spawn()
+        .expect("start the target");
+    let mut hangs = false;
+    while !hangs && child.try_wait().expect("poll the target").is_none() {
+        std::thread::sleep(Duration::from_millis(100));
+        hangs = age(&current).is_some_and(|age| age > INPUT_TIMEOUT);
+    }
+    child.kill().expect("end the target");
+    let status = child.wait().expect("wait for the target");
+    let [printed, input] = [log, current].map(|path| {
+        let bytes = fs::read(&path).unwrap_or_default();
+        let _ = fs::remove_file(path);
+        bytes
+    });
+    let printed = String::from_utf8_lossy(&printed);
+    match printed.lines().find(|line| line.starts_with(&format!("fuzz {name}: "))) {
+        Some(summary) if status.success() => println!("{summary}"),
+        _ => {
+            let (length, input) = input.split_first_chunk().expect(&printed);
+            let path = save(name, "failed-", &input[..usize::from_le_bytes(*length)]);
+            let end = if hangs { "an input took too long".into() } else { status.to_string() };
+            panic!("{printed}\n{name}: {end}. The input is saved in {}", path.display());
+        }
+    }
+}
+
+/// The time since a file was last written.
+fn age(path: &Path) -> Option<Duration> {
+    path.metadata().ok()?.modified().ok()?.elapsed().ok()
+}
+
 fn env_number(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
     Some(text.parse().unwrap_or_else(|_| panic!("{name}={text} is not a number")))
 }
 
-struct Fuzzer<'a> {
-    name: &'a str,
+struct Fuzzer {
+    /// The file with the length and the bytes of the input that is running.
+    current: File,
     random: Random,
     /// Hashes of the outcomes so far.
     seen: BTreeSet<u64>,
@@ -83,34 +142,23 @@ fn load_corpus(name: &str) -> Vec<Vec<u8>> {
     paths.iter().map(|path| fs::read(path).expect("read a corpus file")).collect()
 }
 
-impl Fuzzer<'_> {
-    fn write(&self, kind: &str, input: &[u8]) -> PathBuf {
-        let path = dir(self.name).join(format!("{kind}{:016x}", hash(input)));
-        fs::create_dir_all(dir(self.name)).expect("create the corpus directory");
-        fs::write(&path, input).expect("write a corpus file");
-        path
-    }
+fn save(name: &str, kind: &str, input: &[u8]) -> PathBuf {
+    let path = dir(name).join(format!("{kind}{:016x}", hash(input)));
+    fs::create_dir_all(dir(name)).expect("create the corpus directory");
+    fs::write(&path, input).expect("write a corpus file");
+    path
+}
 
+impl Fuzzer {
     /// Runs one input. Returns it if its outcome is new.
     fn try_one(
         &mut self,
         input: Vec<u8>,
         run: &mut impl FnMut(&[u8]) -> String,
     ) -> Option<Vec<u8>> {
-        let started = Instant::now();
-        let outcome = catch_unwind(AssertUnwindSafe(|| run(&input)));
-        let (elapsed, memory) = (started.elapsed(), memory_kib());
-        let failure = match &outcome {
-            Err(_) => Some("an input panicked: see above".to_owned()),
-            Ok(_) if elapsed > INPUT_TIMEOUT => Some(format!("an input took {elapsed:?}")),
-            Ok(_) if memory > MEMORY_KIB => Some(format!("the process used {memory} KiB")),
-            Ok(_) => None,
-        };
-        if let Some(failure) = failure {
-            let path = self.write("failed-", &input);
-            panic!("{}: {failure}. The input is saved in {}", self.name, path.display());
-        }
-        let text = outcome.unwrap_or_default();
+        let record = [&input.len().to_le_bytes()[..], &input].concat();
+        self.current.write_all_at(&record, 0).expect("write the current input");
+        let text = run(&input);
         let outcome_key: String = text.chars().filter(|c| !c.is_ascii_digit()).take(4000).collect();
         let new = self.seen.insert(hash(outcome_key.as_bytes()));
         if new && self.corpus.len() < CORPUS_INPUTS {
@@ -181,13 +229,6 @@ fn hash(bytes: &[u8]) -> u64 {
     let mut hasher = DefaultHasher::new();
     bytes.hash(&mut hasher);
     hasher.finish()
-}
-
-/// The peak memory of this process, where the system reports it.
-fn memory_kib() -> u64 {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
-    line.and_then(|line| line.split_whitespace().next()?.parse().ok()).unwrap_or(0)
 }
 
 /// Reads values from an input. Missing bytes are zeros.

@@ -11,51 +11,87 @@
 //! sets the time for each target, and `KVORUM_FUZZ_SEED` repeats a run. With `KVORUM_FUZZ_KEEP`,
 //! each run uses a new seed, and saves inputs with new outcomes to `tests/corpus`. Inputs that
 //! failed are always saved, and tried first in later runs.
+//!
+//! The targets for certificates and tokens are unit tests of the crate `kvorum`, which use the same
+//! harness.
 
 mod decoders;
+mod files;
 mod harness;
+mod json;
 mod logs;
 mod members;
 mod protobuf;
 
-use harness::fuzz;
+use harness::{PARSER_SECONDS, fuzz};
+
+/// The default time for each target in the core.
+const SECONDS: u64 = 6;
 
 #[test]
 fn frame() {
-    fuzz("frame", decoders::frames(), decoders::frame);
+    fuzz("frame", SECONDS, decoders::frames(), decoders::frame);
 }
 
 #[test]
 fn command() {
-    fuzz("command", decoders::commands(), decoders::command);
+    fuzz("command", SECONDS, decoders::commands(), decoders::command);
 }
 
 #[test]
 fn snapshot() {
-    fuzz("snapshot", decoders::snapshots(), decoders::snapshot);
+    fuzz("snapshot", SECONDS, decoders::snapshots(), decoders::snapshot);
 }
 
 #[test]
 fn wal() {
-    fuzz("wal", logs::seeds(), logs::run);
+    fuzz("wal", SECONDS, logs::seeds(), logs::run);
 }
 
 #[test]
 fn node_follower() {
-    fuzz("node_follower", members::seeds(), |input| members::run(members::Role::Follower, input));
+    fuzz("node_follower", SECONDS, members::seeds(), |input| {
+        members::run(members::Role::Follower, input)
+    });
 }
 
 #[test]
 fn node_candidate() {
-    fuzz("node_candidate", members::seeds(), |input| members::run(members::Role::Candidate, input));
+    fuzz("node_candidate", SECONDS, members::seeds(), |input| {
+        members::run(members::Role::Candidate, input)
+    });
 }
 
 #[test]
 fn node_leader() {
-    fuzz("node_leader", members::seeds(), |input| members::run(members::Role::Leader, input));
+    fuzz("node_leader", SECONDS, members::seeds(), |input| {
+        members::run(members::Role::Leader, input)
+    });
 }
 
 #[test]
 fn node_learner() {
-    fuzz("node_learner", members::seeds(), |input| members::run(members::Role::Learner, input));
+    fuzz("node_learner", SECONDS, members::seeds(), |input| {
+        members::run(members::Role::Learner, input)
+    });
+}
+
+#[test]
+fn backup() {
+    fuzz("backup", PARSER_SECONDS, files::backups(), files::backup);
+}
+
+#[test]
+fn etcd_log() {
+    fuzz("etcd_log", PARSER_SECONDS, files::etcd_logs(), files::etcd_log);
+}
+
+#[test]
+fn archive() {
+    fuzz("archive", PARSER_SECONDS, files::archives(), files::archive);
+}
+
+#[test]
+fn gateway() {
+    fuzz("gateway", PARSER_SECONDS, json::seeds(), json::run);
 }

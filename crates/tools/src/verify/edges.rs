@@ -58,6 +58,7 @@ const TEST_EDGES: &[(&str, &[&str])] = &[
     ("node", &["sim", "storage"]),
     ("sidecar", &["node", "storage"]),
     ("kvorum", &["sim"]),
+    ("sim", &["archive", "backup", "etcd-log", "gateway"]),
     ("worker", &["mvcc", "sim", "wal"]),
 ];
 
