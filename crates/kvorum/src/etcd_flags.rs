@@ -80,7 +80,6 @@ const UNUSED_SWITCHES: &[&str] = &[
     "enable-pprof",
     "initial-election-tick-advance",
     "memory-mlock",
-    "peer-skip-client-san-verification",
     "pre-vote",
     "socket-reuse-address",
     "socket-reuse-port",

@@ -7,6 +7,9 @@ mod bench;
 mod ctl;
 mod etcd_flags;
 mod file_modes;
+#[cfg(test)]
+#[path = "../../sim/tests/fuzz/harness.rs"]
+mod fuzz_harness;
 mod grpc_proxy;
 mod hub;
 mod log;

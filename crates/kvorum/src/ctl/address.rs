@@ -78,6 +78,9 @@ pub(crate) async fn connect(
     };
     Ok(TokioIo::new(match tls {
         None => stream,
-        Some((name, config)) => Box::new(TlsConnector::from(config).connect(name, stream).await?),
+        Some((name, config)) => {
+            let stream = TlsConnector::from(config).connect(name, stream).await;
+            Box::new(stream.map_err(tls::explain)?)
+        }
     }))
 }

@@ -252,7 +252,7 @@ async fn serve_tcp(stream: TcpStream, from: SocketAddr, plain: bool, port: Port,
 /// Serves a connection to a Unix socket, with TLS if its URL is `unixs://`.
 async fn serve_unix(stream: UnixStream, from: SocketAddr, port: Port, stop: Stop) {
     let Some(tls) = port.tls.clone() else { return serve(stream, from, None, port, stop).await };
-    match tls.accept(stream, from).await {
+    match tls.accept(stream, None).await {
         Ok((stream, name)) => {
             let tls = Some(name.map(|name| ClientName(name.into())));
             serve(stream, from, tls, port, stop).await;
@@ -279,7 +279,7 @@ async fn negotiate_tls(
     if plain && stream.peek(&mut first).await? == 1 && first != TLS_HANDSHAKE {
         return Ok(Negotiated::Plain(stream));
     }
-    let (stream, name) = tls.accept(stream, from).await?;
+    let (stream, name) = tls.accept(stream, Some(from.ip())).await?;
     Ok(Negotiated::Tls(stream, name))
 }
 

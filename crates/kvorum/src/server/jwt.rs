@@ -9,7 +9,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use api::Error;
 use api::error::Code;
 use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
 use node::SignedTokens;
 use p521::ecdsa::signature::{Signer as _, Verifier as _};
 use p521::pkcs8::DecodePrivateKey as _;
@@ -24,19 +24,26 @@ use ring::signature::{
     RSA_PSS_2048_8192_SHA384, RSA_PSS_2048_8192_SHA512, RSA_PSS_SHA256, RSA_PSS_SHA384,
     RSA_PSS_SHA512, RsaEncoding, RsaKeyPair, UnparsedPublicKey, VerificationAlgorithm,
 };
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
+use serde_json::{Map, Value};
 use sidecar::parse_duration;
 use x509_parser::pem::Pem;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 use x509_parser::x509::SubjectPublicKeyInfo;
 
-use crate::net::tls;
+use crate::net::tls::{self, der_value};
 
 /// How long a token is valid if `ttl` is not given; as in etcd.
 const DEFAULT_TTL: Duration = Duration::from_secs(5 * 60);
 
-/// The claims in a token, with etcd's names.
-#[derive(Serialize, Deserialize)]
+/// The encoding of a token's parts. As in Go, the unused bits of the last character may be set.
+const BASE64: GeneralPurpose =
+    GeneralPurpose::new(&base64::alphabet::URL_SAFE, NO_PAD.with_decode_allow_trailing_bits(true));
+/// The first time, in seconds since 1970, that is too large for Go. etcd takes it as long past.
+const TIME_MAX: f64 = 9.2e18;
+
+/// The claims in a token that a member signs, with etcd's names.
+#[derive(Serialize)]
 struct Claims {
     username: String,
     revision: u64,
@@ -129,20 +136,31 @@ impl Jwt {
 
     fn read_at(&self, token: &str, now: Duration) -> Option<(String, u64)> {
         let (text, signature) = token.rsplit_once('.')?;
+        self.key.verify(text.as_bytes(), &BASE64.decode(signature).ok()?)?;
         let (header, claims) = text.split_once('.')?;
         // Other programs may encode the header differently, so compare only the algorithm.
-        let method = |header: &str| -> Option<String> {
-            let header: serde_json::Value =
-                serde_json::from_slice(&BASE64.decode(header).ok()?).ok()?;
-            Some(header.get("alg")?.as_str()?.to_owned())
-        };
+        let method = |header: &str| json_object(header)?.remove("alg");
         if header != self.header && method(header)? != method(&self.header)? {
             return None;
         }
-        self.key.verify(text.as_bytes(), &BASE64.decode(signature).ok()?)?;
-        let claims: Claims = serde_json::from_slice(&BASE64.decode(claims).ok()?).ok()?;
-        (claims.exp > now.as_secs()).then_some((claims.username, claims.revision))
+        let claims = json_object(claims)?;
+        // As in etcd, a time counts in whole seconds, and 0 is the same as none.
+        let time = |name: &str| match claims.get(name) {
+            None => Some(None),
+            Some(time) => time.as_f64().map(|time| (time != 0.0).then_some(time.floor())),
+        };
+        let now = now.as_secs_f64();
+        let is_valid = time("nbf")?.is_none_or(|start| start <= now)
+            && time("exp")?.is_none_or(|end| now < end && end < TIME_MAX);
+        let (user, revision) =
+            (claims.get("username")?.as_str()?, claims.get("revision")?.as_f64()?);
+        is_valid.then(|| (user.to_owned(), revision as u64))
     }
+}
+
+/// Decodes the header or the claims of a token. Of two members with one name, the last one counts.
+fn json_object(part: &str) -> Option<Map<String, Value>> {
+    serde_json::from_str(&String::from_utf8_lossy(&BASE64.decode(part).ok()?)).ok()
 }
 
 impl SignedTokens for Jwt {
@@ -327,13 +345,8 @@ fn pkcs8(algorithm: &[u8], key: &[u8]) -> Vec<u8> {
     der_value(0x30, &[&VERSION, algorithm, &der_value(0x04, &[key])])
 }
 
-/// Encodes a DER value from its tag and content. `parts` must total less than 256 bytes.
-fn der_value(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
-    let value = parts.concat();
-    let length = u8::try_from(value.len()).unwrap_or(u8::MAX);
-    let head = if length < 0x80 { vec![tag, length] } else { vec![tag, 0x81, length] };
-    [head, value].concat()
-}
+#[cfg(test)]
+mod fuzz;
 
 #[cfg(test)]
 mod tests {
@@ -416,6 +429,15 @@ mod tests {
         assert_eq!(reader.read_at(&forged, NOW), None);
         let none = format!("{}.e30.", BASE64.encode(r#"{"alg":"none"}"#));
         assert_eq!(reader.read_at(&none, NOW), None);
+    }
+
+    #[test]
+    fn a_token_is_valid_from_nbf_until_exp() {
+        let jwt = jwt("HS256", None, Some("secret")).expect("a valid key");
+        let token = fuzz::signed(&jwt, br#"{"username":"a","revision":1,"nbf":10.9,"exp":20.9}"#);
+        for (ms, is_valid) in [(9_999, false), (10_000, true), (19_999, true), (20_000, false)] {
+            assert_eq!(jwt.read_at(&token, Duration::from_millis(ms)).is_some(), is_valid, "{ms}");
+        }
     }
 
     #[test]

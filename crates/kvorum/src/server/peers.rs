@@ -309,7 +309,7 @@ async fn dial_once(
     stop: &mut Stop,
 ) -> Result<Ended> {
     let connected = tokio::select! {
-        connected = timeout(HANDSHAKE_TIMEOUT, connect(url, to.path(), tls)) => connected,
+        connected = timeout(HANDSHAKE_TIMEOUT, connect(url, to, tls)) => connected,
         () = stop.signaled() => return Ok(Ended::Stopped),
     };
     let socket = connected.context("the handshake timed out")??;
@@ -320,13 +320,13 @@ async fn dial_once(
 
 async fn connect(
     url: &ListenUrl,
-    path: &str,
+    to: &DialTarget,
     tls: Option<&Tls>,
 ) -> Result<WebSocketStream<Box<dyn Stream>>> {
-    let stream = tls::connect(url, tls).await?;
+    let stream = tls::connect(url, tls, !matches!(to, DialTarget::Relay)).await?;
     // A Unix socket has no host name for the request.
     let address = if url.is_unix { "ws://localhost".into() } else { url.to_string() };
-    let address = address.replacen("http", "ws", 1) + path;
+    let address = address.replacen("http", "ws", 1) + to.path();
     let (socket, _) = client_async_with_config(address, stream, Some(config())).await?;
     Ok(socket)
 }

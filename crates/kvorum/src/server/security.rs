@@ -73,6 +73,9 @@ pub(crate) struct TlsArgs {
     /// Accept only peers whose certificate is for one of these hosts
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     peer_cert_allowed_hostname: Vec<String>,
+    /// Accept a peer whose certificate is not for the address from which it connects
+    #[arg(long, value_name = "BOOL", default_value_t = false, action = clap::ArgAction::Set)]
+    peer_skip_client_san_verification: bool,
     /// Use a self-signed certificate for peers, and do not verify theirs
     #[arg(long, value_name = "BOOL", default_value_t = false, action = clap::ArgAction::Set)]
     peer_auto_tls: bool,
@@ -126,6 +129,7 @@ impl TlsArgs {
             revoked: self.peer_crl_file.clone(),
             allowed_names: names.clone(),
             allowed_hosts: hosts.clone(),
+            checks_address: !self.peer_skip_client_san_verification,
             ..Settings::default()
         };
         let identity = pair("peer-", &self.peer_cert_file, &self.peer_key_file)?;

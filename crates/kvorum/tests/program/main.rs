@@ -11,6 +11,7 @@ mod bad_input;
 mod bucket;
 mod cluster;
 mod consoles;
+mod credentials;
 mod ctl;
 mod directories;
 mod disk;

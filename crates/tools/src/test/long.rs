@@ -108,11 +108,17 @@ fn round(
             let (counts, result) = logged(&log, &mut cargo, Counts::of_cargo);
             (rounds * counts.passed, result)
         }
-        RoundKind::Fuzz(seconds) => {
+        RoundKind::Fuzz(seconds) | RoundKind::FuzzProgram(seconds) => {
             let target = long.name.trim_start_matches("fuzz-");
             let mut cargo = run::cargo();
-            cargo.args(["test", "--release", "--package", "sim", "--test", "fuzz", "--"]);
-            cargo.args(["--nocapture", "--exact", target]);
+            cargo.args(["test", "--release", "--package"]);
+            match long.round {
+                RoundKind::Fuzz(_) => {
+                    cargo.args(["sim", "--test", "fuzz", "--", "--exact", target])
+                }
+                _ => cargo.args(["kvorum", "--lib", "--", &format!("::fuzz::{target}")]),
+            };
+            cargo.arg("--nocapture").env("KVORUM_EMBED_SITE", "none");
             cargo.env("KVORUM_FUZZ_SECONDS", seconds.to_string()).env("KVORUM_FUZZ_KEEP", "1");
             logged(&log, &mut cargo, count::fuzzed)
         }

@@ -7,37 +7,45 @@
 //!                                         └─► broken ─────► the old one, and a warning
 //! ```
 
+mod certificate;
+mod chain;
 mod crypto;
 mod ecdsa;
+#[cfg(test)]
+mod fuzz;
+mod peer_address;
 mod pem;
+mod stand_in;
 #[cfg(test)]
 mod tests;
 mod verifier;
-mod version1;
 
-use std::net::{IpAddr, SocketAddr};
+use std::io;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use rustls::client::verify_server_name;
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, ServerName};
-use rustls::server::ParsedCertificate;
+use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, ServerName, UnixTime};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{ClientConfig, ServerConfig};
+use rustls::{CertificateError, ClientConfig, ServerConfig};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
-use x509_parser::prelude::{FromDer as _, X509Certificate};
+use x509_parser::prelude::FromDer as _;
 use x509_parser::revocation_list::CertificateRevocationList;
 
+use self::certificate::Certificate;
+use self::chain::{Authorities, Purpose};
 pub(crate) use self::crypto::TlsPolicy;
+use self::peer_address::{Hosts, Resolver};
 use self::pem::File;
 pub(crate) use self::pem::text;
-use self::verifier::{Authorities, ClientVerifier, ServerVerifier};
+pub(crate) use self::stand_in::der_value;
+use self::verifier::{ClientVerifier, ServerVerifier, verify_host};
 use super::url::ListenUrl;
 
 /// The time limit for a handshake, as in etcd.
@@ -49,8 +57,13 @@ const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
-/// Connects to a URL, in clear text or with TLS, as its scheme says.
-pub(crate) async fn connect(url: &ListenUrl, tls: Option<&Tls>) -> Result<Box<dyn Stream>> {
+/// Connects to a URL, in clear text or with TLS, as its scheme says. `is_peer` tells a member from
+/// a relay, to which the allowed names and hosts do not apply.
+pub(crate) async fn connect(
+    url: &ListenUrl,
+    tls: Option<&Tls>,
+    is_peer: bool,
+) -> Result<Box<dyn Stream>> {
     let stream: Box<dyn Stream> = match url.is_unix {
         true => Box::new(UnixStream::connect(&url.host).await?),
         false => {
@@ -61,13 +74,25 @@ pub(crate) async fn connect(url: &ListenUrl, tls: Option<&Tls>) -> Result<Box<dy
     };
     match tls {
         _ if !url.tls => Ok(stream),
-        Some(tls) => Ok(Box::new(tls.connect(stream, url).await?)),
+        Some(tls) => Ok(Box::new(tls.connect(stream, url, is_peer).await?)),
         // Without settings, connect as a client without a certificate.
         None => {
             let name = ServerName::try_from(url.server_name().to_owned())?;
             let config = client(&TlsPolicy::default(), false, None, None)?;
-            Ok(Box::new(TlsConnector::from(Arc::new(config)).connect(name, stream).await?))
+            let stream = TlsConnector::from(Arc::new(config)).connect(name, stream).await;
+            Ok(Box::new(stream.map_err(explain)?))
         }
+    }
+}
+
+/// Rewrites the error of a handshake in which a certificate was refused, so that it shows only the
+/// reason.
+pub(crate) fn explain(error: io::Error) -> io::Error {
+    match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+        Some(rustls::Error::InvalidCertificate(CertificateError::Other(why))) => {
+            io::Error::new(error.kind(), format!("invalid peer certificate: {why}"))
+        }
+        _ => error,
     }
 }
 
@@ -89,6 +114,8 @@ pub(crate) struct Settings {
     pub(crate) allowed_names: Vec<String>,
     /// The hosts that clients' certificates may be for; empty allows any.
     pub(crate) allowed_hosts: Vec<String>,
+    /// Whether a certificate must be for the address from which it is presented.
+    pub(crate) checks_address: bool,
     /// Whether members sign their own certificates, so that certificates are not checked.
     pub(crate) self_signed: bool,
     pub(crate) policy: TlsPolicy,
@@ -130,50 +157,55 @@ impl Tls {
     }
 
     /// Accepts a TLS connection. Returns it with the common name in the client's certificate, if
-    /// clients must have one.
+    /// clients must have one. `from` is the client's address, which a Unix socket lacks.
     pub(crate) async fn accept(
         &self,
         stream: impl Stream + 'static,
-        from: SocketAddr,
+        from: Option<IpAddr>,
     ) -> Result<(impl Stream + 'static, Option<String>)> {
         let acceptor = TlsAcceptor::from(self.server_config()?);
-        let stream = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await??;
-        let presented = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
-        let name = self.check(&presented, from.ip())?;
-        Ok((stream, name.filter(|_| self.settings.requires_certificate)))
+        let stream = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await?.map_err(explain)?;
+        let presented = stream.get_ref().1.peer_certificates().unwrap_or_default();
+        let Some(leaf) = presented.first() else { return Ok((stream, None)) };
+        self.check_revoked(presented)?;
+        let name = self.check_allowed(leaf)?;
+        if let Some(from) = from.filter(|_| self.settings.checks_address) {
+            let hosts = Hosts::new(parse(leaf)?.alternative_names());
+            hosts.check(from, Resolver::SYSTEM).await?;
+        }
+        tracing::debug!(?from, "a certificate of {name:?} was accepted");
+        Ok((stream, self.settings.requires_certificate.then_some(name)))
     }
 
-    pub(crate) async fn connect(
+    async fn connect(
         &self,
         stream: impl Stream + 'static,
         url: &ListenUrl,
+        is_peer: bool,
     ) -> Result<impl Stream + 'static> {
         let name = ServerName::try_from(url.server_name().to_owned())?;
-        let stream = TlsConnector::from(self.client_config()?).connect(name, stream).await?;
+        let connector = TlsConnector::from(self.client_config()?);
+        let stream = connector.connect(name, stream).await.map_err(explain)?;
         let presented = stream.get_ref().1.peer_certificates().unwrap_or_default();
         self.check_revoked(presented)?;
+        // A link carries frames in both directions, so it must not matter which end has dialed.
+        if let Some(leaf) = presented.first().filter(|_| is_peer && !self.settings.self_signed) {
+            self.check_allowed(leaf)?;
+        }
         Ok(stream)
     }
 
-    /// Checks a client's certificate for revocation and against the allowed names and hosts.
-    /// Returns its common name. The handshake has already verified the signature.
-    fn check(&self, presented: &[CertificateDer<'_>], from: IpAddr) -> Result<Option<String>> {
-        let Some(leaf) = presented.first() else { return Ok(None) };
-        self.check_revoked(presented)?;
-        let (_, certificate) = X509Certificate::from_der(leaf)?;
-        let name = common_name_in(&certificate);
+    /// Checks a verified certificate against the allowed names and hosts. Returns its common name.
+    fn check_allowed(&self, leaf: &[u8]) -> Result<String> {
+        let name = parse(leaf)?.common_name();
         let Settings { allowed_names, allowed_hosts, .. } = &self.settings;
-        if !allowed_names.is_empty() && !allowed_names.iter().any(|allowed| allowed == name) {
+        if !allowed_names.is_empty() && !allowed_names.contains(&name) {
             bail!(
                 "client certificate authentication failed: the common name {name:?} is not allowed"
             );
         }
-        // Parsing fails for X.509 version 1. Such a certificate names no host, so it matches none.
-        let parsed = ParsedCertificate::try_from(leaf);
         let is_valid_for = |host: &str| {
-            ServerName::try_from(host).is_ok_and(|host| {
-                parsed.as_ref().is_ok_and(|leaf| verify_server_name(leaf, &host).is_ok())
-            })
+            ServerName::try_from(host).is_ok_and(|host| verify_host(leaf, &host).is_ok())
         };
         if !allowed_hosts.is_empty() && !allowed_hosts.iter().any(|host| is_valid_for(host)) {
             bail!(
@@ -181,8 +213,7 @@ impl Tls {
                 allowed_hosts.join(", ")
             );
         }
-        tracing::debug!(%from, "a certificate of {name:?} was accepted");
-        Ok(Some(name.to_owned()))
+        Ok(name)
     }
 
     /// Refuses revoked certificates. As in etcd, the list is read for each connection.
@@ -196,7 +227,7 @@ impl Tls {
         let (_, list) = CertificateRevocationList::from_der(&list)
             .with_context(|| format!("{} is not a list of revoked certificates", path.display()))?;
         for certificate in presented {
-            let (_, certificate) = X509Certificate::from_der(certificate)?;
+            let certificate = parse(certificate)?;
             let serial = &certificate.serial;
             if list.iter_revoked_certificates().any(|revoked| revoked.serial() == serial) {
                 bail!("the certificate with serial number {serial:x} is revoked");
@@ -257,7 +288,13 @@ impl Tls {
         // As in etcd, clients need a certificate if an authority is configured.
         let builder = if *requires_certificate || files.authority.is_some() {
             let authorities = Authorities::new(self.authority(files))?;
-            let clients = ClientVerifier::new(policy.provider.clone(), authorities)?;
+            if let Some(path) = &self.settings.authority {
+                for problem in authorities.problems(Purpose::Client, UnixTime::now()) {
+                    let path = path.display();
+                    tracing::warn!("{path}: {problem}, so certificates that it signs are refused");
+                }
+            }
+            let clients = ClientVerifier::new(policy.provider.clone(), authorities);
             builder.with_client_cert_verifier(Arc::new(clients))
         } else {
             builder.with_no_client_auth()
@@ -313,13 +350,11 @@ pub(crate) fn common_name(path: &Path) -> Result<String> {
     let bytes = pem::read(path)?;
     let leaf = CertificateDer::from_pem_slice(&text(&bytes))
         .with_context(|| format!("{} is not a certificate", path.display()))?;
-    let (_, certificate) = X509Certificate::from_der(&leaf)?;
-    Ok(common_name_in(&certificate).to_owned())
+    Ok(parse(&leaf)?.common_name())
 }
 
-fn common_name_in<'a>(certificate: &'a X509Certificate<'_>) -> &'a str {
-    let name = certificate.subject().iter_common_name().next();
-    name.and_then(|name| name.as_str().ok()).unwrap_or_default()
+fn parse(der: &[u8]) -> Result<Certificate<'_>> {
+    Certificate::parse(der).context("the certificate is malformed")
 }
 
 /// The TLS configuration for a client of etcd's API, from files: the CA, and the client's own

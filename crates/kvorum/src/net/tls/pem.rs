@@ -6,11 +6,10 @@ use std::path::Path;
 use anyhow::{Context, Result, anyhow, bail};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, SubjectPublicKeyInfoDer};
-use rustls::server::ParsedCertificate;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 
-use super::version1::Version1;
+use super::certificate::Certificate;
 use crate::text::decode;
 
 /// The first byte of certificates and keys in DER.
@@ -46,7 +45,7 @@ pub(super) fn identity(
     let Some(public) = signing_key.public_key() else {
         return Ok(CertifiedKey::new(chain, signing_key));
     };
-    let matches_key = |der| public_key(der).map(|certificate_key| certificate_key == public);
+    let matches_key = |der: &[u8]| Some(*Certificate::parse(der)?.public_key().raw == *public);
     let damaged = || format!("{} holds a damaged certificate", certificate.path.display());
     if matches_key(&chain[0]).with_context(damaged)? {
         return Ok(CertifiedKey::new(chain, signing_key));
@@ -59,13 +58,6 @@ pub(super) fn identity(
         false => format!("{key} is not the key of the certificate in {certificate}"),
     };
     bail!("tls: private key does not match public key: {why}")
-}
-
-fn public_key(der: &CertificateDer<'_>) -> Result<SubjectPublicKeyInfoDer<'static>, rustls::Error> {
-    match Version1::read(der) {
-        Some(version1) => Ok(version1.public_key()),
-        None => Ok(ParsedCertificate::try_from(der)?.subject_public_key_info()),
-    }
 }
 
 /// All certificates in a file, which must have at least one.

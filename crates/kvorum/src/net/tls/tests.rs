@@ -8,14 +8,13 @@ use p521::ecdsa::signature::hazmat::PrehashSigner as _;
 use p521::pkcs8::EncodePrivateKey as _;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    SigningKey as _, date_time_ymd,
+    SigningKey as _,
 };
 use ring::digest::{SHA512, digest};
 use rustls::pki_types::alg_id;
 use rustls::sign::public_key_to_spki;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
-use x509_parser::asn1_rs::Any;
 
 use super::*;
 
@@ -44,14 +43,6 @@ fn authority(params: &mut CertificateParams) {
 
 fn loopback(params: &mut CertificateParams) {
     params.subject_alt_names = vec![rcgen::SanType::IpAddress([127, 0, 0, 1].into())];
-}
-
-fn expired(params: &mut CertificateParams) {
-    (params.not_before, params.not_after) = (date_time_ymd(2020, 1, 1), date_time_ymd(2021, 1, 1));
-}
-
-fn not_yet_valid(params: &mut CertificateParams) {
-    params.not_before = date_time_ymd(4000, 1, 1);
 }
 
 impl Authority {
@@ -89,36 +80,16 @@ impl Authority {
     }
 }
 
-/// The values in a sequence of DER.
 fn values(der: &[u8]) -> Vec<&[u8]> {
-    let mut rest = Any::from_der(der).expect("DER").1.data;
-    let mut values = Vec::new();
-    while !rest.is_empty() {
-        let (after, _) = Any::from_der(rest).expect("DER");
-        let (value, after) = rest.split_at(rest.len() - after.len());
-        values.push(value);
-        rest = after;
-    }
-    values
+    stand_in::values(der).expect("DER")
 }
 
 fn sequence(values: &[&[u8]]) -> Vec<u8> {
-    tagged(0x30, values)
-}
-
-fn tagged(tag: u8, values: &[&[u8]]) -> Vec<u8> {
-    let value = values.concat();
-    let [high, low] = u16::try_from(value.len()).expect("a short value").to_be_bytes();
-    let head = match (high, low) {
-        (0, ..0x80) => vec![tag, low],
-        (0, _) => vec![tag, 0x81, low],
-        _ => vec![tag, 0x82, high, low],
-    };
-    [head, value].concat()
+    der_value(0x30, values)
 }
 
 fn signed(tbs: &[u8], algorithm: &[u8], signature: &[u8]) -> Vec<u8> {
-    sequence(&[tbs, algorithm, &tagged(0x03, &[&[0], signature])])
+    sequence(&[tbs, algorithm, &der_value(0x03, &[&[0], signature])])
 }
 
 fn pem(label: &str, der: &[u8]) -> String {
@@ -128,7 +99,7 @@ fn pem(label: &str, der: &[u8]) -> String {
     format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", lines.join("\n"))
 }
 
-fn chain(certificates: &[&[u8]]) -> String {
+pub(super) fn chain(certificates: &[&[u8]]) -> String {
     certificates.iter().map(|der| pem("CERTIFICATE", der)).collect()
 }
 
@@ -184,7 +155,7 @@ async fn handshake_with(server: Settings, client: &Files, insecure: bool) -> Res
     let (accepted, from) = listener.accept().await?;
     let connector = TlsConnector::from(Arc::new(config));
     let (server_result, client_result) = tokio::join!(
-        tls.accept(accepted, from),
+        tls.accept(accepted, Some(from.ip())),
         connector.connect(ServerName::try_from(HOST)?, stream),
     );
     // Report both errors: with TLS 1.2 both ends fail, but only one of them names the cause.
@@ -242,7 +213,7 @@ async fn certificates_of_authorities_serve_both_ends() {
     });
     let client = Files::new(&chain(&[&cert]), &key.serialize_pem(), &trusted);
     let refused = handshake(&server, &client, "", false).await.expect_err("wrong key usage");
-    assert!(refused.to_string().contains("InvalidPurpose"), "{refused}");
+    assert!(refused.to_string().contains("lacks the usage clientAuth"), "{refused}");
 }
 
 #[tokio::test]
@@ -261,82 +232,6 @@ async fn intermediate_certificates_may_be_in_any_order() {
     }
 }
 
-/// A certificate that must be refused: the problem, the signer, the contents, the intermediate
-/// certificates, and the errors for version 1 and version 3.
-type RefusedCase<'a> = (&'a str, &'a Authority, Edit, &'a [&'a Authority], [&'a str; 2]);
-
-#[tokio::test]
-async fn clients_that_etcd_refuses_are_refused() {
-    let (root, other) = (Authority::new("root"), Authority::new("root"));
-    let no_authority = root.intermediate("a", |_| ());
-    let expired_ca = root.intermediate("a", |params| {
-        authority(params);
-        expired(params);
-    });
-    let path_len_0 = root.intermediate("a", |params| {
-        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    });
-    let too_deep = path_len_0.intermediate("b", authority);
-    let server_only = root.intermediate("a", |params| {
-        authority(params);
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-    });
-    let constrained = root.intermediate("a", |params| {
-        authority(params);
-        params.name_constraints = Some(rcgen::NameConstraints {
-            permitted_subtrees: vec![rcgen::GeneralSubtree::DnsName("b".into())],
-            excluded_subtrees: vec![],
-        });
-    });
-    let cases: [RefusedCase<'_>; 8] = [
-        ("expired", &root, expired, &[], ["Expired", "expired"]),
-        ("not valid yet", &root, not_yet_valid, &[], ["NotValidYet", "not valid yet"]),
-        ("unknown issuer", &other, |_| (), &[], ["BadSignature"; 2]),
-        (
-            "the issuer is not a CA",
-            &no_authority,
-            |_| (),
-            &[&no_authority],
-            ["InvalidPurpose", "EndEntityUsedAsCa"],
-        ),
-        ("expired issuer", &expired_ca, |_| (), &[&expired_ca], ["Expired", "expired"]),
-        (
-            "path too long",
-            &too_deep,
-            |_| (),
-            &[&too_deep, &path_len_0],
-            ["InvalidPurpose", "PathLenConstraintViolated"],
-        ),
-        (
-            "the issuer is only for servers",
-            &server_only,
-            |_| (),
-            &[&server_only],
-            ["InvalidPurpose", "does not allow extended key usage"],
-        ),
-        (
-            "name constraint violated",
-            &constrained,
-            |params| {
-                params.subject_alt_names =
-                    vec![rcgen::SanType::DnsName("a".try_into().expect("a name"))];
-            },
-            &[&constrained],
-            ["UnhandledCriticalExtension", "NameConstraintViolation"],
-        ),
-    ];
-    for (case, issuer, edit, intermediates, errors) in cases {
-        for ((cert, key), expected) in
-            [issuer.version1("ann", edit), issuer.version3("ann", edit)].iter().zip(errors)
-        {
-            let intermediates = intermediates.iter().map(|authority| &*authority.certificate);
-            let presented: Vec<&[u8]> = [&**cert].into_iter().chain(intermediates).collect();
-            let refused = connect_as(&root, &presented, key, "").await.expect_err(case).to_string();
-            assert!(refused.contains(expected), "{case}: {refused}");
-        }
-    }
-}
-
 #[tokio::test]
 async fn extensions_of_version_1_are_refused() {
     let root = Authority::new("root");
@@ -345,7 +240,7 @@ async fn extensions_of_version_1_are_refused() {
     let tbs = sequence(&values(tbs)[1..]);
     let cert = signed(&tbs, algorithm, &root.key.sign(&tbs).expect("sign"));
     let refused = connect_as(&root, &[&cert], &key, "").await.expect_err("extensions");
-    assert!(refused.to_string().contains("BadEncoding"), "{refused}");
+    assert!(refused.to_string().contains("invalid X.509 version"), "{refused}");
 }
 
 #[tokio::test]
@@ -387,6 +282,27 @@ async fn a_client_without_alternative_names_matches_no_host() {
                 );
             }
         }
+    }
+}
+
+/// A link carries frames in both directions, so a member also checks the peers that it dials.
+#[tokio::test]
+async fn a_dialed_peer_must_have_an_allowed_name() {
+    let root = Authority::new("root");
+    let (cert, key) = root.version3("member", loopback);
+    let files = Files::new(&chain(&[&cert]), &key.serialize_pem(), &chain(&[&root.certificate]));
+    let settings = settings(&files, "").expect("settings");
+    let server = Tls::new(settings.clone()).expect("a server");
+    let url: ListenUrl = "https://127.0.0.1:1".parse().expect("a URL");
+    for (allowed, is_peer, connects) in
+        [("member", true, true), ("other", true, false), ("other", false, true)]
+    {
+        let allowed_names = vec![allowed.into()];
+        let client = Tls::new(Settings { allowed_names, ..settings.clone() }).expect("a client");
+        let (near, far) = tokio::io::duplex(1 << 16);
+        let (_, dialed) =
+            tokio::join!(server.accept(far, None), client.connect(near, &url, is_peer));
+        assert_eq!(dialed.is_ok(), connects, "{allowed}, {is_peer}");
     }
 }
 

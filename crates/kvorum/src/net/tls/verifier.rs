@@ -1,62 +1,26 @@
-//! Verifies certificates by the rules of Go's TLS, which etcd uses. Go accepts a certificate that
-//! is itself in the trust store, and client certificates of X.509 version 1. Webpki, which rustls
-//! uses, requires version 3 and a separate CA.
+//! The verifiers that rustls calls in a handshake. [`super::chain`] has their rules.
 
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{
-    verify_server_cert_signed_by_trust_anchor as verify_signature_of_server, verify_server_name,
-};
+use rustls::client::verify_server_name;
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
-use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
-    SignatureScheme,
-};
-use x509_parser::prelude::{FromDer as _, X509Certificate};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
-use super::pem::{self, File};
-use super::version1::{self, Version1, verify_authority};
+use super::chain::{Authorities, Purpose};
+use super::stand_in::StandIn;
 
-/// The trusted authorities.
-#[derive(Clone, Debug)]
-pub(super) struct Authorities {
-    roots: Arc<RootCertStore>,
-    /// The certificates of the authorities, as in the file.
-    certificates: Vec<CertificateDer<'static>>,
+/// Checks that a certificate is for a host.
+pub(super) fn verify_host(certificate: &[u8], host: &ServerName<'_>) -> Result<(), Error> {
+    verify_server_name(&ParsedCertificate::try_from(&stand_in(certificate)?)?, host)
 }
 
-impl Authorities {
-    /// The authorities in a file; without a file, those of the system.
-    pub(super) fn new(file: Option<File<'_>>) -> Result<Self> {
-        let mut roots = RootCertStore::empty();
-        let certificates = file.map_or(Ok(Vec::new()), pem::certificates)?;
-        for (number, certificate) in (1..).zip(&certificates) {
-            roots.add(certificate.clone()).with_context(|| {
-                let path = file.map(|file| file.path.display().to_string()).unwrap_or_default();
-                format!("certificate {number} in {path} is damaged")
-            })?;
-        }
-        if file.is_none() {
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        }
-        Ok(Self { roots: roots.into(), certificates })
-    }
-
-    /// Whether this certificate is itself trusted. Fails if it has expired or is not valid yet.
-    fn contains(&self, certificate: &CertificateDer<'_>, now: UnixTime) -> Result<bool, Error> {
-        if !self.certificates.contains(certificate) {
-            return Ok(false);
-        }
-        let bad_encoding = |_| Error::from(CertificateError::BadEncoding);
-        let (_, certificate) = X509Certificate::from_der(certificate).map_err(bad_encoding)?;
-        version1::check_time(&certificate, now)?;
-        Ok(true)
-    }
+/// The certificate in a form that rustls can parse.
+fn stand_in(certificate: &[u8]) -> Result<CertificateDer<'static>, Error> {
+    Ok(StandIn::new(certificate).ok_or(CertificateError::BadEncoding)?.der)
 }
 
 /// Implements the methods that both verifier traits share. They check that the other end has
@@ -70,10 +34,7 @@ macro_rules! handshake_signature_methods {
             signed: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, Error> {
             let algorithms = &self.provider.signature_verification_algorithms;
-            match Version1::read(certificate) {
-                Some(v1) => v1.verify_tls12_signature(message, signed, algorithms),
-                None => verify_tls12_signature(message, certificate, signed, algorithms),
-            }
+            verify_tls12_signature(message, &stand_in(certificate)?, signed, algorithms)
         }
 
         fn verify_tls13_signature(
@@ -83,10 +44,7 @@ macro_rules! handshake_signature_methods {
             signed: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, Error> {
             let algorithms = &self.provider.signature_verification_algorithms;
-            match Version1::read(certificate) {
-                Some(v1) => v1.verify_tls13_signature(message, signed, algorithms),
-                None => verify_tls13_signature(message, certificate, signed, algorithms),
-            }
+            verify_tls13_signature(message, &stand_in(certificate)?, signed, algorithms)
         }
 
         fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -119,22 +77,9 @@ impl ServerCertVerifier for ServerVerifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         if let Some(authorities) = &self.authorities {
-            if let Some(v1) = Version1::read(certificate) {
-                return Err(v1.no_name_error(name));
-            }
-            let parsed = ParsedCertificate::try_from(certificate)?;
-            if !authorities.contains(certificate, now)? {
-                let algorithms = self.provider.signature_verification_algorithms.all;
-                let roots = &authorities.roots;
-                let context = (&**roots, now, algorithms);
-                match verify_authority(certificate, intermediates, context, version1::SERVER) {
-                    Some(checked) => checked?,
-                    None => {
-                        verify_signature_of_server(&parsed, roots, intermediates, now, algorithms)?;
-                    }
-                }
-            }
-            verify_server_name(&parsed, name)?;
+            let algorithms = self.provider.signature_verification_algorithms.all;
+            authorities.verify((certificate, intermediates), Purpose::Server, now, algorithms)?;
+            verify_host(certificate, name)?;
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -146,21 +91,18 @@ impl ServerCertVerifier for ServerVerifier {
 pub(super) struct ClientVerifier {
     provider: Arc<CryptoProvider>,
     authorities: Authorities,
-    /// Verifies certificates of version 3 that an authority has signed.
-    webpki: Arc<dyn ClientCertVerifier>,
+    subjects: Vec<DistinguishedName>,
 }
 
 impl ClientVerifier {
-    pub(super) fn new(provider: Arc<CryptoProvider>, authorities: Authorities) -> Result<Self> {
-        let roots = authorities.roots.clone();
-        let webpki = WebPkiClientVerifier::builder_with_provider(roots, provider.clone());
-        Ok(Self { provider, webpki: webpki.build()?, authorities })
+    pub(super) fn new(provider: Arc<CryptoProvider>, authorities: Authorities) -> Self {
+        Self { provider, subjects: authorities.subjects(), authorities }
     }
 }
 
 impl ClientCertVerifier for ClientVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.webpki.root_hint_subjects()
+        &self.subjects
     }
 
     fn verify_client_cert(
@@ -169,18 +111,8 @@ impl ClientCertVerifier for ClientVerifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        if self.authorities.contains(certificate, now)? {
-            return Ok(ClientCertVerified::assertion());
-        }
         let algorithms = self.provider.signature_verification_algorithms.all;
-        let Some(v1) = Version1::read(certificate) else {
-            let context = (&*self.authorities.roots, now, algorithms);
-            return match verify_authority(certificate, intermediates, context, version1::CLIENT) {
-                Some(checked) => Ok(checked.map(|()| ClientCertVerified::assertion())?),
-                None => self.webpki.verify_client_cert(certificate, intermediates, now),
-            };
-        };
-        v1.verify_client(intermediates, &self.authorities.roots, now, algorithms)?;
+        self.authorities.verify((certificate, intermediates), Purpose::Client, now, algorithms)?;
         Ok(ClientCertVerified::assertion())
     }
 

@@ -59,6 +59,8 @@ pub(super) enum RoundKind {
     },
     /// A target of the fuzzer, for this many seconds. The fuzzer saves inputs with new outcomes.
     Fuzz(u64),
+    /// Like [`Self::Fuzz`], for a target among the unit tests of the program.
+    FuzzProgram(u64),
     /// This number of runs of the simulator, each with the next seed.
     Vopr(u64),
     /// All mutants: deliberate bugs that the simulator must detect. There is only one round.
@@ -216,6 +218,18 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
     fuzz("fuzz-node_candidate", "fuzzing: a candidate that receives invalid messages", MEMBERS),
     fuzz("fuzz-node_leader", "fuzzing: a leader that receives invalid messages", MEMBERS),
     fuzz("fuzz-node_learner", "fuzzing: a learner that receives invalid messages", MEMBERS),
+    fuzz("fuzz-backup", "fuzzing: backups and etcd's database", &["crates/backup", FUZZER]),
+    fuzz("fuzz-etcd_log", "fuzzing: the files of etcd's log", &["crates/etcd-log", FUZZER]),
+    fuzz("fuzz-archive", "fuzzing: names and objects of an archive", &["crates/archive", FUZZER]),
+    fuzz("fuzz-gateway", "fuzzing: requests in JSON", &["crates/gateway", FUZZER]),
+    LongTest {
+        round: RoundKind::FuzzProgram(60),
+        ..fuzz("fuzz-certificate", "fuzzing: chains of certificates", CERTIFICATES)
+    },
+    LongTest {
+        round: RoundKind::FuzzProgram(60),
+        ..fuzz("fuzz-token", "fuzzing: signed tokens", TOKENS)
+    },
 ];
 
 /// A fuzz target. Its name is `fuzz-` and the name of its test function.
@@ -228,6 +242,10 @@ const fn fuzz(
 }
 
 // The sources that each fuzz target covers, including the target itself.
+const FUZZER: &str = "crates/sim/tests/fuzz";
+const CERTIFICATES: &[&str] = &["crates/kvorum/src/net/tls", FUZZER];
+const TOKENS: &[&str] =
+    &["crates/kvorum/src/server/jwt", "crates/kvorum/src/server/jwt.rs", FUZZER];
 const FRAMES: &[&str] = &["crates/api", "crates/sim/tests/fuzz"];
 const COMMANDS: &[&str] = &[
     "crates/api",
