@@ -52,6 +52,10 @@ pub(crate) enum Bucket {
     Inline(Bytes),
 }
 
+fn is_bump(row: &Result<HistoryRow>) -> bool {
+    row.as_ref().is_ok_and(|row| row.value.is_empty())
+}
+
 impl Import {
     /// Opens a database from a data directory, which is a backup without the hash at its end.
     ///
@@ -73,6 +77,17 @@ impl Import {
 
     /// All rows (changes of keys), in revision order.
     pub fn rows(&self) -> impl Iterator<Item = Result<HistoryRow>> {
+        self.stored_rows().filter(|row| !is_bump(row))
+    }
+
+    /// Whether the database has the empty row by which `etcdutl --bump-revision` raises the
+    /// revision. It is no change of a key, but etcd keeps it for ever, and includes it in HashKV.
+    #[must_use]
+    pub fn has_bump(&self) -> bool {
+        self.stored_rows().any(|row| is_bump(&row))
+    }
+
+    pub(crate) fn stored_rows(&self) -> impl Iterator<Item = Result<HistoryRow>> {
         self.key_values(KEY).map(|pair| pair.map(|(key, value)| HistoryRow { key, value }))
     }
 

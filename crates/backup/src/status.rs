@@ -106,7 +106,7 @@ impl Import {
         // Find the current row of each key. As in etcd, rows up to the compact revision are hashed
         // only if they are current at the requested revision.
         let mut live: BTreeMap<Bytes, Bytes> = BTreeMap::new();
-        for row in self.rows() {
+        for row in self.stored_rows() {
             let row = row?;
             let (main, is_deletion) = revision(&row.key)?;
             newest = newest.max(main);
@@ -125,7 +125,7 @@ impl Import {
         }
         let live: BTreeSet<Bytes> = live.into_values().collect();
         let mut hash = crc32c::crc32c(KEY.as_bytes());
-        for row in self.rows() {
+        for row in self.stored_rows() {
             let row = row?;
             let (main, is_deletion) = revision(&row.key)?;
             let is_dropped =
