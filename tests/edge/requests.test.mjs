@@ -54,6 +54,8 @@ scene('an object refuses what it has no memory for, without a restart', async (s
   assert.match(await post('/v3/kv/put', put(1.4 * MIB)), /^200/);
   const reads = JSON.stringify({ success: Array(128).fill({ request_range: { key: 'YQ==' } }) });
   assert.match(await post('/v3/kv/txn', reads), /^400 .*read in parts/);
+  const writes = JSON.stringify({ success: [...Array(127).fill({ request_range: { key: 'YQ==' } }), { request_put: { key: 'Yg==' } }] });
+  assert.match(await post('/v3/kv/txn', writes), /^429 .*the write was applied/);
   assert.match(await post('/v3/kv/put', put(2 * MIB)), /^400 .*request is too large/);
   assert.match(await post('/v3/kv/put', put(8 * MIB)), /^429 .*more than 4194304 bytes/);
   assert.match(await post('/v3/watch', '{}'.repeat(10_001)), /^429 .*too many requests/);

@@ -135,6 +135,17 @@ impl Txn {
         }
     }
 
+    /// The estimated size of the pairs that were read so far.
+    pub(crate) fn bytes(&self) -> usize {
+        self.read_bytes.saturating_add(self.cursor.as_ref().map_or(0, RangeCursor::bytes))
+    }
+
+    /// Skips all remaining reads. They are validated, and so cannot change the outcome.
+    pub(crate) fn skip_reads(&mut self) {
+        self.cursor = None;
+        self.steps.retain(|step| !matches!(step, Step::Range(_)));
+    }
+
     /// Whether a revision that the transaction reads was compacted since it began.
     fn is_compacted(&self, store: &Store) -> bool {
         self.at < store.compact_revision
@@ -296,7 +307,7 @@ impl TxnCursor {
 
     /// The estimated size of the pairs that were read so far.
     pub fn bytes(&self) -> usize {
-        self.txn.read_bytes.saturating_add(self.txn.cursor.as_ref().map_or(0, RangeCursor::bytes))
+        self.txn.bytes()
     }
 
     /// Continues as far as the budget allows. Returns the response once the transaction is done. If

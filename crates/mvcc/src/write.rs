@@ -13,7 +13,7 @@ use api::kv::{
 };
 use api::lease::LeaseRevokeResponse;
 use api::session::Response;
-use api::{Bytes, Error, Result};
+use api::{Bytes, Code, Error, Result};
 
 use crate::budget::Budget;
 use crate::key_range::KeyRange;
@@ -28,6 +28,30 @@ pub struct WriteTxn {
     kind: Kind,
     /// The error that ended the write. It is returned once all changes are rolled back.
     failed: Option<Error>,
+    answer: AnswerSize,
+}
+
+/// The size of the pairs that a write collects for its answer.
+#[derive(Debug)]
+struct AnswerSize {
+    max_bytes: usize,
+    /// The size of the previous pairs of puts and deletions.
+    previous_bytes: usize,
+    /// Whether the answer has grown too large, so that no more pairs are collected.
+    is_dropped: bool,
+}
+
+impl AnswerSize {
+    fn add(&mut self, previous: Option<&KeyValue>) {
+        let bytes = |pair: &KeyValue| size_of::<KeyValue>() + pair.key.len() + pair.value.len();
+        self.previous_bytes = self.previous_bytes.saturating_add(previous.map_or(0, bytes));
+    }
+
+    /// Drops the answer if it is too large with these reads. Returns whether it has just done so.
+    fn overflows(&mut self, read_bytes: usize) -> bool {
+        let is_too_large = self.previous_bytes.saturating_add(read_bytes) > self.max_bytes;
+        is_too_large && !std::mem::replace(&mut self.is_dropped, true)
+    }
 }
 
 #[derive(Debug)]
@@ -43,25 +67,37 @@ impl WriteTxn {
     /// Begins to delete the keys of a range.
     #[must_use]
     pub fn delete_range(request: DeleteRangeRequest) -> Self {
-        Self { kind: Kind::DeleteRange(Deletion::new(request)), failed: None }
+        Self::new(Kind::DeleteRange(Deletion::new(request)))
     }
 
     /// Begins a transaction.
     #[must_use]
     pub fn txn(store: &Store, request: TxnRequest) -> Self {
-        Self { kind: Kind::Txn(Box::new(Txn::new(store.revision, request)), None), failed: None }
+        Self::new(Kind::Txn(Box::new(Txn::new(store.revision, request)), None))
     }
 
     /// Begins to revoke a lease, which deletes its keys.
     #[must_use]
     pub fn revoke(lease: i64) -> Self {
-        Self { kind: Kind::Revoke(lease, Bytes::new()), failed: None }
+        Self::new(Kind::Revoke(lease, Bytes::new()))
+    }
+
+    fn new(kind: Kind) -> Self {
+        let answer = AnswerSize { max_bytes: usize::MAX, previous_bytes: 0, is_dropped: false };
+        Self { kind, failed: None, answer }
+    }
+
+    /// Limits the keys and values that are collected for the answer. The limit may differ between
+    /// members, so it never changes what is written.
+    pub fn limit_answer(&mut self, max_bytes: usize) {
+        self.answer.max_bytes = max_bytes;
     }
 
     /// Continues as far as the budget allows. Returns the response once the write is complete.
     ///
     /// # Errors
     /// The errors of [`Store::txn`], and [`Error::LeaseNotFound`]. The store is then unchanged.
+    /// Only the error for [too large an answer](Self::limit_answer) follows a completed write.
     pub fn step(&mut self, store: &mut Store, budget: &mut Budget) -> Result<Option<Response>> {
         if self.failed.is_none() {
             match self.advance(store, budget) {
@@ -70,6 +106,16 @@ impl WriteTxn {
                     store.commit();
                     if let Kind::Revoke(lease, _) = &self.kind {
                         store.leases.remove(lease);
+                    }
+                    if self.answer.is_dropped {
+                        return Err(Error::Other(
+                            Code::ResourceExhausted,
+                            format!(
+                                "kvorum: the write was applied, but this member has no memory for \
+                                 an answer of more than {} bytes; read in parts, with a limit",
+                                self.answer.max_bytes
+                            ),
+                        ));
                     }
                     return Ok(Some(response));
                 }
@@ -84,9 +130,11 @@ impl WriteTxn {
     }
 
     fn advance(&mut self, store: &mut Store, budget: &mut Budget) -> Result<Option<Response>> {
+        let answer = &mut self.answer;
         let (txn, deletion) = match &mut self.kind {
             Kind::DeleteRange(deletion) => {
-                let response = deletion.advance(store, budget)?;
+                answer.overflows(0);
+                let response = deletion.advance(store, budget, answer)?;
                 return Ok(response.map(Response::DeleteRange));
             }
             Kind::Revoke(lease, after) => {
@@ -96,16 +144,24 @@ impl WriteTxn {
             Kind::Txn(txn, deletion) => (txn, deletion),
         };
         loop {
+            if answer.overflows(txn.bytes()) {
+                txn.skip_reads();
+            }
             if let Some(current) = deletion {
-                let Some(response) = current.advance(store, budget)? else { return Ok(None) };
+                let Some(response) = current.advance(store, budget, answer)? else {
+                    return Ok(None);
+                };
                 txn.answer(ResponseOp::DeleteRange(response));
                 *deletion = None;
             }
             match txn.advance(store, store.write_revision(), budget)? {
                 Next::Yield => return Ok(None),
-                Next::Put(put) => {
+                Next::Put(mut put) => {
                     budget.spend(put.value.len());
-                    txn.answer(ResponseOp::Put(store.write(&put)?));
+                    put.prev_kv &= !answer.is_dropped;
+                    let response = store.write(&put)?;
+                    answer.add(response.prev_kv.as_ref());
+                    txn.answer(ResponseOp::Put(response));
                 }
                 Next::DeleteRange(delete) => *deletion = Some(Deletion::new(delete)),
                 Next::Done(response) => {
@@ -139,7 +195,9 @@ impl Deletion {
         &mut self,
         store: &mut Store,
         budget: &mut Budget,
+        answer: &mut AnswerSize,
     ) -> Result<Option<DeleteRangeResponse>> {
+        self.prev_kv &= !answer.is_dropped;
         let (mut deleted, mut rest) = (Vec::new(), None);
         for item in store.keys(&self.range, i64::MAX) {
             let (key, version) = item?;
@@ -150,6 +208,7 @@ impl Deletion {
             let old =
                 version.filter(|_| self.prev_kv).map(|version| store.row(version)).transpose()?;
             budget.spend(old.as_ref().map_or(0, |old| old.value.len()));
+            answer.add(old.as_ref());
             self.response.prev_kvs.extend(old);
             deleted.extend(version.map(|_| key));
         }

@@ -15,6 +15,36 @@ fn put(key: &str) -> PutRequest {
 }
 
 #[test]
+fn a_write_is_applied_even_if_its_answer_is_too_large() {
+    let mut full = Store::new();
+    for n in 0..100 {
+        full.put(&PutRequest { value: vec![0; 1000].into(), ..put(&format!("k{n}")) }).unwrap();
+    }
+    let (key, range_end) = (Bytes::from_static(b"k"), Bytes::from_static(b"l"));
+    let read =
+        api::kv::RangeRequest { key: key.clone(), range_end: range_end.clone(), ..<_>::default() };
+    let replace = |n| RequestOp::from(PutRequest { prev_kv: true, ..put(&format!("k{n}")) });
+    for mut success in [
+        vec![read.into()],
+        vec![DeleteRangeRequest { key, range_end, prev_kv: true }.into()],
+        (0..100).map(replace).collect(),
+    ] {
+        success.push(put("last").into());
+        let txn = TxnRequest { success, ..<_>::default() };
+        let mut unlimited = full.clone();
+        unlimited.txn(&txn).unwrap();
+        for (max_bytes, is_answered) in [(50_000, false), (200_000, true)] {
+            let (mut store, mut write) = (full.clone(), WriteTxn::txn(&full, txn.clone()));
+            write.limit_answer(max_bytes);
+            let mut step = || write.step(&mut store, &mut Budget::new(10)).transpose();
+            let answer = std::iter::repeat_with(&mut step).flatten().next().unwrap();
+            assert_eq!(answer.is_ok(), is_answered, "{answer:?}");
+            assert_eq!(store.hash(0), unlimited.hash(0));
+        }
+    }
+}
+
+#[test]
 fn watches_of_a_member_are_limited() {
     const MAX_WATCHES: usize = 10_000;
     let mut store = Store::new();

@@ -253,7 +253,10 @@ impl Node {
         }
         let result = match &mut work {
             Work::Done(result) => Some(std::mem::replace(result, Ok(Response::Nothing))),
-            Work::Write(write) => write.step(&mut self.state.store, budget).transpose(),
+            Work::Write(write) => {
+                write.limit_answer(self.config.limits.requests.read_bytes);
+                write.step(&mut self.state.store, budget).transpose()
+            }
             Work::Check(..) => None,
         };
         let Some(result) = result else {
