@@ -12,6 +12,9 @@ use crate::kv::ResponseHeader;
 /// Begins the note, in a replica's status, that its users could not be brought up to date.
 pub const USERS_OUTDATED: &str = "its users and roles may be older than the followed cluster's";
 
+/// Begins the note, in a replica's status, that it follows a prefix.
+pub const ONLY_PREFIX: &str = "it has only the keys that begin with";
+
 /// A part of the followed cluster's history, with the changes of its leases, users and roles.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct FollowRequest {
@@ -64,6 +67,9 @@ pub struct OutOfBand {
     /// A revision at which the replica differs from the followed cluster; 0 if they are equal.
     #[prost(int64, optional, tag = "2")]
     pub differs_at: Option<i64>,
+    /// A fingerprint of the prefix whose keys are followed.
+    #[prost(fixed64, optional, tag = "3")]
+    pub prefix: Option<u64>,
 }
 
 /// The answer to a [`FollowRequest`].

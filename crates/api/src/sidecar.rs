@@ -95,6 +95,9 @@ pub struct MemberState {
     /// Whether compacted history is kept only because it is not archived yet.
     #[prost(bool, tag = "11")]
     pub awaits_archive: bool,
+    /// A fingerprint of the followed prefix; `None` if it is not recorded yet.
+    #[prost(fixed64, optional, tag = "12")]
+    pub prefix: Option<u64>,
 }
 
 /// A message of a client.

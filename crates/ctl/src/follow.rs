@@ -3,7 +3,7 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use api::follow::{FinishRequest, FinishResponse, USERS_OUTDATED, VerifyRequest};
+use api::follow::{FinishRequest, FinishResponse, ONLY_PREFIX, USERS_OUTDATED, VerifyRequest};
 use api::maintenance::StatusRequest;
 use api::{Code, Error};
 
@@ -79,11 +79,13 @@ async fn call<H: Host, M: Method>(
     }
 }
 
-/// Says so if the backup that was just saved is from a replica that could not update its users.
-pub(crate) async fn warn_of_outdated_users<H: Host>(client: &Client<'_, H>) {
+/// Says so if the backup that was just saved is from a replica that lacks keys or current users.
+pub(crate) async fn warn_of_partial_backup<H: Host>(client: &Client<'_, H>) {
     let Ok(status) = client.call::<methods::Status>(StatusRequest {}).await else { return };
-    let note = status.errors.iter().find_map(|line| Some(&line[line.find(USERS_OUTDATED)?..]));
-    if let Some(note) = note {
+    let notes = status.errors.iter().flat_map(|line| line.split("; "));
+    for note in
+        notes.filter(|note| note.starts_with(USERS_OUTDATED) || note.starts_with(ONLY_PREFIX))
+    {
         let warning = format!("Warning: this backup is from a replica, and {note}\n");
         client.host.print_error(warning.as_bytes());
     }

@@ -25,7 +25,7 @@ pub(crate) async fn save<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     if !version.is_empty() {
         client.host.print(format!("Server version {version}\n").as_bytes());
     }
-    follow::warn_of_outdated_users(&client).await;
+    follow::warn_of_partial_backup(&client).await;
     Ok(())
 }
 

@@ -26,13 +26,23 @@ pub(crate) struct Followed {
     /// A revision at which the store was found to differ from that of the followed cluster, or 0.
     #[prost(int64, tag = "5")]
     pub(crate) differs_at: i64,
+    /// A fingerprint of the prefix whose keys are followed; `None` if it is not recorded yet.
+    #[prost(fixed64, optional, tag = "6")]
+    pub(crate) prefix: Option<u64>,
 }
 
 impl Followed {
     /// A sample with all fields set.
     #[cfg(feature = "testing")]
     pub(crate) fn sample() -> Self {
-        Self { cluster: 7, finished: true, incomplete: true, is_finishing: true, differs_at: 8 }
+        Self {
+            cluster: 7,
+            finished: true,
+            incomplete: true,
+            is_finishing: true,
+            differs_at: 8,
+            prefix: Some(9),
+        }
     }
 
     pub(crate) fn is_following(self) -> bool {
@@ -124,14 +134,16 @@ impl Followed {
         if self.cluster != 0 && self.cluster != part.cluster {
             return Err(refused(format!(
                 "kvorum: this cluster follows cluster {:x}, and the one at the given address is \
-                 {:x}. To follow that one, start with an empty data directory",
+                 {:x}. Check each address of --follow. To follow that cluster instead, start \
+                 with an empty data directory",
                 self.cluster, part.cluster
             )));
         }
         let FollowRequest { cluster, finished, incomplete, out_of_band, .. } = *part;
         let mut next = Self { cluster, finished, ..*self };
         match out_of_band {
-            Some(OutOfBand { is_finishing, differs_at }) => {
+            Some(OutOfBand { is_finishing, differs_at, prefix }) => {
+                next.prefix = prefix.or(self.prefix);
                 next.is_finishing = is_finishing.unwrap_or(self.is_finishing) && !finished;
                 next.differs_at = differs_at.unwrap_or(self.differs_at);
             }

@@ -142,3 +142,66 @@ async fn an_anonymous_client_never_acts_as_the_user_of_the_replicas_certificate(
     assert_eq!(refused.message(), "etcdserver: user name is empty");
     until_it_says(&ours, "--user root:secret get a", "1");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the real etcd: cargo xtask test"]
+async fn an_etcd_with_a_bumped_revision_is_followed_and_restored() {
+    let (etcdctl, mut first) = (find_binary("ETCDCTL", "etcdctl"), etcd().await);
+    first.kv().put(put("a", "1")).await.expect("put");
+    let dir = tempfile::tempdir().expect("create a temp dir");
+    let path = |name: &str| dir.path().join(name).display().to_string();
+    run_line(&etcdctl, &first.address(), &format!("snapshot save {}", path("old.db")));
+    first.kill();
+    let restored = std::process::Command::new(find_binary("ETCDUTL", "etcdutl"))
+        .args(["snapshot", "restore", &path("old.db"), "--data-dir", &path("bumped")])
+        .args(["--bump-revision", "1000", "--mark-compacted"])
+        .output();
+    assert!(restored.expect("run etcdutl").status.success());
+    let mut bumped = first.at(path("bumped").into());
+    bumped.start_and_wait().await;
+    bumped.kv().put(put("b", "2")).await.expect("put");
+
+    let mut ours = replica(&bumped, &[]);
+    ours.start_and_wait().await;
+    until_it_says(&ours, "endpoint status", "equal at revision 1003 by keys");
+    // After a restart only the hashes differ, which is no reason to stop serving.
+    ours.kill();
+    ours.start_and_wait().await;
+    until_it_says(&ours, "follow verify", "equal at revision 1003 by keys");
+
+    run_line(&etcdctl, &bumped.address(), &format!("snapshot save {}", path("new.db")));
+    let restore = format!("snapshot restore {} --data-dir {}", path("new.db"), path("ours"));
+    assert_eq!(ctl(&ours, &restore).code, Some(0));
+    let mut copy = server::members(&["default"]).remove(0).at(path("ours").into());
+    copy.start_and_wait().await;
+    assert_eq!(value(&copy, "b").await, "2");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the real etcd: cargo xtask test"]
+async fn the_status_names_what_keeps_a_replica_from_following() {
+    let (etcdctl, etcd) = (find_binary("ETCDCTL", "etcdctl"), etcd().await);
+    for n in 0..6 {
+        etcd.kv().put(put(&format!("p/{n}"), &"x".repeat(900_000))).await.expect("put");
+    }
+    let mut full = replica(&etcd, &["--follow-prefix=p/", "--quota-backend-bytes=2000000"]);
+    full.start();
+    until_it_says(&full, "endpoint status", "raise --quota-backend-bytes");
+    full.kill();
+    let mut roomy = replica(&etcd, &["--follow-prefix=p/"]).in_directory(&full);
+    roomy.start();
+    until_it_says(&roomy, "endpoint status", "raise --quota-backend-bytes");
+    until_it_says(&roomy, "alarm disarm", "NOSPACE");
+    until_it_says(&roomy, "endpoint status", "equal at revision 7");
+    roomy.kill();
+
+    let mut wider = replica(&etcd, &[]).in_directory(&full);
+    wider.start();
+    let (status, printed) = wider.wait_for_exit();
+    assert!(!status.success() && printed.contains("another --follow-prefix"), "{printed}");
+
+    USERS.iter().for_each(|line| drop(run_line(&etcdctl, &etcd.address(), line)));
+    let mut anonymous = replica(&etcd, &[]);
+    anonymous.start();
+    until_it_says(&anonymous, "--user root:secret endpoint status", "set KVORUM_FOLLOW_USER");
+}

@@ -154,6 +154,7 @@ impl Node {
             is_finishing: followed.is_finishing,
             differs_at: followed.differs_at,
             awaits_archive: self.awaits_archive(),
+            prefix: followed.prefix,
         };
         let before = std::mem::replace(&mut self.sidecar.sent, state);
         (before != state).then(|| Output::Sidecar(state.into()))

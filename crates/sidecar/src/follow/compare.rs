@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::fmt;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api::follow::{FollowRequest, OutOfBand, VerifyResponse};
@@ -95,7 +96,7 @@ impl Replica {
                 }
             }
             Comparison::Equal { .. } if differed => {
-                let equal = OutOfBand { differs_at: Some(0), is_finishing: None };
+                let equal = OutOfBand { differs_at: Some(0), ..<_>::default() };
                 if let Err(error) = self.propose_out_of_band(equal, <_>::default()).await {
                     result = Comparison::NotCompared(error);
                 }
@@ -136,15 +137,22 @@ impl Replica {
             return different(format!("the followed cluster has gone back to revision {newest}"));
         }
         let has_all_keys = self.source.settings.prefix.is_empty();
-        if has_all_keys && let Some((ours, theirs)) = self.hashes(revision, newest).await? {
-            return match ours == theirs {
-                true => Ok(Comparison::Equal { revision, method: Method::Hash }),
-                false => different(format!("HashKV is {ours} here, and {theirs} there")),
-            };
+        let has_hash = || has_all_keys && !self.has_bump.load(Ordering::Relaxed);
+        if has_hash()
+            && let Some((ours, theirs)) = self.hashes(revision, newest).await?
+        {
+            if ours == theirs {
+                return Ok(Comparison::Equal { revision, method: Method::Hash });
+            }
+            // Only a backup shows whether a bumped revision is the cause.
+            self.has_bump.store(self.source.load_backup().await?.has_bump, Ordering::Relaxed);
+            if has_hash() {
+                return different(format!("HashKV is {ours} here, and {theirs} there"));
+            }
         }
         match self.compare_keys(revision).await? {
             Some(reason) => different(reason),
-            None if has_all_keys && state.differs_at != 0 => Err(Error::Unavailable(
+            None if has_hash() && state.differs_at != 0 => Err(Error::Unavailable(
                 "the keys are equal, but the histories cannot be compared by HashKV".into(),
             )),
             None => Ok(Comparison::Equal { revision, method: Method::Keys }),
@@ -271,7 +279,7 @@ impl Replica {
             self.advice()
         );
         tracing::error!("{text}");
-        let differs = OutOfBand { differs_at: Some(revision), is_finishing: None };
+        let differs = OutOfBand { differs_at: Some(revision), ..<_>::default() };
         let recorded = self.propose_out_of_band(differs, <_>::default()).await;
         self.update_status(|_| {});
         match recorded {

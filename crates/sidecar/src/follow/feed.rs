@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use api::follow::FollowRequest;
-use api::maintenance::StatusResponse;
+use api::maintenance::{StatusRequest, StatusResponse};
 use api::sidecar::MemberState;
 use api::watch::{WatchCreateRequest, WatchResponse};
 use api::{Bytes, Code, Error, prefix_range};
@@ -19,7 +19,7 @@ use super::source::{Answers, Settings};
 use crate::runtime::{sleep, timeout};
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
-/// The additional delay before a retry if this cluster ran out of space.
+/// The longest wait for `alarm disarm` before a retry, if this cluster ran out of space.
 const NO_SPACE_DELAY: Duration = Duration::from_secs(5 * 60);
 /// How often a progress request is sent on a watch of a prefix.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
@@ -79,17 +79,31 @@ impl Replica {
             if let Error::Other(Code::FailedPrecondition, text) = &error {
                 return text.trim_start_matches("kvorum: ").into();
             }
+            let text = with_advice(&error);
             let failure = Some((error.clone(), self.reached()));
             if logged != failure {
-                tracing::warn!("following is interrupted: {error}");
+                tracing::warn!("following is interrupted: {text}");
             }
             logged = failure;
+            self.update_status(|status| status.interruption = Some(text));
             if error == Error::NoSpace {
-                // Wait longer: an immediate retry would load the whole backup and fail again.
-                tracing::warn!("the data needs a higher --quota-backend-bytes, or more disk");
-                sleep(NO_SPACE_DELAY).await;
+                // An immediate retry would load the whole backup, and fail again.
+                timeout(NO_SPACE_DELAY, self.until_disarmed()).await;
             }
             sleep(RETRY_DELAY).await;
+        }
+    }
+
+    /// Waits until this cluster does not have the alarm NOSPACE.
+    async fn until_disarmed(&self) {
+        loop {
+            sleep(POLL_INTERVAL).await;
+            let status = self.member.call::<StatusResponse>(StatusRequest {}).await;
+            if status.is_ok_and(|status| {
+                !status.errors.iter().any(|line| line.contains("alarm:NOSPACE"))
+            }) {
+                return;
+            }
         }
     }
 
@@ -104,6 +118,7 @@ impl Replica {
         let start =
             FollowRequest { cluster: cluster.id, incomplete: !is_imported, ..<_>::default() };
         self.propose(start).await?;
+        self.record_prefix().await?;
         if newest < revision {
             let reason = format!("the followed cluster has gone back to revision {newest}");
             return Err(self.stop_serving(revision, &reason).await);
@@ -121,6 +136,7 @@ impl Replica {
             }
             // Check the history only now: a later restore of the followed cluster ends the watch.
             if !is_imported || self.can_resume(revision).await? {
+                self.update_status(|status| status.interruption = None);
                 let Gap = tokio::select! {
                     biased;
                     gap = self.replicate_events(cluster, watch) => gap?,
@@ -254,4 +270,19 @@ impl Replica {
             expected = self.source.newest().await.unwrap_or(0);
         }
     }
+}
+
+/// The text of an error of the feed, with what the operator can do about it.
+fn with_advice(error: &Error) -> String {
+    let text = error.text().trim_start_matches("kvorum: ");
+    let advice = match error {
+        Error::NoSpace => {
+            "raise --quota-backend-bytes or free the disk, and run `alarm disarm` here"
+        }
+        Error::UserEmpty | Error::PermissionDenied | Error::AuthFailed => {
+            "set KVORUM_FOLLOW_USER to NAME:PASSWORD of a user with the role root"
+        }
+        _ => return text.into(),
+    };
+    format!("{text}: {advice}")
 }

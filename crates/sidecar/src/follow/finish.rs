@@ -83,11 +83,7 @@ impl Replica {
                 return Ok(comparison);
             }
         }
-        Err(refused(format!(
-            "this replica differs from cluster {cluster:x}. {}. To go on with this replica's data \
-             instead, stop cluster {cluster:x}, and use `follow finish --force`",
-            self.advice()
-        )))
+        Err(refused(format!("this replica differs from cluster {cluster:x}. {}", self.advice())))
     }
 
     async fn check_cluster(&self, cluster: u64) -> Result<()> {
@@ -145,7 +141,7 @@ impl Replica {
         let granted = leases.into_iter().filter(|id| *id != 0);
         let granted = granted.map(|id| GrantedLease { id, ttl: UNKNOWN_LEASE_TTL }).collect();
         let last = FollowRequest { finished: true, granted, ..<_>::default() };
-        let serves = OutOfBand { differs_at: Some(0), is_finishing: None };
+        let serves = OutOfBand { differs_at: Some(0), ..<_>::default() };
         let header = self.propose_out_of_band(serves, last).await?.header;
         tracing::warn!(
             target: USER_LOG,
@@ -168,7 +164,7 @@ impl Replica {
     }
 
     async fn log_intent(&self, is_finishing: bool) -> Result<()> {
-        let intent = OutOfBand { is_finishing: Some(is_finishing), differs_at: None };
+        let intent = OutOfBand { is_finishing: Some(is_finishing), ..<_>::default() };
         self.propose_out_of_band(intent, <_>::default()).await?;
         self.update_status(|_| {});
         Ok(())

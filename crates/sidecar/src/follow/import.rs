@@ -10,6 +10,7 @@
 //! This cluster serves no reads until the import is complete.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 
 use api::follow::FollowRequest;
 use api::history::HistoryRow;
@@ -33,7 +34,7 @@ impl Replica {
     pub(super) async fn import_backup(&self, cluster: u64, newest: i64) -> Result<()> {
         let Local { revision, leases, compact_revision: compacted, .. } = self.local().await?;
         let compacted = self.source.first_readable(compacted.max(1), newest).await?;
-        let Loaded { rows, revision: last, compact_revision, leases: granted, auth } =
+        let Loaded { rows, revision: last, compact_revision, leases: granted, auth, has_bump } =
             self.source.load().await?;
         // An older state of the followed cluster does not fit to what earlier imports have left.
         if revision > 1 && (last < revision || compact_revision.max(1) < compacted) {
@@ -57,6 +58,8 @@ impl Replica {
             incomplete: true,
             ..<_>::default()
         };
+        self.has_bump.store(has_bump, Ordering::Relaxed);
+        self.update_status(|status| status.comparison = "not compared".into());
         // End the watches even if no row follows: they may miss changes that were compacted.
         self.propose(request(ChangeBatch { rows: Vec::new(), more: false, before: 0 })).await?;
         let mut batcher = Batcher::default();

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use api::history::{GrantedLease, HistoryRow, StoredAuth};
-use api::kv::{RangeRequest, RangeResponse};
+use api::kv::{KeyValue, RangeRequest, RangeResponse};
 use api::{Bytes, Code, Error, Message as _, Result, prefix_range};
 use backup::Import;
 use mvcc::Revision;
 use mvcc::history::{decode_row_key, history_row};
 
-use super::source::Source;
+use super::source::{Source, normalized, transient};
 use super::unversioned::with_auth_enabled;
 use crate::runtime::timeout;
 
@@ -25,6 +25,8 @@ pub(super) struct Loaded {
     pub(super) compact_revision: i64,
     pub(super) leases: Vec<GrantedLease>,
     pub(super) auth: StoredAuth,
+    /// Whether etcd's HashKV includes a row that is not among `rows`: see [`Import::has_bump`].
+    pub(super) has_bump: bool,
 }
 
 impl Source {
@@ -60,7 +62,7 @@ impl Source {
         let mut stream = self.snapshot();
         let (mut file, mut remaining) = (Vec::new(), u64::MAX);
         while let Some(Some(part)) = timeout(PART_TIMEOUT, stream.next()).await {
-            let part = part.map_err(|error| broken(error.to_string()))?;
+            let part = part.map_err(|error| transient(normalized(error)))?;
             if remaining == u64::MAX {
                 // On the first part, allocate the whole file. `remaining_bytes` does not count its
                 // trailing SHA-256.
@@ -98,13 +100,26 @@ impl Source {
         let auth = with_auth_enabled(StoredAuth::default(), self.fetch_auth_enabled().await?);
         // Leave the leases empty: the replica polls for them periodically.
         let revision = range.revision;
-        Ok(Loaded { rows, revision, compact_revision: revision, leases: Vec::new(), auth })
+        Ok(Loaded {
+            rows,
+            revision,
+            compact_revision: revision,
+            leases: Vec::new(),
+            auth,
+            has_bump: false,
+        })
     }
 }
 
 fn read_backup(file: Bytes) -> anyhow::Result<Loaded> {
     let database = Import::open(backup::check(&file)?.unwrap_or(file))?;
     let rows: Vec<HistoryRow> = database.rows().collect::<Result<_, _>>()?;
+    // Find an invalid row now: an import that stops halfway leaves the replica without its data.
+    for row in &rows {
+        let at = decode_row_key(&row.key).map_err(|damage| anyhow::anyhow!("{}", damage.0))?;
+        let is_valid = KeyValue::decode(row.value.clone()).is_ok_and(|pair| !pair.key.is_empty());
+        anyhow::ensure!(is_valid, "the change at revision {} cannot be read", at.main);
+    }
     let compact_revision = database.compact_revision()?.max(0);
     let last = rows.last().and_then(|row| decode_row_key(&row.key).ok());
     Ok(Loaded {
@@ -113,5 +128,6 @@ fn read_backup(file: Bytes) -> anyhow::Result<Loaded> {
         compact_revision,
         leases: database.leases()?,
         auth: database.auth()?,
+        has_bump: database.has_bump(),
     })
 }

@@ -22,6 +22,7 @@ mod import;
 mod load;
 mod local;
 mod operator;
+mod prefix;
 mod replica;
 mod router;
 mod source;
@@ -47,6 +48,7 @@ pub(crate) fn start(source: Source, member: &Arc<Member>) -> Arc<Replica> {
                 target: crate::USER_LOG,
                 "this cluster has stopped following another one: --follow has no effect any more"
             ),
+            reason = running.until_prefix_conflicts() => member.host.halt(reason),
             never = running.probe_source() => match never {},
             never = running.compare_after_imports() => match never {},
             never = running.poll_users() => match never {},

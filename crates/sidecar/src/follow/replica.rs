@@ -1,7 +1,7 @@
 //! The state of a read replica, which its tasks share.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -43,6 +43,8 @@ pub(crate) struct Replica {
     pub(super) comparison_wanted: Notify,
     /// The auth revision of the users that this process has last loaded from a backup.
     pub(super) loaded_users: tokio::sync::Mutex<Option<u64>>,
+    /// Whether the followed cluster is known to hash a row that no replica has.
+    pub(super) has_bump: AtomicBool,
     /// Held while `follow finish` runs at this member.
     pub(super) cutover: tokio::sync::Mutex<()>,
     /// Whether the followed cluster has not answered the last probe.
@@ -65,6 +67,7 @@ impl Replica {
             progress_wanted: Notify::new(),
             comparison_wanted: Notify::new(),
             loaded_users: <_>::default(),
+            has_bump: <_>::default(),
             cutover: <_>::default(),
             is_source_down: <_>::default(),
             operator_token: <_>::default(),

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use api::kv::RangeRequest;
 use api::maintenance::AlarmAction;
-use api::session::{ClientMessage, Credentials, Request, Response, WatchCall};
-use api::sidecar::{SessionAnswer, SessionMessage};
+use api::session::{Call, ClientMessage, Credentials, Request, Response, WatchCall};
+use api::sidecar::{MemberState, SessionAnswer, SessionMessage};
 use api::watch::{WatchCreateRequest, WatchRequest};
 use api::{Bytes, Error, Message as _, Result};
 use futures_util::future::join;
@@ -15,7 +15,7 @@ use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use super::replica::Replica;
 use crate::member::lock;
-use crate::runtime::{elapsed_since, now_ms, sleep};
+use crate::runtime::{elapsed_since, now_ms, sleep, timeout};
 
 /// How long a permission is cached. A user can still read for this long after it is revoked.
 const PERMISSION_TTL: Duration = Duration::from_secs(2);
@@ -23,6 +23,8 @@ const MAX_PERMISSIONS: usize = 10_000;
 /// How long a cluster that seems to be down gets to check a permission. A member without a majority
 /// can still do that.
 const PROBE_PATIENCE: Duration = Duration::from_secs(1);
+/// How long a member may take to learn that its cluster has begun a cutover.
+const INTENT_DELAY: Duration = Duration::from_secs(2);
 /// The memory overhead of the task that routes a request.
 const TASK_BYTES: usize = 3000;
 /// The most that the decoded lists of a request count, so that any one request fits into the limit.
@@ -91,8 +93,17 @@ impl Replica {
     }
 
     async fn decide(&self, message: &ClientMessage) -> Result<Route> {
-        // Wait until following has begun: before that, this cluster would wrongly appear empty.
-        self.wait_for(|state| state.follows.is_some()).await?;
+        // Wait until following has begun: before that, this cluster would wrongly appear empty. The
+        // status says why it has not, and may need a login.
+        if !matches!(
+            message,
+            ClientMessage::Request(Call {
+                request: Request::Status(_) | Request::Authenticate(_),
+                ..
+            })
+        ) {
+            self.wait_for(|state| state.follows.is_some()).await?;
+        }
         if self.member.state().follows == Some(false) {
             return Ok(Route::Independent);
         }
@@ -124,6 +135,7 @@ impl Replica {
                 biased;
                 answer = self.log_in_operator(login) => Ok(Route::Answered(Box::new(answer?))),
                 route = self.forward(request, token) => route,
+                error = self.until_out_of_patience() => Err(error),
             };
         }
         self.check_equal()?;
@@ -177,14 +189,19 @@ impl Replica {
             // cluster does not answer, that user can do nothing there.
             let _ = self.source.fetch_auth_enabled().await;
         }
-        if self.has_auth() && !self.is_operator(token) {
+        // Without any sign of authentication, the status is for everybody.
+        let needs_login = match request {
+            Request::Status(_) => {
+                self.member.state().has_auth || self.source.auth_enabled() == Some(true)
+            }
+            _ => self.has_auth(),
+        };
+        if needs_login && !self.is_operator(token) {
             let is_for_any_user = matches!(probe, Request::Status(_));
             let answer = tokio::select! {
                 biased;
                 answer = self.source.send(probe, token) => answer,
-                _ = join(self.until_source_is_down(), sleep(PROBE_PATIENCE)) => {
-                    Err(self.only_for_operator())
-                }
+                error = self.until_out_of_patience() => Err(error),
             };
             match answer {
                 // The first releases of etcd 3.6 want root for a status. The user is logged in.
@@ -196,6 +213,11 @@ impl Replica {
             self.update_users_for_backup().await;
         }
         Ok(Route::Local)
+    }
+
+    async fn until_out_of_patience(&self) -> Error {
+        join(self.until_source_is_down(), sleep(PROBE_PATIENCE)).await;
+        self.only_for_operator()
     }
 
     async fn route_watch(&self, watch: &WatchCreateRequest, token: &str) -> Result<Route> {
@@ -253,7 +275,11 @@ impl Replica {
             }
             Err(Error::Corrupt) => {
                 // `kvorum ctl follow finish` raises this alarm just before this cluster takes over.
-                // Wait for the takeover, then serve the request here.
+                // Wait for the takeover, then serve the request here. This member may not have
+                // applied the intent yet.
+                let takes_over =
+                    |state: &MemberState| state.is_finishing || state.follows == Some(false);
+                timeout(INTENT_DELAY, self.member.until(takes_over)).await.ok_or(Error::Corrupt)?;
                 let finished = self.wait_for(|state| state.follows == Some(false)).await;
                 finished.map(|()| Route::Independent).map_err(|_| Error::Corrupt)
             }

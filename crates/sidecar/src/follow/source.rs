@@ -295,7 +295,7 @@ impl Source {
 
 /// Translates the errors of authentication, which the Maintenance service of etcd 3.4 and 3.5
 /// returns with its internal texts.
-fn normalized(error: Error) -> Error {
+pub(super) fn normalized(error: Error) -> Error {
     match error.text() {
         "auth: invalid auth token" => Error::InvalidAuthToken,
         "auth: user name is empty" => Error::UserEmpty,
@@ -307,7 +307,7 @@ fn normalized(error: Error) -> Error {
 
 /// Marks a refusal by one member, such as a learner, as one to retry. Only the replica's own
 /// refusals stop it.
-fn transient(error: Error) -> Error {
+pub(super) fn transient(error: Error) -> Error {
     match error {
         Error::Other(Code::FailedPrecondition, text) => Error::Unavailable(text),
         error => error,

@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use api::follow::USERS_OUTDATED;
+use api::follow::{ONLY_PREFIX, USERS_OUTDATED};
 use api::sidecar::MemberState;
 use api::{Code, Result};
 
@@ -21,6 +21,8 @@ pub(super) struct Status {
     pub(super) lag: String,
     /// The result of the last comparison.
     pub(super) comparison: String,
+    /// The error that has interrupted the feed.
+    pub(super) interruption: Option<String>,
     /// The reason why the users could not be brought up to date.
     pub(super) users: Option<String>,
     /// The ids under which the followed cluster has the alarm CORRUPT.
@@ -32,6 +34,7 @@ impl Default for Status {
         Self {
             lag: "is not connected yet".into(),
             comparison: "not compared".into(),
+            interruption: None,
             users: None,
             alarms: Vec::new(),
         }
@@ -98,6 +101,15 @@ impl Replica {
             0 => format!("{}; {}", status.lag, status.comparison),
             revision => format!("differs at revision {revision}. {}", self.advice()),
         };
+        if let Some(error) = status.interruption.as_ref().filter(|_| differs_at == 0) {
+            line += &format!("; following is interrupted: {error}");
+        }
+        if !self.source.settings.prefix.is_empty() {
+            line += &format!(
+                "; {ONLY_PREFIX} {:?}",
+                String::from_utf8_lossy(&self.source.settings.prefix)
+            );
+        }
         if is_finishing || status.alarms.contains(&cluster) {
             line += &format!(
                 "; `follow finish` has begun and is not complete, so neither cluster may accept \
@@ -121,7 +133,8 @@ impl Replica {
         };
         format!(
             "The replica serves no clients, and keeps its data, which may be the only good copy: \
-             `kvorum ctl snapshot save` saves it, and `kvorum ctl follow verify` compares again. \
+             `kvorum ctl snapshot save` saves it, `kvorum ctl follow finish --force` makes it a \
+             cluster of its own, and `kvorum ctl follow verify` compares again. \
              To load anew, stop each member of the replica, {discard}, and start it again"
         )
     }

@@ -1,0 +1,40 @@
+//! Records which prefix a replica follows. A data directory lacks the history of all other keys, so
+//! its prefix may later become longer, but not shorter.
+
+use api::follow::OutOfBand;
+use api::{Error, Result};
+
+use super::replica::Replica;
+
+impl Replica {
+    pub(super) async fn record_prefix(&self) -> Result<()> {
+        let prefix = Some(fingerprint(&self.source.settings.prefix));
+        if self.member.state().prefix == prefix {
+            return Ok(());
+        }
+        match self.propose_out_of_band(OutOfBand { prefix, ..<_>::default() }, <_>::default()).await
+        {
+            // Some members still run a version that cannot record it.
+            Err(Error::NotCapable) => Ok(()),
+            recorded => recorded.map(drop),
+        }
+    }
+
+    /// Waits until the recorded prefix does not include this member's. Returns the reason to stop.
+    pub(super) async fn until_prefix_conflicts(&self) -> String {
+        let own = &self.source.settings.prefix;
+        let is_within = |recorded: u64| {
+            own.get(..(recorded >> 32) as usize).is_some_and(|start| fingerprint(start) == recorded)
+        };
+        self.member.until(|state| state.prefix.is_some_and(|recorded| !is_within(recorded))).await;
+        "this data was loaded with another --follow-prefix, and lacks keys of the given one: use \
+         the earlier prefix, or start with an empty data directory"
+            .into()
+    }
+}
+
+/// The length of a prefix in the upper half, and its FNV-1a hash in the lower.
+fn fingerprint(prefix: &[u8]) -> u64 {
+    let mix = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
+    (prefix.len() as u64) << 32 | u64::from(prefix.iter().fold(0x811c_9dc5, mix))
+}
