@@ -66,11 +66,13 @@ async fn a_replica_keeps_its_data_if_etcd_has_another_history() {
 async fn a_backup_has_the_current_users_or_says_that_it_has_not() {
     let (etcdctl, mut etcd) = (find_binary("ETCDCTL", "etcdctl"), etcd().await);
     USERS.iter().for_each(|line| drop(run_line(&etcdctl, &etcd.address(), line)));
-    let mut ours = replica(&etcd, &["--follow-user", "root:secret"]);
+    let dir = tempfile::tempdir().expect("create a temp dir");
+    let archive = dir.path().join("archive").display().to_string();
+    let mut ours = replica(&etcd, &["--follow-user", "root:secret", "--archive", &archive]);
     ours.start();
     until_it_says(&ours, "--user root:secret follow verify", "equal");
+    until_it_says(&ours, "--user root:secret endpoint status", "archived until");
     run_line(&etcdctl, &etcd.address(), "--user root:secret user delete ann");
-    let dir = tempfile::tempdir().expect("create a temp dir");
     let file = dir.path().join("backup.db");
     let save = format!("--user root:secret snapshot save {}", file.display());
     let saved = ctl(&ours, &save);
@@ -78,6 +80,11 @@ async fn a_backup_has_the_current_users_or_says_that_it_has_not() {
     let bytes = std::fs::read(&file).expect("read the backup").into();
     let backup = backup::Import::open(bytes).expect("a backup");
     assert_eq!(backup.auth().expect("users").users.len(), 1);
+
+    let restored = dir.path().join("restored.db").display().to_string();
+    let restored = crate::archive::archive(&[], &["restore", &archive, &restored]);
+    let printed = String::from_utf8_lossy(&restored.stderr);
+    assert!(printed.contains("users and roles may be older"), "{restored:?}");
 
     // Without etcd, only the replica's own user can save its data, and make it a cluster.
     etcd.kill();

@@ -72,6 +72,9 @@ impl Archive {
         if let Some(gap) = gap {
             warn!("{gap}: changes before the requested time may be missing");
         }
+        if rebuilt.unversioned.auth.is_from_replica {
+            warn!("a replica has written this archive, and {}", api::follow::USERS_OUTDATED);
+        }
         Ok(rebuilt)
     }
 
