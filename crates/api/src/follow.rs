@@ -54,8 +54,8 @@ pub struct FollowRequest {
     pub before: u32,
     /// Set if the request does not come from the feed of changes. `incomplete` is then ignored: the
     /// sender does not know whether the feed is filling a gap.
-    #[prost(message, optional, tag = "12")]
-    pub out_of_band: Option<OutOfBand>,
+    #[prost(message, optional, boxed, tag = "12")]
+    pub out_of_band: Option<Box<OutOfBand>>,
 }
 
 /// Changes of a replica's own state. A field that is not set leaves the state as it is.

@@ -52,7 +52,7 @@ where
             match code {
                 0 => println!("{message}"),
                 _ => {
-                    eprintln!("{}\n`kvorum server --help` lists the flags", hide_secrets(&message))
+                    eprintln!("{}\n`kvorum server --help` lists the flags", hide_secrets(&message));
                 }
             }
             return ExitCode::from(code);

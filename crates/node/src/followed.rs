@@ -139,9 +139,9 @@ impl Followed {
                 self.cluster, part.cluster
             )));
         }
-        let FollowRequest { cluster, finished, incomplete, out_of_band, .. } = *part;
+        let FollowRequest { cluster, finished, incomplete, .. } = *part;
         let mut next = Self { cluster, finished, ..*self };
-        match out_of_band {
+        match part.out_of_band.as_deref().copied() {
             Some(OutOfBand { is_finishing, differs_at, prefix }) => {
                 next.prefix = prefix.or(self.prefix);
                 next.is_finishing = is_finishing.unwrap_or(self.is_finishing) && !finished;

@@ -21,7 +21,7 @@ pub(crate) fn parse(args: &mut ArgumentConsumer<'_>) -> Result<FollowRequest> {
     part.incomplete = args.take_key("incomplete").is_some();
     if let Some(revision) = args.take_key("differs") {
         let differs_at = Some(revision.parse()?);
-        part.out_of_band = Some(OutOfBand { differs_at, ..<_>::default() });
+        part.out_of_band = Some(OutOfBand { differs_at, ..<_>::default() }.into());
     }
     if let Some(id) = args.take_key("lease") {
         part.granted.push(GrantedLease { id: id.parse()?, ttl: 5 });

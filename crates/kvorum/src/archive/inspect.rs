@@ -105,7 +105,7 @@ fn rows(cluster: &str, ranges: &[Range], reaches_end: bool) -> Result<String> {
                 writeln!(text, "{cluster}  {until}  {next}  hole between {last} and {revision}")?;
             }
             None if !reaches_end => {
-                writeln!(text, "{cluster}  {until}  {:20}  hole after {last}", "-")?
+                writeln!(text, "{cluster}  {until}  {:20}  hole after {last}", "-")?;
             }
             _ => {}
         }

@@ -87,7 +87,7 @@ impl Replica {
         request: FollowRequest,
     ) -> Result<FollowResponse> {
         let cluster = self.member.state().followed;
-        self.propose(FollowRequest { cluster, out_of_band: Some(state), ..request }).await
+        self.propose(FollowRequest { cluster, out_of_band: Some(state.into()), ..request }).await
     }
 
     /// The revision that this member has reached; 0 while it lacks a part of the history.

@@ -148,7 +148,8 @@ async fn serve(
     mut is_frozen: watch::Receiver<bool>,
 ) {
     let Opened { mut journal, mut store_worker, .. } = opened;
-    let (started, mut id, mut callers) = (Instant::now(), 0, BTreeMap::new());
+    let (started, mut id) = (Instant::now(), 0);
+    let mut callers: BTreeMap<u64, oneshot::Sender<_>> = BTreeMap::new();
     // The node must know of the archive before its first turn, in which it could purge.
     let tasks = SidecarTasks { archives: true, ..<_>::default() };
     let mut event = Event::Input(Input::Sidecar(tasks.into()));
@@ -170,7 +171,7 @@ async fn serve(
         while let Some(output) = node.poll() {
             match output {
                 Output::Send { link, frame } => {
-                    drop(peers[link as usize].send(Event::Frame(own, frame)))
+                    drop(peers[link as usize].send(Event::Frame(own, frame)));
                 }
                 Output::Persist(batch) => {
                     journal.push(batch);
@@ -187,7 +188,9 @@ async fn serve(
                 }
                 Output::Sidecar(message) => sidecar.handle(message),
                 Output::Reply { message: ServerMessage::Response(answer), .. } => {
-                    drop(callers.remove(&answer.id).map(|reply| reply.send(answer.result)));
+                    if let Some(reply) = callers.remove(&answer.id) {
+                        drop(reply.send(answer.result));
+                    }
                 }
                 Output::Halt(reason) | Output::Close { reason, .. } => panic!("{reason}"),
                 _ => {}

@@ -216,7 +216,9 @@ async fn serve(
                 Output::Sidecar(message) => sidecar.handle(message),
                 Output::Reply { message: ServerMessage::Response(answer), .. } => {
                     let reply: Option<oneshot::Sender<_>> = callers.remove(&answer.id);
-                    drop(reply.map(|reply| reply.send(answer.result)));
+                    if let Some(reply) = reply {
+                        drop(reply.send(answer.result));
+                    }
                 }
                 Output::Halt(reason) => panic!("the node has halted: {reason}"),
                 _ => {}

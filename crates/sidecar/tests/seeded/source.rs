@@ -59,7 +59,7 @@ impl State {
 
     pub(crate) fn write(&mut self, success: Vec<RequestOp>) {
         self.change(|store| {
-            drop(store.txn(&TxnRequest { success, ..<_>::default() }).expect("txn"))
+            store.txn(&TxnRequest { success, ..<_>::default() }).expect("txn");
         });
     }
 

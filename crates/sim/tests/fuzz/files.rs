@@ -82,7 +82,7 @@ pub(crate) fn backup(input: &[u8]) -> String {
         import.hash_kv(0).err(),
         import.hash_kv(3).err(),
         import.alarms().err(),
-        import.members().err(),
+        import.member_ids().err(),
         import.has_served().err(),
     ];
     let count = rows.map(|rows| "r".repeat(rows.len().min(9)));
