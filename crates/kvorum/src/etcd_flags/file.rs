@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Read as _;
 
+use serde::Deserialize as _;
 use serde_json::{Map, Value};
 
 use crate::text::decode;
@@ -16,8 +17,7 @@ const BRACKETS: usize = 1000;
 
 /// Reads a configuration file as pairs of flag and value, sorted by flag.
 pub(super) fn read(path: &str) -> Result<Vec<(String, Value)>, String> {
-    let file: Option<BTreeMap<String, Value>> =
-        serde_yaml_ng::from_str(&read_text(path)?).map_err(|error| error.to_string())?;
+    let file = parse(&read_text(path)?).map_err(|error| error.to_string())?;
     let mut settings = Vec::new();
     for (key, value) in file.unwrap_or_default() {
         match value {
@@ -26,6 +26,32 @@ pub(super) fn read(path: &str) -> Result<Vec<(String, Value)>, String> {
         }
     }
     Ok(settings)
+}
+
+/// Parses YAML as etcd does: only the first document counts, and `<<` merges mappings.
+fn parse(text: &str) -> Result<Option<BTreeMap<String, Value>>, serde_yaml_ng::Error> {
+    let Some(first) = serde_yaml_ng::Deserializer::from_str(text).next() else { return Ok(None) };
+    let file = Option::<BTreeMap<String, Value>>::deserialize(first)?;
+    let mut top = Map::from_iter(file.unwrap_or_default());
+    merge(&mut top);
+    Ok(Some(top.into_iter().collect()))
+}
+
+/// Replaces each `<<` by the entries of its mappings. Own keys win, and then earlier mappings.
+fn merge(mapping: &mut Map<String, Value>) {
+    let sources = match mapping.remove("<<") {
+        Some(Value::Array(sources)) => sources,
+        source => source.into_iter().collect(),
+    };
+    for source in sources {
+        if let Value::Object(mut source) = source {
+            merge(&mut source);
+            for (key, value) in source {
+                mapping.entry(key).or_insert(value);
+            }
+        }
+    }
+    mapping.values_mut().filter_map(Value::as_object_mut).for_each(merge);
 }
 
 /// Reads a file that is within the limits.
@@ -81,6 +107,14 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, text).unwrap();
         read(file.path().to_str().unwrap()).err()
+    }
+
+    #[test]
+    fn merge_keys_are_applied_and_later_documents_ignored() {
+        let file =
+            parse("a: &tls {x: 1, y: 2}\nb: {<<: *tls, y: 3}\n---\nc: 4\n").unwrap().unwrap();
+        assert_eq!(file.keys().collect::<Vec<_>>(), ["a", "b"]);
+        assert_eq!(file["b"], serde_json::json!({ "x": 1, "y": 3 }));
     }
 
     #[test]
