@@ -75,6 +75,9 @@ pub(crate) struct ProxyArgs {
     /// The private key of --cert-file, in PEM
     #[arg(long, value_name = "FILE", requires = "cert_file")]
     key_file: Option<PathBuf>,
+    /// CA certificates in PEM: each client must have a certificate that one of them has signed
+    #[arg(long, value_name = "FILE", requires = "cert_file")]
+    trusted_ca_file: Option<PathBuf>,
     /// Calls that one connection may make at once
     #[arg(long, value_name = "CALLS", default_value_t = STREAMS_MAX)]
     max_concurrent_streams: u32,
@@ -86,7 +89,12 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
     let url: ListenUrl = format!("{scheme}://{}", args.listen_addr)
         .parse()
         .map_err(|why| anyhow!("--listen-addr: {why}"))?;
-    let tls = security::hub_tls(&args.cert_file, &args.key_file, std::slice::from_ref(&url))?;
+    let tls = security::hub_tls(
+        &args.cert_file,
+        &args.key_file,
+        args.trusted_ca_file,
+        std::slice::from_ref(&url),
+    )?;
     if let Some(path) = &args.cert {
         let name = common_name(path)?;
         ensure!(

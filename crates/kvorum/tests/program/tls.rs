@@ -264,3 +264,34 @@ async fn problems_with_certificates_are_reported_at_the_start() {
         assert!(printed.contains(message), "{flags:?}: {printed}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the real etcdctl: cargo xtask test"]
+async fn a_proxy_may_require_certificates_of_its_clients() {
+    let dir = tempfile::tempdir().expect("create a temp dir");
+    Authority::new(dir.path(), "ca").sign("ann", 1);
+    let file = |name: &str| dir.path().join(name).display().to_string();
+    let member = crate::common::server::start_one().await;
+    let proxy = members(&["proxy"]).remove(0);
+    let command = format!(
+        "exec \"$0\" grpc-proxy start --listen-addr {} --endpoints {} --cert-file {} --key-file {} \
+         --trusted-ca-file {}",
+        proxy.address(),
+        member.address(),
+        file("ann.pem"),
+        file("ann.key"),
+        file("ca.pem")
+    );
+    let args = vec!["-c".into(), command.into(), env!("CARGO_BIN_EXE_kvorum").into()];
+    let mut proxy = proxy.with_program("sh", args);
+    proxy.start();
+    let (etcdctl, url) =
+        (find_binary("ETCDCTL", "etcdctl"), format!("https://{}", proxy.address()));
+    let (ca, cert, key) = (file("ca.pem"), file("ann.pem"), file("ann.key"));
+    let get = ["--command-timeout=2s", "--cacert", &ca, "get", "a", "--cert", &cert, "--key", &key];
+    let started = Instant::now();
+    while crate::common::etcd::run(&etcdctl, &url, &get, b"").code != Some(0) {
+        assert!(started.elapsed() < WAIT, "{}", proxy.printed());
+    }
+    assert_ne!(crate::common::etcd::run(&etcdctl, &url, &get[..5], b"").code, Some(0));
+}

@@ -81,7 +81,12 @@ impl Authorities {
             let usable = usable.and_then(|()| check_signer(&authority, 0));
             usable.map_err(|why| Refusal(format!("the trusted CA {authority} {why}")))
         };
-        self.certificates.iter().filter_map(|der| Some(check(der).err()?.0)).collect()
+        let checked: Vec<_> = self.certificates.iter().map(check).zip(&self.anchors).collect();
+        // A renewed authority with the same name and key stands in for the old one.
+        let is_renewed =
+            |anchor| checked.iter().any(|(other, same)| other.is_ok() && *same == anchor);
+        let problems = checked.iter().filter(|(_, anchor)| !is_renewed(*anchor));
+        problems.filter_map(|(result, _)| Some(result.as_ref().err()?.0.clone())).collect()
     }
 
     /// Verifies that `leaf` is trusted, or is signed by an authority through `intermediates`.
