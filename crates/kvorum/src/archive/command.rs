@@ -134,6 +134,10 @@ impl FormatEvent<Registry, DefaultFields> for Warning {
 
 /// Restores the requested point in time.
 async fn restore(args: &RestoreArgs) -> Result<()> {
+    let real = |path: &Option<PathBuf>| fs::canonicalize(path.as_ref()?).ok();
+    if real(&args.file).is_some_and(|file| Some(file) == real(&args.from.key.archive_key_file)) {
+        bail!("the backup would overwrite the key of the archive: give it another file name");
+    }
     let archive = args.from.open().await?;
     let cluster = archive.choose(args.from.cluster.as_deref()).await?;
     let point = args.at.unwrap_or(RestorePoint::Newest);

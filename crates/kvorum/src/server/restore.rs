@@ -39,8 +39,17 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
     // Skip the import if it has completed before. Its last step writes a slot (a metadata record)
     // to the log, so a log without slots means that a crash interrupted it.
     if !disk::is_empty(&dir) {
+        let has_etcd_run_since = has_etcd_run_since(&dir);
         let recovered = open()?.recovered;
         if let Some(converted) = node::from_etcd::converted_members(&recovered) {
+            if has_etcd_run_since {
+                tracing::warn!(
+                    "etcd seems to have run in {} after it was taken over, and this member does \
+                     not have its newer writes. To take it over anew, copy `member` into an empty \
+                     data directory, on all members",
+                    dir.display()
+                );
+            }
             from_etcd::warn_of_omitted_voters(&dir, &converted);
         }
         if !recovered.slots.is_empty() {
@@ -57,7 +66,28 @@ pub(super) fn restore(settings: &mut Settings, log_id: u64) -> Result<()> {
     }
     settings.check_first_start()?;
     tracing::info!("restoring {DATABASE}");
+    if database.rows().next().is_none() {
+        tracing::warn!(
+            "{} has no keys, so this member starts empty. If etcd ran here with --wal-dir, its \
+             log may have some: put `member` into an empty data directory, and that log into \
+             `member/wal`",
+            path.display()
+        );
+    }
     restore_backup(open()?, &database, &config(settings)?).with_context(context)
+}
+
+/// Whether etcd's database was written clearly later than all of this member's own files.
+fn has_etcd_run_since(dir: &Path) -> bool {
+    let modified =
+        |path: &Path| path.metadata().ok().filter(std::fs::Metadata::is_file)?.modified().ok();
+    let own =
+        dir.read_dir().into_iter().flatten().flatten().filter_map(|file| modified(&file.path()));
+    let later = own
+        .max()
+        .zip(modified(&dir.join(DATABASE)))
+        .and_then(|(own, etcd)| etcd.duration_since(own).ok());
+    later.is_some_and(|later| later.as_secs() >= 1)
 }
 
 /// Locks etcd's database as etcd does while it runs.

@@ -254,6 +254,10 @@ async fn an_empty_member_restores_the_archive_only_with_the_flag() {
     std::fs::write(path("key"), "0123456789abcdef0123456789abcdef\n").expect("write the file");
     let (url, key) = (path("archive"), path("key"));
     let flags = ["--archive", &url, "--archive-interval", "200ms", "--archive-key-file", &key];
+    let mut first = server::members(&["default"]).remove(0);
+    first = first.with(&["--archive", &path("mistyped"), "--archive-restore"]);
+    first.start_and_wait().await;
+    assert!(first.printed().contains("has nothing to restore"), "{}", first.printed());
     let mut server = server::members(&["default"]).remove(0).with(&flags);
     server.start_and_wait().await;
     ctl(&server, &["put", "k", "a secret value"]);
@@ -277,6 +281,9 @@ async fn an_empty_member_restores_the_archive_only_with_the_flag() {
         "expected a row for each of two clusters: {}",
         text(&list)
     );
+
+    let over_key = archive(&[], &["restore", &url, &key, "--archive-key-file", &key]);
+    assert!(text(&over_key).contains("would overwrite the key"), "{}", text(&over_key));
 
     // A cluster with unrelated data must not write to this archive.
     let mut other = server::start_one().await;

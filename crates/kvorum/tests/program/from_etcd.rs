@@ -155,3 +155,24 @@ fn checksums(dir: &Path) -> String {
     sums.args(["-c", "find . -type f | sort | xargs cksum"]).current_dir(dir);
     String::from_utf8(sums.output().expect("run the command").stdout).expect("text")
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the real etcd: cargo xtask test"]
+async fn a_server_warns_if_etcd_has_run_after_the_take_over() {
+    let mut etcd = run_by_etcd(server::members(&["default"]).remove(0));
+    etcd.start_and_wait().await;
+    etcd.kv().put(put("a", "1")).await.expect("put");
+    etcd.terminate();
+    let mut ours = server::members(&["default"]).remove(0).in_directory(&etcd);
+    for _ in 0..2 {
+        ours.start_and_wait().await;
+        ours.terminate();
+    }
+    assert!(!ours.printed().contains("etcd seems to have run"), "{}", ours.printed());
+    tokio::time::sleep(std::time::Duration::from_millis(1100)).await;
+    etcd.start_and_wait().await;
+    etcd.kv().put(put("a", "2")).await.expect("put");
+    etcd.terminate();
+    ours.start_and_wait().await;
+    assert!(ours.printed().contains("etcd seems to have run"), "{}", ours.printed());
+}

@@ -28,6 +28,10 @@ impl Archive {
             Ok(None) if point.is_some_and(|point| point != RestorePoint::Newest) => {
                 bail!("{} does not reach back that far", self.url)
             }
+            Ok(None) if point.is_some() => {
+                warn!("{} has nothing to restore, so this cluster starts empty", self.url);
+                Ok(None)
+            }
             newest if point.is_some() => newest,
             Ok(Some(cluster)) if is_alone => bail!(
                 "this member has no data, but {} holds the data of cluster {cluster}. Add \
