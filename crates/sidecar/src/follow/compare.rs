@@ -159,8 +159,8 @@ impl Replica {
         }
     }
 
-    /// The hashes of the replica and of the followed cluster at `revision`; `None` if there are none
-    /// with the same compact revision.
+    /// The hashes of the replica and of the followed cluster at `revision`; `None` if there are
+    /// none with the same compact revision.
     async fn hashes(&self, revision: i64, newest: i64) -> Result<Option<(u32, u32)>> {
         // At the compact revision, etcd refuses a hash, or returns one from before the compaction.
         // It still computes the hash of its newest revision, which 0 stands for.
@@ -293,8 +293,8 @@ impl Replica {
         match self.member.state().differs_at {
             0 => Ok(()),
             revision => Err(Error::Unavailable(format!(
-                "kvorum: this replica differs from the followed cluster at revision {revision}, and \
-                 serves no clients: `kvorum ctl endpoint status` says what to do"
+                "kvorum: this replica differs from the followed cluster at revision {revision}, \
+                 and serves no clients: `kvorum ctl endpoint status` says what to do"
             ))),
         }
     }

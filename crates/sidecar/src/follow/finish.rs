@@ -6,9 +6,10 @@
 //!  this cluster       … 118 … compare, intent ─ 120 ─► writes of its own: 121 …
 //! ```
 //!
-//! The *fence* is the alarm CORRUPT, raised under the id of this cluster. The followed cluster's log
-//! orders the alarms, so of two replicas at least the later one sees the other's fence, and gives
-//! up. The *intent* is logged here before, so that an interrupted cutover shows in the status.
+//! The *fence* is the alarm CORRUPT, raised under the id of this cluster. The followed cluster's
+//! log orders the alarms, so of two replicas at least the later one sees the other's fence, and
+//! gives up. The *intent* is logged here before, so that an interrupted cutover shows in the
+//! status.
 
 use std::collections::BTreeSet;
 
@@ -145,7 +146,8 @@ impl Replica {
         let header = self.propose_out_of_band(serves, last).await?.header;
         tracing::warn!(
             target: USER_LOG,
-            "this cluster now accepts writes, after revision {}; nothing fences cluster {cluster:x}",
+            "this cluster now accepts writes, after revision {}; nothing fences cluster \
+             {cluster:x}",
             header.revision
         );
         Ok(FinishResponse { header, cluster, is_unfenced: true, comparison: String::new() })

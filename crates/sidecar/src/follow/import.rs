@@ -106,8 +106,8 @@ impl Replica {
         prefix.is_empty() || key().starts_with(prefix)
     }
 
-    /// Synthesizes tombstones for local keys whose deletion the followed cluster has compacted. Fails
-    /// if a key that has not changed there since the local `revision` is different here.
+    /// Synthesizes tombstones for local keys whose deletion the followed cluster has compacted.
+    /// Fails if a key that has not changed there since the local `revision` is different here.
     async fn missing_tombstones(
         &self,
         rows: &[HistoryRow],

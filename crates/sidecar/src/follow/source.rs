@@ -35,8 +35,8 @@ pub trait Upstream: Send + Sync {
     /// Opens the stream of a backup.
     fn snapshot(&self, token: &str) -> Box<dyn Answers<SnapshotResponse>>;
 
-    /// Sends later requests to the next member, because the current one does not answer. A transport
-    /// that moves on by itself after a call was dropped needs no such notice.
+    /// Sends later requests to the next member, because the current one does not answer. A
+    /// transport that moves on by itself after a call was dropped needs no such notice.
     fn fail_over(&self) {}
 
     /// The reason why no member can be reached now, if it is known.

@@ -1,6 +1,6 @@
 //! Keeps the replica's copy of users and roles current, for its backups, its archive and the
-//! cutover. Only a backup of the followed cluster has the passwords, so one is loaded when they have
-//! changed.
+//! cutover. Only a backup of the followed cluster has the passwords, so one is loaded when they
+//! have changed.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -57,8 +57,8 @@ impl Replica {
         }
     }
 
-    /// Brings the users up to date before a backup. If that fails, the backup is still made, because
-    /// the replica may be the only copy; the log and the status say so.
+    /// Brings the users up to date before a backup. If that fails, the backup is still made,
+    /// because the replica may be the only copy; the log and the status say so.
     pub(super) async fn update_users_for_backup(&self) {
         let result = match self.member.state().differs_at {
             0 if self.is_source_down() => Err(self.source.no_answer()),

@@ -224,6 +224,7 @@ async fn serve(
                 _ => {}
             }
         }
+        let wake_at = started + Duration::from_millis(node.wake_at().max(now + 1));
         input = tokio::select! {
             biased;
             Some(event) = inbox.recv() => match event {
@@ -234,7 +235,7 @@ async fn serve(
                     Input::Client { session: 1, message: Call::new(id, request).into() }
                 }
             },
-            () = sleep_until(started + Duration::from_millis(node.wake_at().max(now + 1))) => Input::Tick,
+            () = sleep_until(wake_at) => Input::Tick,
         };
     }
 }

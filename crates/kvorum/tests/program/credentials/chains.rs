@@ -21,8 +21,8 @@ pub(super) struct Chain {
 }
 
 impl Chain {
-    /// Signs a trusted CA, intermediate CAs and a leaf, each by the one before it. The CAs are named
-    /// after the chain, so that one server can trust the CAs of all chains.
+    /// Signs a trusted CA, intermediate CAs and a leaf, each by the one before it. The CAs are
+    /// named after the chain, so that one server can trust the CAs of all chains.
     pub(super) fn new(name: &str, drafts: &[Draft], verdict: Verdict) -> Self {
         let mut signed: Vec<Signed> = Vec::new();
         for (index, draft) in drafts.iter().enumerate() {

@@ -144,7 +144,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
     },
     LongTest {
         name: "replicas",
-        about: "replicas of a source that lags, compacts, is restored, and has old versions' faults",
+        about: "replicas of a source that lags, compacts, is restored, or is old",
         unit: "runs",
         covers: &["crates/api", "crates/backup", "crates/mvcc", "crates/node", "crates/sidecar"],
         round: RoundKind::Seeded {
@@ -152,6 +152,18 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
             tests: "seeded",
             name: "a_replica_that_serves",
             rounds: 2000,
+        },
+    },
+    LongTest {
+        name: "archives",
+        about: "archives in a bucket that fails, with leaders that freeze",
+        unit: "runs",
+        covers: &["crates/api", "crates/archive", "crates/mvcc", "crates/node", "crates/sidecar"],
+        round: RoundKind::Seeded {
+            package: "sidecar",
+            tests: "seeded",
+            name: "every_moment",
+            rounds: 200,
         },
     },
     LongTest {
