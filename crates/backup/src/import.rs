@@ -368,7 +368,7 @@ mod tests {
     }
 
     fn count_rows(tree: &[(u16, [u64; 2])]) -> Result<usize> {
-        database(tree, 0)?.rows().try_fold(0, |count, row| row.map(|_| count + 1))
+        database(tree, 0)?.stored_rows().try_fold(0, |count, row| row.map(|_| count + 1))
     }
 
     #[test]
