@@ -152,7 +152,9 @@ fn prepare_one(need: Need, prepared: &mut Prepared) -> Result<()> {
         }
         Need::Bucket => {
             let build = ["build", "--workspace", "--features", "tools/wasm-tests"];
-            run::run(run::cargo().args(build).args(["--example", "bucket"]))?;
+            // Name the other targets, too. With the example alone, cargo compiles the libraries
+            // again, because their macros are then built with other settings.
+            run::run(run::cargo().args(build).args(["--bins", "--tests", "--example", "bucket"]))?;
             vec![("KVORUM_BUCKET", run::workspace_bin("examples/bucket")?)]
         }
         Need::Package => vec![("KVORUM_PACKAGE", package::package()?)],
