@@ -61,6 +61,11 @@ pub(crate) fn build(kind: Kind, dir: &Path) -> Result<()> {
         let built = bindgen::generate(module.name, wasm, kind)?;
         collect(&built, module.dir, &mut files)?;
     }
+    if kind == Kind::Release {
+        for (_, glue) in files.iter_mut().filter(|(name, _)| name.ends_with(".js")) {
+            *glue = without_doc_comments(&String::from_utf8_lossy(glue)).into();
+        }
+    }
     collect_sources(&mut files)?;
     let build = fill(&mut files)?;
     run::step("Packing", &format!("{} files", files.len()));
@@ -71,6 +76,17 @@ pub(crate) fn build(kind: Kind, dir: &Path) -> Result<()> {
     }
     run::step("Built", &format!("{} (build {build})", root::relative(dir)));
     Ok(())
+}
+
+/// Removes the comments that wasm-bindgen copies from Rust into its JavaScript.
+fn without_doc_comments(glue: &str) -> String {
+    let mut is_inside = false;
+    let is_code = |line: &&str| {
+        let is_comment = is_inside || line.trim() == "/**";
+        is_inside = is_comment && !line.trim_end().ends_with("*/");
+        !is_comment
+    };
+    glue.split_inclusive('\n').filter(is_code).collect()
 }
 
 /// Adds the files that are not compiled.
@@ -280,6 +296,12 @@ mod tests {
 
     fn site(index: &str) -> Files {
         Files::from([("index.html".into(), index.into()), ("a.wasm".into(), b"{{build}}".to_vec())])
+    }
+
+    #[test]
+    fn only_doc_comments_are_removed_from_glue() {
+        let glue = "a();\n  /**\n   * Text.\n   */\n  b(); /** kept */\n";
+        assert_eq!(super::without_doc_comments(glue), "a();\n  b(); /** kept */\n");
     }
 
     #[test]
