@@ -16,6 +16,7 @@ use futures_util::{SinkExt, StreamExt};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::time::timeout_at;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream};
@@ -198,10 +199,11 @@ pub(crate) async fn send(socket: &mut Socket, bytes: Vec<u8>) {
     socket.send(Message::Binary(bytes.into())).await.expect("the socket is open");
 }
 
-/// Receives the next binary message.
+/// Receives the next binary message. The timeout is for the whole wait, because pings keep coming.
 pub(crate) async fn receive(socket: &mut Socket) -> Vec<u8> {
+    let deadline = tokio::time::Instant::now() + WAIT;
     loop {
-        let next = tokio::time::timeout(WAIT, socket.next()).await.expect("no timeout");
+        let next = timeout_at(deadline, socket.next()).await.expect("no timeout");
         match next.expect("the socket is open").expect("a message") {
             Message::Binary(bytes) => return bytes.to_vec(),
             Message::Ping(_) | Message::Pong(_) => {}
@@ -212,8 +214,9 @@ pub(crate) async fn receive(socket: &mut Socket) -> Vec<u8> {
 
 /// Skips messages until the WebSocket is closed. Returns the close code and the reason.
 pub(crate) async fn closed(socket: &mut Socket) -> (u16, String) {
+    let deadline = tokio::time::Instant::now() + WAIT;
     loop {
-        let next = tokio::time::timeout(WAIT, socket.next()).await.expect("no timeout");
+        let next = timeout_at(deadline, socket.next()).await.expect("no timeout");
         match next.expect("a close frame precedes the end of the stream").expect("a message") {
             Message::Close(Some(close)) => return (close.code.into(), close.reason.to_string()),
             Message::Close(None) => panic!("the close frame has no code and reason"),

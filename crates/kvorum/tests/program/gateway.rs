@@ -360,8 +360,9 @@ async fn socket(address: &str, path: &str) -> Socket {
 }
 
 async fn next(socket: &mut Socket) -> Option<Value> {
+    let deadline = tokio::time::Instant::now() + WAIT;
     loop {
-        let next = tokio::time::timeout(WAIT, socket.next()).await.expect("no timeout");
+        let next = tokio::time::timeout_at(deadline, socket.next()).await.expect("no timeout");
         match next?.expect("the connection is open") {
             Message::Text(text) => return Some(serde_json::from_str(&text).expect("JSON")),
             Message::Close(_) => return None,

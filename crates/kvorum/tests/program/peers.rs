@@ -85,6 +85,8 @@ async fn a_newer_link_of_the_same_boot_replaces_the_older() {
     // A client that merely claims a member's name gets no vote, and does not disconnect the member.
     let mut older = peer_socket(&servers[0]).await;
     send(&mut older, stranger("b", 1)).await;
+    // The answer shows that the server has read this identity before the other one.
+    receive(&mut older).await;
     let mut newer = peer_socket(&servers[0]).await;
     send(&mut newer, stranger("b", 1)).await;
     assert_eq!(closed(&mut older).await.0, CloseCode::Replaced as u16);
