@@ -17,6 +17,7 @@ mod quote;
 mod robustness;
 mod steps;
 pub(crate) mod tools;
+mod watchdog;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

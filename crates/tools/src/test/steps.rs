@@ -3,14 +3,18 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
 
 use super::count::Counts;
 use super::quote::{failed, quote};
-use super::{Prepared, etcd_suite, robustness, tools};
+use super::{Prepared, etcd_suite, robustness, tools, watchdog};
 use crate::bundle::{imports, site};
 use crate::{compile, root, run};
+
+/// A step that prints nothing for this long hangs.
+const MAX_SILENCE: Duration = Duration::from_secs(10 * 60);
 
 /// The requirements of steps besides Rust, in the order in which they are prepared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -147,7 +151,7 @@ fn native(prepared: &Prepared) -> (Counts, Result<()>) {
     // which `cargo xtask` built the workspace, to avoid a rebuild.
     cargo.args(["test", "--workspace", "--features", "tools/wasm-tests", "--no-fail-fast"]);
     cargo.args(["--", "--include-ignored"]);
-    logged("native", tools::with_env(&mut cargo, &prepared.env), Counts::of_cargo)
+    logged_step("native", tools::with_env(&mut cargo, &prepared.env), Counts::of_cargo)
 }
 
 fn wasm(prepared: &Prepared) -> (Counts, Result<()>) {
@@ -158,7 +162,7 @@ fn wasm(prepared: &Prepared) -> (Counts, Result<()>) {
     // Raise the timeouts (in seconds), because a debug build in a browser is slow on two busy
     // cores.
     cargo.env("WASM_BINDGEN_TEST_TIMEOUT", "300").env("WASM_BINDGEN_TEST_DRIVER_TIMEOUT", "30");
-    logged("wasm", tools::with_env(&mut cargo, &prepared.env), Counts::of_cargo)
+    logged_step("wasm", tools::with_env(&mut cargo, &prepared.env), Counts::of_cargo)
 }
 
 /// Runs the JavaScript tests of a step, which are in `tests/NAME`. With `long`, those that take
@@ -170,7 +174,10 @@ pub(super) fn step_tests(name: &str, long: bool, prepared: &Prepared) -> (Counts
     };
     let mut node = node_tests(prepared, &files);
     node.env("KVORUM_BROWSER", name).env("KVORUM_LONG", if long { "1" } else { "0" });
-    logged(&if long { format!("long-{name}") } else { name.into() }, &mut node, Counts::of_node)
+    match long {
+        true => logged(&format!("long-{name}"), &mut node, Counts::of_node),
+        false => logged_step(name, &mut node, Counts::of_node),
+    }
 }
 
 /// The test files of a step. Firefox also runs files of `tests/browser`.
@@ -219,8 +226,22 @@ pub(crate) fn logged<C>(
     command: &mut Command,
     count: impl Fn(&str) -> C,
 ) -> (C, Result<()>) {
+    logged_within(Duration::MAX, name, command, count)
+}
+
+/// Like [`logged`], for the tests of a usual run: they are ended if they hang.
+fn logged_step<C>(name: &str, command: &mut Command, count: impl Fn(&str) -> C) -> (C, Result<()>) {
+    logged_within(MAX_SILENCE, name, command, count)
+}
+
+fn logged_within<C>(
+    max_silence: Duration,
+    name: &str,
+    command: &mut Command,
+    count: impl Fn(&str) -> C,
+) -> (C, Result<()>) {
     let path = root::target().join("test-logs").join(format!("{name}.log"));
-    let result = run_into(command, &path);
+    let result = run_into(command, &path, max_silence);
     let log = fs::read(&path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
     let log = log.unwrap_or_default();
     let counts = count(&log);
@@ -243,10 +264,10 @@ fn after_marker<'a>(log: &'a str, marker: &str) -> impl Iterator<Item = &'a str>
     log.lines().filter_map(move |line| line.split_once(marker)).map(|(_, text)| text)
 }
 
-fn run_into(command: &mut Command, log: &Path) -> Result<()> {
+fn run_into(command: &mut Command, log: &Path, max_silence: Duration) -> Result<()> {
     fs::create_dir_all(log.parent().unwrap_or(log))?;
     let file = File::create(log).with_context(|| format!("cannot write {}", log.display()))?;
-    run::run(command.stdout(file.try_clone()?).stderr(file))
+    watchdog::run(command.stdout(file.try_clone()?).stderr(file.try_clone()?), &file, max_silence)
 }
 
 #[cfg(test)]
