@@ -105,11 +105,6 @@ impl Model {
 
         let (min_mod, max_mod) = (request.min_mod_revision, request.max_mod_revision);
         let (min_create, max_create) = (request.min_create_revision, request.max_create_revision);
-        let bounded = [min_mod, max_mod, min_create, max_create].iter().any(|bound| *bound != 0);
-        // As in etcd, a sort target without a direction sorts only the first `limit + 1` keys.
-        if request.sort_order() == SortOrder::None && !bounded && request.limit > 0 {
-            kvs.truncate(request.limit as usize + 1);
-        }
         kvs.retain(|kv| min_mod == 0 || kv.mod_revision >= min_mod);
         kvs.retain(|kv| max_mod == 0 || kv.mod_revision <= max_mod);
         kvs.retain(|kv| min_create == 0 || kv.create_revision >= min_create);
@@ -138,9 +133,6 @@ impl Model {
         if request.keys_only {
             for kv in &mut kvs {
                 kv.value = Bytes::new();
-                if request.sort_target() != SortTarget::Value {
-                    kv.lease = 0;
-                }
             }
         }
         RangeResponse { header: header(current), kvs, more, count }

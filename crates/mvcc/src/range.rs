@@ -8,7 +8,6 @@ use api::{Error, Result, limits};
 
 use crate::budget::Budget;
 use crate::key_range::KeyRange;
-use crate::key_version::KeyVersion;
 use crate::store::{Store, header};
 
 impl Store {
@@ -142,9 +141,14 @@ impl RangeCursor {
                     return Ok(());
                 }
                 self.count += 1;
-                let kv = self.pair(store, key, version)?;
+                // `keys_only` reads the row, too, because the index does not have the lease.
+                let mut kv = store.row_zero_copy(version)?;
                 bytes = kv.key.len() + kv.value.len();
-                self.bytes += bytes + PAIR_BYTES;
+                if !self.needs_values() {
+                    // Take the key from the index: the row's own would keep its value in memory.
+                    (kv.key, kv.value) = (key, Bytes::new());
+                }
+                self.bytes += kv.key.len() + kv.value.len() + PAIR_BYTES;
                 self.kvs.push(kv);
             }
             budget.spend(bytes);
@@ -152,13 +156,9 @@ impl RangeCursor {
         Ok(())
     }
 
-    /// One pair of the answer. For `keys_only` it comes from the index, without its lease, as in
-    /// etcd.
-    fn pair(&self, store: &Store, key: Bytes, version: KeyVersion) -> Result<KeyValue> {
-        if self.request.keys_only && self.request.sort_target() != SortTarget::Value {
-            return Ok(version.without_value(key));
-        }
-        store.row_zero_copy(version)
+    /// Whether values are needed for the answer, or to sort it.
+    fn needs_values(&self) -> bool {
+        !self.request.keys_only || self.request.sort_target() == SortTarget::Value
     }
 
     pub(crate) fn finish(&mut self) -> RangeResponse {
@@ -174,13 +174,11 @@ impl RangeCursor {
     }
 }
 
-/// The number of pairs to fetch: `limit + 1`, which shows whether there are more. With filters or a
-/// sort order all pairs are needed, because the limit applies afterwards.
-///
-/// As in etcd, a sort target without a direction applies only to the first `limit + 1` keys.
+/// The number of pairs to fetch: `limit + 1`, which shows whether there are more. With filters, or
+/// in another order than that of the keys, all pairs are needed: the limit applies afterwards.
 fn rows_to_fetch(request: &RangeRequest) -> usize {
-    let by_key = request.sort_order() == SortOrder::None
-        || (request.sort_order() == SortOrder::Ascend && request.sort_target() == SortTarget::Key);
+    let by_key =
+        request.sort_target() == SortTarget::Key && request.sort_order() != SortOrder::Descend;
     if request.limit <= 0 || !by_key || has_revision_filters(request) {
         return usize::MAX;
     }

@@ -196,6 +196,10 @@ impl Generator {
             let order = self.one_of(&[0, 1, 1, 2, 2, 3, -1]);
             let target = self.one_of(&[0, 1, 2, 3, 4, 4, 5]);
             parts.push(json!({"sort_order": order, "sort_target": target}));
+            // Without an order, etcd sorts only the first keys, so the limit is left out.
+            if order == 0 && target != 0 {
+                parts.push(json!({"limit": 0}));
+            }
         }
         for name in &REVISION_FIELDS[4..] {
             if self.random.in_1000(60) {

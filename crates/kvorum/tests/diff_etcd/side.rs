@@ -239,6 +239,11 @@ fn normalize(json: &str) -> Value {
         "cluster_id" | "member_id" | "raft_term" => *value = Value::Null,
         "TTL" if is_ttl_response => *value = Value::Null,
         "key" | "value" => *value = text(value),
+        // With `keys_only`, etcd leaves out the lease, which its documentation does not.
+        "kvs" => {
+            let kvs = value.as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut);
+            kvs.filter(|kv| !kv.contains_key("value")).for_each(|kv| drop(kv.remove("lease")));
+        }
         "keys" | "leases" => {
             let values = value.as_array_mut().expect("an array");
             if name == "keys" {
