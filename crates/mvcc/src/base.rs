@@ -118,6 +118,12 @@ pub trait Base: Debug + Send + Sync {
     /// Bytes that the base takes on disk.
     fn size(&self) -> u64;
 
+    /// The part of [`size`](Self::size) that purges have not freed, estimated. A defragmentation
+    /// returns the rest to the disk.
+    fn size_in_use(&self) -> u64 {
+        self.size()
+    }
+
     /// The newest version of a key at or before `at`, tombstones included.
     fn version(&self, key: &[u8], at: Revision) -> Result<Option<KeyVersion>, Damage>;
 

@@ -20,9 +20,9 @@ use redb::{
 use crate::backing::{Backing, FileState};
 use crate::file::{File, FileError};
 use crate::tables::{
-    ATTACHED, BALLAST_KEY, Key, METADATA, RESERVE, RESERVE_PAGE_BYTES, RESERVE_PAGE_HEAD_BYTES,
-    ROWS, SUMMARY_KEY, VERSIONS, attached_key, damaged, open, open_row, open_version, revision_of,
-    row_key, seal, seal_version, version_key,
+    ATTACHED, BALLAST_KEY, Key, METADATA, PEAK_KEY, RESERVE, RESERVE_PAGE_BYTES,
+    RESERVE_PAGE_HEAD_BYTES, ROWS, SUMMARY_KEY, VERSIONS, attached_key, damaged, open, open_row,
+    open_version, revision_of, row_key, seal, seal_version, version_key,
 };
 
 /// The open file of a generation.
@@ -158,6 +158,7 @@ impl Generation {
         let summary = open(SUMMARY_KEY, &sealed).and_then(Summary::read);
         let view = View {
             summary: summary.map_err(|damage| FileError::other(damage.0))?,
+            peak_bytes: read(PEAK_KEY)?.map_or(0, |sealed| open_peak(&sealed)),
             rows: transaction.open_table(ROWS).map_err(|error| to_file_error(error.into()))?,
             versions: transaction
                 .open_table(VERSIONS)
@@ -197,6 +198,12 @@ impl Generation {
             changes: 0,
         })
     }
+}
+
+/// Decodes the value of [`PEAK_KEY`]. Only an estimate depends on it, so a damaged one counts as 0.
+fn open_peak(sealed: &[u8]) -> u64 {
+    let bytes = open(PEAK_KEY, sealed).ok().and_then(|bytes| bytes.try_into().ok());
+    bytes.map_or(0, u64::from_le_bytes)
 }
 
 /// Converts an error of redb, and prefers the underlying I/O error if there is one.
@@ -261,6 +268,12 @@ impl Change {
                 let sealed = seal(SUMMARY_KEY, summary.write());
                 let insert = metadata.insert(SUMMARY_KEY, sealed.as_slice());
                 insert.map_err(|error| other(error.into()))?;
+                let peak = metadata.get(PEAK_KEY).map_err(|error| other(error.into()))?;
+                if peak.map_or(0, |sealed| open_peak(sealed.value())) < summary.bytes {
+                    let sealed = seal(PEAK_KEY, summary.bytes.to_le_bytes().into());
+                    let insert = metadata.insert(PEAK_KEY, sealed.as_slice());
+                    insert.map_err(|error| other(error.into()))?;
+                }
             }
             // redb writes its page bookkeeping during the commit, when a full disk can no longer be
             // handled. So grow the file for it now, by inserting and removing a dummy value.
@@ -409,6 +422,8 @@ impl AsRef<[u8]> for RowInPage {
 /// A read-only snapshot of a generation. Later changes are not visible in it.
 struct View {
     summary: Summary,
+    /// The highest [`Summary::bytes`] that this file has held; 0 if that is not known.
+    peak_bytes: u64,
     rows: ReadOnlyTable<Key, &'static [u8]>,
     versions: ReadOnlyTable<Key, &'static [u8]>,
     attached: Option<ReadOnlyTable<Key, &'static [u8]>>,
@@ -455,6 +470,13 @@ impl Base for View {
 
     fn size(&self) -> u64 {
         self.file_state.length().saturating_sub(self.file_state.reserved())
+    }
+
+    /// redb counts its free pages only by reading all of the file. But the file has grown for the
+    /// most rows that it has ever held, so the share of those that is left is in use.
+    fn size_in_use(&self) -> u64 {
+        let share = self.summary.bytes as f64 / self.peak_bytes as f64;
+        if share < 1.0 { (self.size() as f64 * share) as u64 } else { self.size() }
     }
 
     fn version(&self, key: &[u8], at: Revision) -> Result<Option<KeyVersion>, Damage> {

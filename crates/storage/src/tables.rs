@@ -36,6 +36,8 @@ pub(crate) const METADATA: Definition = TableDefinition::new("about");
 pub(crate) const RESERVE: Definition = TableDefinition::new("reserve");
 
 pub(crate) const SUMMARY_KEY: &[u8] = b"summary";
+/// The key of the most bytes of rows that the file has held.
+pub(crate) const PEAK_KEY: &[u8] = b"peak";
 /// The key of a dummy value that each commit inserts and removes, to preallocate file space.
 pub(crate) const BALLAST_KEY: &[u8] = b"ballast";
 
