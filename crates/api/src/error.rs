@@ -296,6 +296,13 @@ impl From<Wire> for Error {
 
 message_through!(Error, Wire);
 
+impl Error {
+    /// The errors for a token that has ended or is missing. Such a request had no effect, and can
+    /// be sent again after a login.
+    pub const OF_LOGINS: [Self; 3] =
+        [Self::InvalidAuthToken, Self::AuthOldRevision, Self::UserEmpty];
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -86,6 +86,13 @@ pub const RELAYED_SESSIONS: usize = 10_000;
 /// The number of events in one response to a watch that is catching up with history.
 pub const WATCH_BATCH_EVENTS: usize = 1000;
 
+/// The bytes of events that wait for a slow client before its session is held.
+pub const WATCH_QUEUE_BYTES: usize = 4 * 1024 * 1024;
+
+/// The number of lease renewals that a process serves in batches at one time. The batches of nine
+/// members together stay below the leader's [`READS_IN_FLIGHT`].
+pub const BATCHED_RENEWALS: usize = 2048;
+
 /// The size of an answer to a console. A larger result must be read with several requests.
 pub const ANSWER_BYTES: usize = 32 * 1024 * 1024;
 

@@ -93,6 +93,15 @@ macro_rules! calls {
                 }
             }
 
+            /// The method name of the request.
+            #[must_use]
+            pub fn name(&self) -> &'static str {
+                match self {
+                    Self::Nothing => "",
+                    $(Self::$name(_) => stringify!($name),)*
+                }
+            }
+
             /// The method name and the encoded request: the inverse of [`Self::named`].
             #[must_use]
             pub fn to_named(&self) -> (&'static str, Vec<u8>) {
@@ -360,6 +369,8 @@ one_of! {
         Watch(WatchCall) = 2,
         /// The session is over; its watches end.
         End(End) = 3,
+        /// Holds or releases the events of the session's watches.
+        Hold(Hold) = 4,
     }
 }
 
@@ -369,7 +380,7 @@ impl ClientMessage {
         match self {
             Self::Request(call) => Some(&mut call.credentials),
             Self::Watch(call) => Some(&mut call.credentials),
-            Self::End(_) | Self::Nothing => None,
+            Self::End(_) | Self::Hold(_) | Self::Nothing => None,
         }
     }
 }
@@ -490,6 +501,15 @@ impl Credentials {
 /// The end of a session.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct End {}
+
+/// Flow control for a client that reads its events too slowly. The watches of a held session get no
+/// new events. Once it is released, they go on from the history, or end as compacted.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct Hold {
+    /// Whether the session is held from now on.
+    #[prost(bool, tag = "1")]
+    pub is_held: bool,
+}
 
 one_of! {
     /// A message from a member to a client.

@@ -3,8 +3,16 @@
 use bytes::Bytes;
 use prost::{Enumeration, Message};
 
+use crate::error::Error;
 use crate::kv::{KeyValue, ResponseHeader};
+use crate::limits::{REQUEST_BYTES, REQUEST_OVERHEAD_BYTES};
 use crate::one_of::one_of;
+
+/// The size from which an answer is split, if the client asked for fragments.
+const FRAGMENT_BYTES: usize = REQUEST_BYTES + REQUEST_OVERHEAD_BYTES;
+
+/// Bytes of an event besides keys and values: a generous estimate of tags and integers.
+const EVENT_BYTES: usize = 64;
 
 /// The kind of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Enumeration)]
@@ -28,6 +36,15 @@ pub struct Event {
     /// The pair before the change, if the client requested it, and it existed and is not compacted.
     #[prost(message, optional, tag = "3")]
     pub prev_kv: Option<KeyValue>,
+}
+
+impl Event {
+    /// The size of the event in a message, estimated.
+    #[must_use]
+    pub fn estimated_size(&self) -> usize {
+        let kv = |kv: &KeyValue| kv.key.len() + kv.value.len();
+        EVENT_BYTES + kv(&self.kv) + self.prev_kv.as_ref().map_or(0, kv)
+    }
 }
 
 one_of! {
@@ -129,4 +146,42 @@ pub struct WatchResponse {
     /// `fragment` is set.
     #[prost(message, repeated, tag = "11")]
     pub events: Vec<Event>,
+}
+
+impl WatchResponse {
+    /// The size of all events in a message, estimated.
+    #[must_use]
+    pub fn event_bytes(&self) -> usize {
+        self.events.iter().map(Event::estimated_size).sum()
+    }
+
+    /// Whether the watch was refused because its token has ended or is missing. etcd reports that
+    /// only in the text.
+    #[must_use]
+    pub fn needs_login(&self) -> bool {
+        Error::OF_LOGINS.iter().any(|error| self.cancel_reason.ends_with(error.text()))
+    }
+
+    /// Splits the answer into fragments that a client's transport accepts. An event is never split.
+    #[must_use]
+    pub fn into_fragments(mut self) -> Vec<Self> {
+        if self.event_bytes() < FRAGMENT_BYTES {
+            return vec![self];
+        }
+        let mut pieces = Vec::new();
+        let mut piece = Vec::new();
+        let mut bytes = 0;
+        for event in std::mem::take(&mut self.events) {
+            let size = event.estimated_size();
+            if !piece.is_empty() && bytes + size >= FRAGMENT_BYTES {
+                let events = std::mem::take(&mut piece);
+                pieces.push(Self { events, fragment: true, ..self.clone() });
+                bytes = 0;
+            }
+            bytes += size;
+            piece.push(event);
+        }
+        pieces.push(Self { events: piece, ..self });
+        pieces
+    }
 }

@@ -4,7 +4,8 @@
 use std::collections::VecDeque;
 
 use api::session::{
-    Answer, Call, ClientMessage, Credentials, End, Request, Response, ServerMessage, WatchCall,
+    Answer, Call, ClientMessage, Credentials, End, Hold, Request, Response, ServerMessage,
+    WatchCall,
 };
 use api::watch::{WatchCancelRequest, WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Code, Error, Message, limits};
@@ -153,7 +154,8 @@ impl Client {
         } else if create.key.len() + create.range_end.len() > MESSAGE_BYTES / 2 {
             Error::RequestTooLarge
         } else {
-            self.watches.start(watch, create);
+            // Request fragments, because encoding a huge response would block the member.
+            self.watches.start(watch, WatchCreateRequest { fragment: true, ..create });
             self.flush(now);
             return watch;
         };
@@ -194,6 +196,14 @@ impl Client {
             return self.end_stream(stream, Error::RequestTooLarge);
         }
         self.out.push_back(Output::Send { session: stream.0, body });
+    }
+
+    /// Holds or releases the events of a raw stream whose caller reads too slowly. Those that are
+    /// on their way still arrive.
+    pub fn hold(&mut self, stream: StreamId, is_held: bool) {
+        if self.streams.contains(stream) {
+            self.send(stream.0, &ClientMessage::Hold(Hold { is_held }));
+        }
     }
 
     /// Ends a raw stream, and discards its queued outputs.

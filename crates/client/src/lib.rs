@@ -58,6 +58,7 @@ mod watch;
 
 pub use client::Client;
 pub use io::{CallId, Input, Output, StreamId, Timeouts, WatchId};
+pub use watch::{Watch, WatchAction, Watches};
 
 use api::limits;
 

@@ -7,9 +7,9 @@ use api::watch::{Event, WatchCreateRequest, WatchRequest, WatchResponse};
 use crate::HELD_BYTES;
 use crate::io::WatchId;
 
-/// All watches that have not ended.
+/// The watches of one session, or of one gRPC stream, that have not ended.
 #[derive(Default)]
-pub(crate) struct Watches {
+pub struct Watches {
     watches: BTreeMap<WatchId, Watch>,
     /// The watches that have to be created in the session.
     pending: BTreeSet<WatchId>,
@@ -18,7 +18,9 @@ pub(crate) struct Watches {
     last_id: i64,
 }
 
-struct Watch {
+/// One watch, and how far its caller has come.
+#[derive(Clone, Debug)]
+pub struct Watch {
     create: WatchCreateRequest,
     /// The first revision that the caller has not seen; 0 if the watch starts with the next change,
     /// whose revision is not known yet.
@@ -32,7 +34,7 @@ struct Watch {
 
 /// What to do with a member's answer.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum WatchAction {
+pub enum WatchAction {
     /// Ignore it: it repeats known events, or its watch has ended.
     Nothing,
     /// Pass this response to the caller.
@@ -42,7 +44,8 @@ pub(crate) enum WatchAction {
 }
 
 impl Watches {
-    pub(crate) fn next_id(&mut self) -> WatchId {
+    /// An id that no watch has had.
+    pub fn next_id(&mut self) -> WatchId {
         self.last_id += 1;
         WatchId(self.last_id)
     }
@@ -51,12 +54,9 @@ impl Watches {
         self.watches.len()
     }
 
-    pub(crate) fn start(&mut self, id: WatchId, mut create: WatchCreateRequest) {
-        create.watch_id = id.0;
-        // Always request fragments, because encoding a huge response would block the member.
-        create.fragment = true;
-        let next_revision = create.start_revision;
-        self.watches.insert(id, Watch { create, next_revision, created: false, held: Vec::new() });
+    /// Adds a watch, which [`pop_create_request`](Self::pop_create_request) then returns.
+    pub fn start(&mut self, id: WatchId, create: WatchCreateRequest) {
+        self.watches.insert(id, Watch::new(WatchCreateRequest { watch_id: id.0, ..create }));
         self.pending.insert(id);
     }
 
@@ -65,13 +65,11 @@ impl Watches {
     }
 
     /// The next request that creates a watch in the session.
-    pub(crate) fn pop_create_request(&mut self) -> Option<WatchRequest> {
+    pub fn pop_create_request(&mut self) -> Option<WatchRequest> {
         let id = self.pending.pop_first()?;
-        let watch = self.watches.get(&id)?;
+        let watch = self.watches.get_mut(&id)?;
         self.creating.push_back(id);
-        let create =
-            WatchCreateRequest { start_revision: watch.next_revision, ..watch.create.clone() };
-        Some(WatchRequest::Create(create))
+        Some(watch.resume())
     }
 
     /// Removes a watch. Returns whether it has to be canceled at the member too.
@@ -79,17 +77,21 @@ impl Watches {
         self.watches.remove(&id).is_some() && !self.pending.remove(&id)
     }
 
+    /// Forgets all watches. Their ids are not used again.
+    pub fn clear(&mut self) {
+        *self = Self { last_id: self.last_id, ..Self::default() };
+    }
+
     /// Handles the loss of the session: all watches have to be created again.
-    pub(crate) fn session_lost(&mut self) {
+    pub fn session_lost(&mut self) {
         self.creating.clear();
-        for (id, watch) in &mut self.watches {
-            watch.held.clear();
+        for id in self.watches.keys() {
             self.pending.insert(*id);
         }
     }
 
     /// Handles an answer of the member in the session.
-    pub(crate) fn handle(&mut self, mut response: WatchResponse) -> WatchAction {
+    pub fn handle(&mut self, mut response: WatchResponse) -> WatchAction {
         let Some(id) = self.resolve_id(&response) else { return WatchAction::Nothing };
         response.watch_id = id.0;
         let Some(watch) = self.watches.get_mut(&id) else { return WatchAction::Nothing };
@@ -122,8 +124,32 @@ impl Watches {
 }
 
 impl Watch {
+    /// A watch whose caller has received nothing yet.
+    #[must_use]
+    pub fn new(create: WatchCreateRequest) -> Self {
+        Self { next_revision: create.start_revision, create, created: false, held: Vec::new() }
+    }
+
+    /// The request that creates the watch on a new stream, from where its caller is.
+    pub fn resume(&mut self) -> WatchRequest {
+        self.held.clear();
+        WatchCreateRequest { start_revision: self.next_revision, ..self.create.clone() }.into()
+    }
+
+    /// The request of the caller.
+    #[must_use]
+    pub fn request(&self) -> &WatchCreateRequest {
+        &self.create
+    }
+
+    /// The revision up to which the caller has all events; `None` until the watch is created.
+    #[must_use]
+    pub fn revision(&self) -> Option<i64> {
+        self.created.then_some(self.next_revision - 1)
+    }
+
     /// Reduces the response to new events of complete revisions. Returns whether to deliver it.
-    fn filter_response(&mut self, response: &mut WatchResponse) -> bool {
+    pub fn filter_response(&mut self, response: &mut WatchResponse) -> bool {
         let fragment = std::mem::take(&mut response.fragment);
         let is_first_created = response.created && !self.created;
         let is_progress = !response.created && response.events.is_empty() && !fragment;

@@ -15,6 +15,8 @@
 //! member at once. A member that has joined in this way from a browser tab or a script is a
 //! *guest*, which may leave at any time. [`voting`](crate::voting) has the rules for its vote.
 
+use std::net::Ipv6Addr;
+
 use api::cluster::{Invitation, MemberAddRequest};
 use api::identity::{ClusterId, Formation, Incarnation, InitialMember, RaftId};
 use api::limits;
@@ -85,7 +87,7 @@ impl ClusterMember {
 
     /// Whether an unknown directory may start as this member.
     fn accepts_directory(&self, name: &str, peer_urls: &[String]) -> bool {
-        let all = |urls: &[String], of: &[String]| urls.iter().all(|url| of.contains(url));
+        let all = |urls: &[String], of: &[String]| urls.iter().all(|url| has_url(of, url));
         // An initial member that was absent is known by its name.
         let is_awaited = self.name == name;
         !self.is_started()
@@ -158,6 +160,16 @@ pub(crate) struct Members {
     /// evict the ids of other members.
     #[prost(fixed64, repeated, tag = "4")]
     removed_guests: Vec<u64>,
+}
+
+/// Whether a list has this URL, with any spelling of an IPv6 address in it.
+fn has_url(urls: &[String], url: &str) -> bool {
+    fn parts(url: &str) -> Option<(&str, Ipv6Addr, &str)> {
+        let (scheme, rest) = url.split_once('[')?;
+        let (address, port) = rest.split_once(']')?;
+        Some((scheme, address.parse().ok()?, port))
+    }
+    urls.iter().any(|other| other == url || parts(url).is_some_and(|url| parts(other) == Some(url)))
 }
 
 impl Members {

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use api::kv::{ResponseOp, TxnResponse};
 use api::session::{Answer, Response, ServerMessage};
 use api::{Error, Message, limits};
+use litemap::LiteMap;
 
 use crate::backlog::{Backlog, server_frame};
 use crate::caller::Origin;
@@ -20,6 +21,8 @@ pub(crate) struct Sessions {
     origins: BTreeMap<u64, (Origin, u64)>,
     /// Invariant: the number of sessions behind links.
     behind_links: usize,
+    /// The sessions that their clients hold, by number.
+    held: LiteMap<u64, ()>,
     last: u64,
     backlog: Backlog,
 }
@@ -47,6 +50,7 @@ impl Sessions {
     pub(crate) fn end(&mut self, origin: Origin, session: u64) -> Option<u64> {
         let number = self.numbers.remove(&(origin, session))?;
         self.origins.remove(&number);
+        self.held.remove(&number);
         self.behind_links -= usize::from(matches!(origin, Origin::Link(_)));
         self.backlog.end(origin, session);
         Some(number)
@@ -71,6 +75,20 @@ impl Sessions {
     pub(crate) fn set_link_full(&mut self, link: LinkId, full: bool) -> Vec<u64> {
         self.backlog.set_link_full(link, full);
         self.of_link(link).map(|(_, number)| number).collect()
+    }
+
+    /// Records whether a session's client holds it.
+    pub(crate) fn set_held(&mut self, number: u64, is_held: bool) {
+        match is_held {
+            true => self.held.insert(number, ()),
+            false => self.held.remove(&number),
+        };
+    }
+
+    /// Whether a session must get no new events: its client holds it, or its link is full.
+    pub(crate) fn is_held(&self, number: u64) -> bool {
+        self.held.contains_key(&number)
+            || self.origin(number).is_some_and(|origin| self.is_link_full(origin))
     }
 
     pub(crate) fn is_link_full(&self, origin: Origin) -> bool {

@@ -57,4 +57,6 @@ pub struct Counts {
     pub leases: usize,
     /// The revision of the last compaction.
     pub compact_revision: i64,
+    /// The bytes of all versions of all keys, which the quota limits.
+    pub store_bytes: u64,
 }

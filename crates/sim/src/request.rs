@@ -4,6 +4,7 @@
 //!  put a=1 [prev]          get KEYS [serializable] [rev=N] [count]     del KEYS [prev]
 //!  txn if "version(KEYS) = 0" then "put a=1" "keep a" else "get a"     keep: put, ignore_value
 //!  watch KEYS [progress] [rev=N] [id=N]    unwatch ID    members [linearizable]    status    end
+//!  pause    resume
 //!  compact REV [physical]        alarm get|disarm MEMBER     hashkv
 //!  grant ID SECONDS   revoke ID   keep-alive ID   ttl ID [keys]   leases    put … lease=ID
 //!  defragment                    move-leader MEMBER          stream KEYS [limit=N]: one part
@@ -35,7 +36,7 @@ use api::maintenance::{
     StatusRequest,
 };
 use api::session::{
-    Answer, Call, ClientMessage, End, RangePartRequest, Request, Response, ServerMessage,
+    Answer, Call, ClientMessage, End, Hold, RangePartRequest, Request, Response, ServerMessage,
 };
 use api::watch::{EventType, WatchCancelRequest, WatchCreateRequest, WatchRequest, WatchResponse};
 use goldenscript::{Argument, ArgumentConsumer};
@@ -140,6 +141,7 @@ pub(crate) fn parse(
             ));
         }
         "end" => return Ok(ClientMessage::End(End {})),
+        "pause" | "resume" => return Ok(ClientMessage::Hold(Hold { is_held: verb == "pause" })),
         other => return Err(format!("unknown request {other:?}").into()),
     };
     args.reject_next()?;

@@ -97,6 +97,7 @@ pub const ALL: &[(&str, &str)] = scripts![
     "frozen-leader",
     "full-disk",
     "full-link",
+    "slow-watcher",
     "held",
     "guests",
     "invitation",

@@ -25,7 +25,7 @@ use api::kv::{
 use api::lease::{LeaseGrantRequest, LeaseRevokeRequest};
 use api::maintenance::{AlarmRequest, AlarmType};
 use api::report::{LinkState, MemberReport, PeerReport, Role};
-use api::session::{Answer, Call, ClientMessage, End, Request, Response, ServerMessage};
+use api::session::{Answer, Call, ClientMessage, End, Hold, Request, Response, ServerMessage};
 use api::watch::{Event, WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Error, Message};
 use mvcc::base::{Purge, Summary};
@@ -176,6 +176,7 @@ fn messages_of_clients_keep_their_encoding() {
     let others = [
         ("Watch", watch(WatchRequest::Create(create))),
         ("End", ClientMessage::End(End {}).encode_to_vec()),
+        ("Hold", ClientMessage::Hold(Hold { is_held: true }).encode_to_vec()),
         ("Response", answer(Ok(Response::Put(<_>::default())))),
         ("Response, an error", answer(Err(Error::NoLeader))),
         ("Watch, an event", ServerMessage::Watch(response).encode_to_vec()),

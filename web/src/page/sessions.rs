@@ -94,8 +94,8 @@ impl Page {
                 }
                 port.close();
             }
-            // Ignore unknown messages: the client may be of another version.
-            Ok(ClientMessage::Nothing) | Err(_) => {}
+            // Ignore other messages: the client may be of another version.
+            Ok(ClientMessage::Hold(_) | ClientMessage::Nothing) | Err(_) => {}
         });
     }
 }

@@ -155,7 +155,7 @@ fn read(
             continue;
         }
         if let Some(event) = event::event(store, watch, &row)? {
-            part.bytes += event::estimated_size(&event);
+            part.bytes += event.estimated_size();
             events.push(event);
         }
     }

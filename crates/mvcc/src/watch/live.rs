@@ -95,7 +95,7 @@ impl Watchers {
                 if !mid_revision && (session.held || full) {
                     batch.behind = Some(at.main);
                 } else if let Some(event) = event::event(store, watch, &row)? {
-                    batch.bytes += event::estimated_size(&event);
+                    batch.bytes += event.estimated_size();
                     batch.events.push(event);
                     sent += 1;
                 }

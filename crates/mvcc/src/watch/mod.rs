@@ -219,6 +219,7 @@ impl Watchers {
         for (session, state) in &mut self.sessions {
             for (id, watch) in &mut state.watches {
                 let due = all_sent
+                    && !state.held
                     && watch.progress_notify
                     && watch.idle
                     && watch.behind.is_none()
@@ -257,7 +258,7 @@ impl Watchers {
         while bytes < self.limits.step_bytes
             && let Some((session, response)) = self.queue.pop_front()
         {
-            bytes += response.events.iter().map(event::estimated_size).sum::<usize>();
+            bytes += response.event_bytes();
             messages.push((session, response));
         }
         messages
@@ -306,7 +307,7 @@ impl Watchers {
         let header = header(revision);
         let response =
             WatchResponse { header, watch_id: key.1, events, ..WatchResponse::default() };
-        let pieces = if fragment { event::fragments(response) } else { vec![response] };
+        let pieces = if fragment { response.into_fragments() } else { vec![response] };
         self.queue.extend(pieces.into_iter().map(|piece| (key.0, piece)));
     }
 }

@@ -27,7 +27,7 @@ use std::collections::VecDeque;
 use api::Result;
 use api::frame::PeerBody;
 use api::identity::{ClusterId, Formation, RaftId};
-use api::session::{Answer, ServerMessage};
+use api::session::{Answer, ClientMessage, Hold, ServerMessage};
 use mvcc::base::SharedBase;
 use mvcc::{Budget, Store, Watchers};
 use raft::eraftpb::{ConfState, Message, MessageType};
@@ -207,9 +207,14 @@ impl Node {
         }
         let now = self.clock.at(now);
         self.advance_time(now);
-        // Any input allows a new turn, except for these two: a host may send them while it is still
+        // Any input allows a new turn, except for these: a host may send them while it is still
         // carrying out the outputs of the last turn.
-        self.clock.must_yield &= matches!(input, Input::LinkFull { .. } | Input::FreeSpace { .. });
+        self.clock.must_yield &= matches!(
+            input,
+            Input::LinkFull { .. }
+                | Input::FreeSpace { .. }
+                | Input::Client { message: ClientMessage::Hold(Hold { is_held: true }), .. }
+        );
         match input {
             Input::Tick => {}
             Input::LinkUp { link, kind } => self.link_up(link, kind),
@@ -287,8 +292,14 @@ impl Node {
     /// and reads of the link's clients are paused.
     fn set_link_full(&mut self, link: LinkId, full: bool) {
         for session in self.state.sessions.set_link_full(link, full) {
-            self.state.watchers.hold(session, full);
+            self.update_hold(session);
         }
+        self.clock.watches_pending = true;
+    }
+
+    /// Pauses or resumes the watches of a session, depending on whether it can receive events.
+    fn update_hold(&mut self, session: u64) {
+        self.state.watchers.hold(session, self.state.sessions.is_held(session));
         self.clock.watches_pending = true;
     }
 

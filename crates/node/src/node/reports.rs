@@ -25,6 +25,7 @@ impl Node {
             watchers: self.state.watchers.len(),
             leases: store.leases().len(),
             compact_revision: store.compact_revision(),
+            store_bytes: store.bytes(),
         }
     }
 

@@ -7,7 +7,7 @@ use api::history::HistoryPartRequest;
 use api::lease::LeaseGrantRequest;
 use api::limits::LEARNERS;
 use api::maintenance::{DowngradeInfo, MoveLeaderResponse, StatusResponse};
-use api::session::{Call, ClientMessage, Credentials, Request, Response, WatchCall};
+use api::session::{Call, ClientMessage, Credentials, Hold, Request, Response, WatchCall};
 use api::sidecar::SessionMessage;
 use api::watch::{WatchRequest, WatchResponse};
 use api::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Error, Message, Result, lists};
@@ -27,6 +27,10 @@ use crate::sessions::lost;
 /// How long each request for a part of the history postpones purges (the deletion of compacted
 /// revisions from disk).
 const PURGE_DELAY_MS: u64 = 10_000;
+
+/// The keys of a lease whose permissions are checked as soon as its renewal arrives. The check of
+/// more keys takes turns with other reads.
+const LEASE_KEYS_AT_ONCE: usize = 16;
 
 impl Node {
     /// Handles a message of a client behind a relay. If it is refused and has no call to
@@ -85,6 +89,10 @@ impl Node {
                     self.state.watchers.hold(number, true);
                 }
                 self.handle_watch(number, request, credentials);
+            }
+            ClientMessage::Hold(Hold { is_held }) => {
+                self.state.sessions.set_held(number, is_held);
+                self.update_hold(number);
             }
             ClientMessage::End(_) | ClientMessage::Nothing => {}
         }
@@ -196,7 +204,8 @@ impl Node {
             _ if request.is_change() => return self.submit_write(caller, request, auth),
             _ => match self.state.users.lease_keys(&auth, &request, &self.state.store) {
                 Some(keys) => {
-                    self.state.paged_reads.push_back((caller, PagedRead::Check(keys, request)));
+                    let mut budget = Budget::new(LEASE_KEYS_AT_ONCE);
+                    self.resume_read(caller, PagedRead::Check(keys, request), &mut budget);
                 }
                 None => return self.queue_leader_request(caller, request),
             },
@@ -504,12 +513,13 @@ impl Node {
 
     fn status(&self) -> StatusResponse {
         let store = &self.state.store;
-        let in_use = i64::try_from(store.bytes()).unwrap_or(i64::MAX);
-        let size = store.base().map_or(0, |base| i64::try_from(base.size()).unwrap_or(i64::MAX));
+        let (size, in_use) = store.base().map_or((0, 0), |base| (base.size(), base.size_in_use()));
+        // The latest changes are not in the file yet.
+        let reported = |bytes: u64| i64::try_from(bytes.max(store.bytes())).unwrap_or(i64::MAX);
         let mut status = StatusResponse {
             version: ETCD_VERSION.into(),
-            db_size: size.max(in_use),
-            db_size_in_use: in_use,
+            db_size: reported(size),
+            db_size_in_use: reported(in_use),
             // An unlimited quota is `u64::MAX` here, and 0 in the response.
             db_size_quota: i64::try_from(self.config.limits.quota_bytes).unwrap_or(0),
             raft_applied_index: self.state.applied,
