@@ -8,7 +8,7 @@
 //! ```
 
 use api::limits::RequestLimits;
-use api::session::{Answer, Call, ClientMessage, Credentials, End, Request, ServerMessage};
+use api::session::{Answer, Call, ClientMessage, Credentials, End, Hold, Request, ServerMessage};
 use api::watch::WatchRequest;
 use api::{Code, Error, Message, lists};
 use litemap::LiteMap;
@@ -239,6 +239,14 @@ impl Member {
         let caller = (session as u64, id as u64);
         self.callers.forget(caller);
         self.recipes.end(caller.0, Some(caller.1));
+    }
+
+    /// Holds or releases the events of a session whose client reads too slowly.
+    pub fn hold(&mut self, now: f64, session: f64, is_held: bool) {
+        self.recipes.hold(session as u64, is_held);
+        if self.callers.0.contains_key(&(session as u64)) {
+            self.handle_client_message(now, session, ClientMessage::Hold(Hold { is_held }));
+        }
     }
 
     /// Ends a session of [`ask`](Self::ask) or [`ask_bytes`](Self::ask_bytes), and its watches.

@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 
 use api::session::{
-    Answer, Call, ClientMessage, Credentials, End, Request, Response, ServerMessage, WatchCall,
+    Answer, Call, ClientMessage, Credentials, End, Hold, Request, Response, ServerMessage,
+    WatchCall,
 };
 use api::watch::{WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Error, Result};
@@ -82,6 +83,14 @@ impl LocalClient {
         }
     }
 
+    /// Holds or releases the watches of a recipe.
+    pub(crate) fn hold(&self, recipe: u64, is_held: bool) {
+        let state = &mut *self.state();
+        for (session, _) in state.watches.iter().filter(|(_, watch)| watch.recipe == recipe) {
+            state.messages.push((*session, ClientMessage::Hold(Hold { is_held })));
+        }
+    }
+
     /// Takes the next recipe that needs to be polled.
     pub(crate) fn pop_woken(&self) -> Option<u64> {
         self.state().woken.pop()
@@ -128,7 +137,7 @@ impl RecipeClient {
 impl recipes::Member for RecipeClient {
     type Events = WatchEvents;
 
-    fn call(&self, request: Request) -> impl Future<Output = Result<Response>> + Send {
+    fn call(&self, request: Request) -> impl Future<Output = Result<Response>> {
         AnswerFuture { client: self.client.clone(), id: self.enqueue(request, true) }
     }
 
@@ -143,8 +152,13 @@ impl recipes::Member for RecipeClient {
         WatchEvents { client: self.client.clone(), session }
     }
 
-    fn send(&self, request: Request) {
-        self.enqueue(request, false);
+    fn withdraw(&self, deletion: Request, is_allowed: bool) {
+        // A replica forwards only the caller's own token, so the deletion is sent with that too.
+        if is_allowed && self.credentials.is_some() {
+            let credentials = Some(Credentials::own());
+            Self { credentials, ..self.clone() }.enqueue(deletion.clone(), false);
+        }
+        self.enqueue(deletion, false);
     }
 }
 
@@ -178,7 +192,7 @@ pub(crate) struct WatchEvents {
 }
 
 impl recipes::Events for WatchEvents {
-    fn next(&mut self) -> impl Future<Output = Result<WatchResponse>> + Send {
+    fn next(&mut self) -> impl Future<Output = Result<WatchResponse>> {
         std::future::poll_fn(|_| match self.client.state().watches.get_mut(&self.session) {
             Some(watch) => watch.answer.pop_front().map_or(Poll::Pending, Poll::Ready),
             None => Poll::Ready(Err(Error::Stopped)),

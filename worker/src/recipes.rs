@@ -88,6 +88,13 @@ impl Recipes {
         self.running.retain(|_, (caller, _)| !is_target(caller));
     }
 
+    /// Holds or releases the watch of the election that a session observes.
+    pub(crate) fn hold(&self, session: u64, is_held: bool) {
+        for (recipe, _) in self.running.iter().filter(|(_, (caller, _))| caller.0 == session) {
+            self.client.hold(*recipe, is_held);
+        }
+    }
+
     /// Polls the recipes that the node has answered. Returns the answers for their callers.
     pub(crate) fn advance(&mut self) -> Vec<(Caller, Result<Vec<u8>>)> {
         while let Some(recipe) = self.client.pop_woken() {

@@ -2,16 +2,16 @@
 
 use std::collections::VecDeque;
 
-use api::kv::{KeyValue, PutRequest, TxnResponse};
+use api::kv::{KeyValue, PutRequest, RangeResponse, ResponseHeader, TargetUnion, TxnResponse};
 use api::lock::{
     CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
     ProclaimResponse, ResignRequest, ResignResponse,
 };
-use api::watch::EventType;
-use api::{Bytes, Error, Result};
+use api::watch::{Event, EventType};
+use api::{Bytes, Result};
 
 use crate::queue::{self, Queue, QueuedKey};
-use crate::{Events as _, Member, call_typed, to_service_error, unknown};
+use crate::{Member, call_typed, unknown};
 
 /// Waits until the caller is elected. Dropping the future withdraws the candidate.
 ///
@@ -19,9 +19,7 @@ use crate::{Events as _, Member, call_typed, to_service_error, unknown};
 /// Fails if a call fails or the lease ends.
 pub async fn campaign(member: &impl Member, request: CampaignRequest) -> Result<CampaignResponse> {
     let CampaignRequest { name, lease, value } = request;
-    let queue = Queue::new(member, &name);
-    let queued = queue.join(lease, value).await?;
-    let header = queue.wait(&queued).await?;
+    let (queued, header) = Queue::new(member, &name).acquire(lease, value).await?;
     let QueuedKey { key, lease, created: rev } = queued;
     Ok(CampaignResponse { header, leader: Some(LeaderKey { name, key, rev, lease }) })
 }
@@ -34,7 +32,12 @@ pub async fn proclaim(member: &impl Member, request: ProclaimRequest) -> Result<
     let ProclaimRequest { leader, value } = request;
     let LeaderKey { key, rev, lease, .. } = leader_key(leader)?;
     let put = PutRequest { key: key.clone(), value, lease, ..PutRequest::default() };
-    Ok(ProclaimResponse { header: queue::proclaim(member, &key, rev, put).await? })
+    let txn = queue::only_if(&key, TargetUnion::CreateRevision(rev), put.into());
+    let answer: TxnResponse = call_typed(member, txn.into()).await?;
+    match answer.succeeded {
+        true => Ok(ProclaimResponse { header: answer.header }),
+        false => Err(unknown("election: not leader")),
+    }
 }
 
 /// Returns the current leader.
@@ -42,11 +45,9 @@ pub async fn proclaim(member: &impl Member, request: ProclaimRequest) -> Result<
 /// # Errors
 /// Fails if a call fails or nobody leads.
 pub async fn leader(member: &impl Member, request: LeaderRequest) -> Result<LeaderResponse> {
-    let (header, kv) = Queue::new(member, &request.name).first().await?;
-    match kv.is_some() {
-        true => Ok(LeaderResponse { header, kv }),
-        false => Err(unknown("election: no leader")),
-    }
+    let mut first = Queue::new(member, &request.name).oldest(1).await?;
+    let kv = first.kvs.pop().ok_or_else(|| unknown("election: no leader"))?;
+    Ok(LeaderResponse { header: first.header, kv: Some(kv) })
 }
 
 /// Gives up leadership.
@@ -55,7 +56,8 @@ pub async fn leader(member: &impl Member, request: LeaderRequest) -> Result<Lead
 /// Fails if a call fails.
 pub async fn resign(member: &impl Member, request: ResignRequest) -> Result<ResignResponse> {
     let LeaderKey { key, rev, .. } = leader_key(request.leader)?;
-    let answer: TxnResponse = call_typed(member, queue::deletion(&key, rev).into()).await?;
+    let deletion = queue::deletion(&key, TargetUnion::CreateRevision(rev));
+    let answer: TxnResponse = call_typed(member, deletion.into()).await?;
     Ok(ResignResponse { header: answer.header })
 }
 
@@ -69,7 +71,10 @@ pub struct Observer<M: Member> {
     name: Bytes,
     /// The events of all keys of the election.
     events: M::Events,
-    leader: Option<KeyValue>,
+    /// The keys of the election, the oldest first.
+    candidates: Vec<KeyValue>,
+    /// The create revision and the mod revision of the leader's key in the last answer.
+    reported: (i64, i64),
     answers: VecDeque<LeaderResponse>,
 }
 
@@ -81,21 +86,11 @@ impl<M: Member> Observer<M> {
     pub async fn new(member: M, request: LeaderRequest) -> Result<Self> {
         let name = request.name;
         let queue = Queue::new(&member, &name);
-        let (header, _) = queue.first().await?;
-        let events = queue.events(header.revision);
-        let mut observer = Self { member, name, events, leader: None, answers: VecDeque::new() };
-        observer.read_leader().await?;
+        let RangeResponse { header, kvs: candidates, .. } = queue.oldest(0).await?;
+        let (events, answers) = (queue.events(header.revision), VecDeque::new());
+        let mut observer = Self { member, name, events, candidates, reported: (0, 0), answers };
+        observer.report(header);
         Ok(observer)
-    }
-
-    /// Reads the current leader and, if there is one, queues a response.
-    async fn read_leader(&mut self) -> Result<()> {
-        let (header, kv) = Queue::new(&self.member, &self.name).first().await?;
-        self.leader.clone_from(&kv);
-        if kv.is_some() {
-            self.answers.push_back(LeaderResponse { header, kv });
-        }
-        Ok(())
     }
 
     /// Waits for the next change of the leader or its value.
@@ -107,31 +102,35 @@ impl<M: Member> Observer<M> {
             if let Some(answer) = self.answers.pop_front() {
                 return Ok(answer);
             }
-            let response = self.events.next().await.map_err(to_service_error)?;
-            if response.canceled {
-                return Err(to_service_error(Error::Compacted));
+            let Some(response) = queue::next_changes(&mut self.events).await? else {
+                let queue = Queue::new(&self.member, &self.name);
+                let RangeResponse { header, kvs, .. } = queue.oldest(0).await?;
+                (self.candidates, self.events) = (kvs, queue.events(header.revision));
+                self.report(header);
+                continue;
+            };
+            for changes in response.events.chunk_by(|a, b| a.kv.mod_revision == b.kv.mod_revision) {
+                changes.iter().for_each(|event| self.apply(event));
+                self.report(response.header);
             }
-            for event in response.events {
-                let (kind, kv) = (event.kind(), event.kv);
-                match &self.leader {
-                    None if kind == EventType::Put => self.read_leader().await?,
-                    // Handle only changes of the leader's key that `read_leader` has not seen.
-                    Some(leader)
-                        if leader.key == kv.key && leader.mod_revision < kv.mod_revision =>
-                    {
-                        match kind {
-                            EventType::Delete => self.read_leader().await?,
-                            EventType::Put => {
-                                self.leader = Some(kv.clone());
-                                let answer =
-                                    LeaderResponse { header: response.header, kv: Some(kv) };
-                                self.answers.push_back(answer);
-                            }
-                        }
-                    }
-                    _ => {}
-                }
-            }
+        }
+    }
+
+    fn apply(&mut self, event: &Event) {
+        match (event.kind(), self.candidates.iter().position(|kv| kv.key == event.kv.key)) {
+            (EventType::Put, Some(index)) => self.candidates[index] = event.kv.clone(),
+            (EventType::Put, None) => self.candidates.push(event.kv.clone()),
+            (EventType::Delete, Some(index)) => drop(self.candidates.remove(index)),
+            (EventType::Delete, None) => {}
+        }
+    }
+
+    /// Queues an answer if the leader or its value has changed.
+    fn report(&mut self, header: ResponseHeader) {
+        let Some(leader) = self.candidates.first() else { return };
+        let revisions = (leader.create_revision, leader.mod_revision);
+        if std::mem::replace(&mut self.reported, revisions) != revisions {
+            self.answers.push_back(LeaderResponse { header, kv: Some(leader.clone()) });
         }
     }
 }

@@ -1,8 +1,8 @@
 //! etcd's Lock and Election services, and health checks, built on a member's KV, lease and watch
-//! requests. The native server, Node and Durable Objects share this code.
+//! requests. The native server, Node, Durable Objects and `kvorum ctl` share this code.
 //!
 //! ```text
-//!  lock(&member, request) ─► member.call(Txn) ─► member.call(Range) ─► member.watch(…) ─► answer
+//!  lock(&member, request) ─► member.call(Put) ─► member.call(Range) ─► member.watch(…) ─► answer
 //! ```
 
 pub mod election;
@@ -15,24 +15,26 @@ use api::watch::{WatchCreateRequest, WatchResponse};
 use api::{Code, Error, Result};
 
 /// A member or a whole cluster, with the permissions of one caller.
-pub trait Member: Clone + Send + Sync + 'static {
+pub trait Member {
     /// The events of a watch.
     type Events: Events;
 
     /// Sends a request, and waits for its answer.
-    fn call(&self, request: Request) -> impl Future<Output = Result<Response>> + Send;
+    fn call(&self, request: Request) -> impl Future<Output = Result<Response>>;
 
     /// Watches a range of keys.
     fn watch(&self, create: WatchCreateRequest) -> Self::Events;
 
-    /// Sends a request without waiting for its answer.
-    fn send(&self, request: Request);
+    /// Sends the request that deletes the key of a waiter, without waiting for its answer. With
+    /// `is_allowed`, the caller has written that key: the host may then use its own permissions,
+    /// because the caller's token may have ended since.
+    fn withdraw(&self, deletion: Request, is_allowed: bool);
 }
 
 /// The events of a watch. Dropping this ends the watch.
-pub trait Events: Send + 'static {
+pub trait Events {
     /// The next response of the watch. An error ends the watch.
-    fn next(&mut self) -> impl Future<Output = Result<WatchResponse>> + Send;
+    fn next(&mut self) -> impl Future<Output = Result<WatchResponse>>;
 }
 
 /// Calls a member, and converts its response to the expected type.

@@ -13,8 +13,7 @@ use crate::{Member, call_typed};
 /// Fails if a call fails or the lease ends.
 pub async fn lock(member: &impl Member, request: LockRequest) -> Result<LockResponse> {
     let queue = Queue::new(member, &request.name);
-    let queued = queue.join(request.lease, Bytes::new()).await?;
-    let header = queue.wait(&queued).await?;
+    let (queued, header) = queue.acquire(request.lease, Bytes::new()).await?;
     Ok(LockResponse { header, key: queued.key })
 }
 

@@ -2,26 +2,30 @@
 //!
 //! ```text
 //!  NAME/7c   created at revision 4   ◄── has the lock, or leads
-//!  NAME/31   created at revision 6   ◄── waits until the previous key is deleted
-//!  NAME/5a   created at revision 9   ◄── waits until the previous key is deleted
+//!  NAME/31   created at revision 6   ◄── waits until all older keys are deleted
+//!  NAME/5a   created at revision 9   ◄── waits until all older keys are deleted
 //! ```
 //!
 //! Each key is attached to the lease whose id is in its name, and is deleted with that lease. A
 //! caller that reconnects with the same lease therefore keeps its position.
+//!
+//! The queue is read once, and then followed with one watch. So a wait may last longer than the
+//! caller's token, which is checked only when a watch is created.
 
 use api::kv::{
-    Compare, CompareResult, DeleteRangeRequest, KeyValue, PutRequest, RangeRequest, RangeResponse,
-    RequestOp, ResponseHeader, ResponseOp, SortOrder, SortTarget, TargetUnion, TxnRequest,
-    TxnResponse,
+    Compare, CompareResult, DeleteRangeRequest, KeyValue, PutRequest, PutResponse, RangeRequest,
+    RangeResponse, RequestOp, ResponseHeader, SortOrder, SortTarget, TargetUnion, TxnRequest,
 };
 use api::lease::{LeaseGrantRequest, LeaseGrantResponse};
-use api::watch::{EventType, WatchCreateRequest};
-use api::{Bytes, Result, prefix_end};
+use api::watch::{EventType, WatchCreateRequest, WatchResponse};
+use api::{Bytes, Code, Result, prefix_end};
 
-use crate::{Events as _, Member, call_typed, mismatch, to_service_error, unknown};
+use crate::{Events, Member, call_typed, to_service_error, unknown};
 
 /// The TTL of the lease if the caller has none, in seconds. This lease is not renewed.
 const LEASE_SECONDS: i64 = 60;
+
+const EXPIRED: &str = "mutex: session is expired";
 
 /// All keys of one lock or election.
 pub(crate) struct Queue<'a, M> {
@@ -30,7 +34,6 @@ pub(crate) struct Queue<'a, M> {
 }
 
 /// A caller's key in the queue.
-#[derive(Clone)]
 pub(crate) struct QueuedKey {
     pub(crate) key: Bytes,
     pub(crate) lease: i64,
@@ -39,13 +42,19 @@ pub(crate) struct QueuedKey {
 }
 
 /// A drop guard that deletes a caller's key if its wait is cancelled or fails.
-struct DeleteOnDrop<'a, M: Member>(Option<(&'a M, &'a QueuedKey)>);
+struct Withdrawal<'a, M: Member> {
+    member: &'a M,
+    key: Bytes,
+    /// What holds as long as no later call with the same lease has taken the key over. `None` if
+    /// there is nothing to delete.
+    condition: Option<TargetUnion>,
+}
 
-impl<M: Member> Drop for DeleteOnDrop<'_, M> {
+impl<M: Member> Drop for Withdrawal<'_, M> {
     fn drop(&mut self) {
-        if let Some((member, queued)) = self.0.take() {
-            // If this fails, the key is deleted when its lease ends.
-            member.send(deletion(&queued.key, queued.created).into());
+        if let Some(condition) = self.condition.take() {
+            let is_written = matches!(condition, TargetUnion::ModRevision(_));
+            self.member.withdraw(deletion(&self.key, condition).into(), is_written);
         }
     }
 }
@@ -55,130 +64,122 @@ impl<'a, M: Member> Queue<'a, M> {
         Self { member, prefix: [name, b"/"].concat().into() }
     }
 
-    /// Creates the key for this lease with a value, or updates the existing one.
-    pub(crate) async fn join(&self, lease: i64, value: Bytes) -> Result<QueuedKey> {
+    /// Puts the key of this lease into the queue, and waits until it is the oldest.
+    pub(crate) async fn acquire(
+        &self,
+        lease: i64,
+        value: Bytes,
+    ) -> Result<(QueuedKey, ResponseHeader)> {
+        let member = self.member;
         let lease = match lease {
             0 => {
                 let grant = LeaseGrantRequest { ttl: LEASE_SECONDS, id: 0 };
-                call_typed::<LeaseGrantResponse>(self.member, grant.into()).await?.id
+                call_typed::<LeaseGrantResponse>(member, grant.into()).await?.id
             }
             lease => lease,
         };
         let key: Bytes = [&self.prefix, format!("{lease:x}").as_bytes()].concat().into();
-        let put = PutRequest { key: key.clone(), value, lease, ..PutRequest::default() };
-        let get = RangeRequest { key: key.clone(), ..RangeRequest::default() };
-        let txn = TxnRequest {
-            compare: vec![created_at(&key, 0)],
-            success: vec![RequestOp::Put(put.clone())],
-            failure: vec![RequestOp::Range(get)],
-        };
-        let answer: TxnResponse = call_typed(self.member, txn.into()).await?;
-        let queued = |created| QueuedKey { key: key.clone(), lease, created };
-        let Some(ResponseOp::Range(found)) = answer.responses.first() else {
-            return Ok(queued(answer.header.revision));
-        };
-        let found = found.kvs.first().ok_or_else(mismatch)?;
-        let queued = queued(found.create_revision);
-        if found.value != put.value {
-            proclaim(self.member, &queued.key, queued.created, put).await?;
-        }
-        Ok(queued)
+        // The put may take effect although it is cancelled, or its answer is lost.
+        let condition = Some(TargetUnion::Version(1));
+        let mut withdrawal = Withdrawal { member, key: key.clone(), condition };
+        let put = PutRequest { key: key.clone(), value, lease, prev_kv: true, ..<_>::default() };
+        let put: Result<PutResponse> = call_typed(member, put.into()).await;
+        let PutResponse { header, prev_kv } = put.inspect_err(|error| {
+            withdrawal.condition.take_if(|_| error.code() != Code::Unavailable);
+        })?;
+        withdrawal.condition = Some(TargetUnion::ModRevision(header.revision));
+        let created = prev_kv.map_or(header.revision, |kv| kv.create_revision);
+        let queued = QueuedKey { key, lease, created };
+        let header = self.wait(&queued).await?;
+        withdrawal.condition = None;
+        Ok((queued, header))
     }
 
-    /// Waits until all keys that are older than `queued` are deleted.
-    pub(crate) async fn wait(&self, queued: &QueuedKey) -> Result<ResponseHeader> {
-        let mut guard = DeleteOnDrop(Some((self.member, queued)));
+    /// Waits until all keys that are older than `queued` are deleted. Fails as soon as its own is.
+    async fn wait(&self, queued: &QueuedKey) -> Result<ResponseHeader> {
         loop {
-            let older = RangeRequest {
-                max_create_revision: queued.created - 1,
-                ..self.first_by_creation(SortOrder::Descend)
-            };
-            let older: RangeResponse = call_typed(self.member, older.into()).await?;
-            let Some(next_older) = older.kvs.first() else { break };
-            self.wait_until_gone(&next_older.key, older.header.revision).await?;
-        }
-        // Check that our own key still exists: its lease may have expired during the wait.
-        let ours = RangeRequest { key: queued.key.clone(), ..RangeRequest::default() };
-        let ours: RangeResponse = call_typed(self.member, ours.into()).await?;
-        guard.0 = None;
-        match ours.kvs.first().is_some_and(|kv| kv.create_revision == queued.created) {
-            true => Ok(ours.header),
-            false => Err(unknown("mutex: session is expired")),
-        }
-    }
-
-    async fn wait_until_gone(&self, key: &Bytes, revision: i64) -> Result<()> {
-        let mut events = self.member.watch(WatchCreateRequest {
-            key: key.clone(),
-            start_revision: revision + 1,
-            ..WatchCreateRequest::default()
-        });
-        loop {
-            let answer = events.next().await.map_err(to_service_error)?;
-            // If the watch is cancelled because of a compaction, the caller reads the queue again.
-            let gone = answer.events.iter().any(|event| event.kind() == EventType::Delete);
-            if gone || answer.canceled {
-                return Ok(());
+            let read =
+                RangeRequest { max_create_revision: queued.created, keys_only: true, ..self.all() };
+            // The keys are sorted by name. The version of each is set to 0 once it is deleted.
+            let RangeResponse { mut header, mut kvs, .. } =
+                call_typed(self.member, read.into()).await?;
+            if !kvs.iter().any(|kv| kv.key == queued.key) {
+                return Err(unknown(EXPIRED));
+            }
+            // A transaction may have created others at the same revision. They are not older.
+            kvs.retain(|kv| kv.create_revision < queued.created);
+            let mut older = kvs.len();
+            if older == 0 {
+                return Ok(header);
+            }
+            let mut events = self.events(header.revision);
+            while let Some(response) = next_changes(&mut events).await? {
+                header = response.header;
+                for event in response.events.iter().filter(|e| e.kind() == EventType::Delete) {
+                    if event.kv.key == queued.key {
+                        return Err(unknown(EXPIRED));
+                    }
+                    if let Ok(index) = kvs.binary_search_by(|kv| kv.key.cmp(&event.kv.key)) {
+                        older -= usize::from(std::mem::take(&mut kvs[index].version) != 0);
+                    }
+                }
+                if older == 0 {
+                    return self.confirm(queued).await.map(|()| header);
+                }
             }
         }
     }
 
-    /// The oldest key, which has the lock or leads.
-    pub(crate) async fn first(&self) -> Result<(ResponseHeader, Option<KeyValue>)> {
-        let mut first: RangeResponse =
-            call_typed(self.member, self.first_by_creation(SortOrder::Ascend).into()).await?;
-        Ok((first.header, first.kvs.pop()))
+    /// Checks that a key still exists, because the member that serves the watch may lag. If the
+    /// caller's token has ended, the watch has to do.
+    async fn confirm(&self, queued: &QueuedKey) -> Result<()> {
+        let read = RangeRequest { key: queued.key.clone(), ..RangeRequest::default() };
+        let is_ours = |kv: &KeyValue| kv.create_revision == queued.created;
+        match self.member.call(read.into()).await.map(RangeResponse::try_from) {
+            Ok(Ok(read)) if read.kvs.iter().any(is_ours) => Ok(()),
+            Ok(_) => Err(unknown(EXPIRED)),
+            Err(error) if api::Error::OF_LOGINS.contains(&error) => Ok(()),
+            Err(error) => Err(to_service_error(error)),
+        }
+    }
+
+    /// The oldest keys, the oldest first; with a limit of 0 all of them.
+    pub(crate) async fn oldest(&self, limit: i64) -> Result<RangeResponse> {
+        let (sort_order, sort_target) = (SortOrder::Ascend.into(), SortTarget::Create.into());
+        let read = RangeRequest { limit, sort_order, sort_target, ..self.all() };
+        call_typed(self.member, read.into()).await
     }
 
     /// Watches all keys after this revision.
     pub(crate) fn events(&self, revision: i64) -> M::Events {
-        self.member.watch(WatchCreateRequest {
-            key: self.prefix.clone(),
-            range_end: prefix_end(&self.prefix),
-            start_revision: revision + 1,
-            ..WatchCreateRequest::default()
-        })
+        let RangeRequest { key, range_end, .. } = self.all();
+        let start_revision = revision + 1;
+        self.member.watch(WatchCreateRequest { key, range_end, start_revision, ..<_>::default() })
     }
 
-    /// A request for the oldest key (`Ascend`) or the newest key (`Descend`).
-    fn first_by_creation(&self, order: SortOrder) -> RangeRequest {
-        RangeRequest {
-            key: self.prefix.clone(),
-            range_end: prefix_end(&self.prefix),
-            limit: 1,
-            sort_order: order.into(),
-            sort_target: SortTarget::Create.into(),
-            ..RangeRequest::default()
-        }
+    fn all(&self) -> RangeRequest {
+        let (key, range_end) = (self.prefix.clone(), prefix_end(&self.prefix));
+        RangeRequest { key, range_end, ..RangeRequest::default() }
     }
 }
 
-/// Changes the value of a key, if its create revision is still `created`.
-pub(crate) async fn proclaim(
-    member: &impl Member,
-    key: &Bytes,
-    created: i64,
-    put: PutRequest,
-) -> Result<ResponseHeader> {
-    let compare = vec![created_at(key, created)];
-    let txn = TxnRequest { compare, success: vec![RequestOp::Put(put)], failure: Vec::new() };
-    let answer: TxnResponse = call_typed(member, txn.into()).await?;
-    match answer.succeeded {
-        true => Ok(answer.header),
-        false => Err(unknown("election: not leader")),
+/// The next response of a watch; `None` if its history is compacted, and has to be read again.
+pub(crate) async fn next_changes(events: &mut impl Events) -> Result<Option<WatchResponse>> {
+    match events.next().await.map_err(to_service_error)? {
+        response if !response.canceled => Ok(Some(response)),
+        response if response.compact_revision != 0 => Ok(None),
+        response => Err(unknown(&response.cancel_reason)),
     }
 }
 
-/// A transaction that deletes a key, if its create revision is still `created`.
-pub(crate) fn deletion(key: &Bytes, created: i64) -> TxnRequest {
+/// A transaction that runs an operation if a key meets a condition.
+pub(crate) fn only_if(key: &Bytes, condition: TargetUnion, operation: RequestOp) -> TxnRequest {
+    let compare = vec![Compare::new(key.clone(), CompareResult::Equal, condition)];
+    TxnRequest { compare, success: vec![operation], failure: Vec::new() }
+}
+
+/// A transaction that deletes a key if it meets a condition.
+pub(crate) fn deletion(key: &Bytes, condition: TargetUnion) -> TxnRequest {
     let delete = DeleteRangeRequest { key: key.clone(), ..DeleteRangeRequest::default() };
-    TxnRequest {
-        compare: vec![created_at(key, created)],
-        success: vec![RequestOp::DeleteRange(delete)],
-        failure: Vec::new(),
-    }
-}
-
-fn created_at(key: &Bytes, revision: i64) -> Compare {
-    Compare::new(key.clone(), CompareResult::Equal, TargetUnion::CreateRevision(revision))
+    only_if(key, condition, RequestOp::DeleteRange(delete))
 }

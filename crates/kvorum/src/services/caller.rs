@@ -1,14 +1,23 @@
 //! Adapts a client's request to `recipes::Member`. Locks, elections and health checks use it to
 //! send several requests on the client's behalf.
 
+use std::time::Duration;
+
 use api::session::{Request, Response};
 use api::watch::{WatchCreateRequest, WatchRequest, WatchResponse};
+use api::{Code, Error};
 use http::HeaderMap;
+use tokio::time::sleep;
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Result};
 
 use super::{Services, options};
 use crate::net::task::{CallOptions, Stream, TaskHandle};
+
+/// How often the deletion of a waiter's key is tried while the cluster is unavailable, and the
+/// pause between two attempts. After that, the key ends with its lease.
+const WITHDRAWAL_ATTEMPTS: usize = 60;
+const WITHDRAWAL_DELAY: Duration = Duration::from_secs(1);
 
 /// A client's credentials and options, and a handle to the cluster that the request is for.
 #[derive(Clone)]
@@ -30,9 +39,22 @@ impl recipes::Member for Caller {
         stream
     }
 
-    fn send(&self, request: Request) {
-        let caller = self.clone();
-        tokio::spawn(async move { caller.task.call(request, caller.options).await });
+    fn withdraw(&self, deletion: Request, is_allowed: bool) {
+        let Self { task, options } = self.clone();
+        let mut options = CallOptions { requires_leader: false, ..options };
+        tokio::spawn(async move {
+            for _ in 0..WITHDRAWAL_ATTEMPTS {
+                match task.call(deletion.clone(), options.clone()).await {
+                    Err(error) if is_allowed && Error::OF_LOGINS.contains(&error) => {
+                        options = CallOptions::internal();
+                    }
+                    Err(error) if is_allowed && error.code() == Code::Unavailable => {
+                        sleep(WITHDRAWAL_DELAY).await;
+                    }
+                    _ => return,
+                }
+            }
+        });
     }
 }
 
