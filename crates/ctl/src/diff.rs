@@ -77,8 +77,9 @@ async fn print_differences<H: Host>(shell: Shell<'_, H>) -> Result<bool, Failure
     }
     let client = shell.connect().await?;
     let other = (!to_endpoint.is_empty()).then(|| client.connect_to(&to_endpoint)).transpose()?;
+    let cluster = client.cluster();
     let first = match &*dir {
-        "" => reader(&client, &client.cluster),
+        "" => reader(&client, &cluster),
         dir => client.host.open_data(dir).await.map_err(Failure::args)?,
     };
     let second = match &*to_dir {

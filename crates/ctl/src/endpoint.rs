@@ -27,7 +27,20 @@ async fn endpoints<H: Host>(client: &Client<'_, H>) -> Result<Vec<String>, Failu
         Failure::error(format!("failed to fetch endpoints from etcd cluster member list: {why}"))
     })?;
     let (all, in_page) = (&members.members, client.host.page_endpoint().is_some());
-    Ok(all.iter().flat_map(|member| member_endpoints(member, all, in_page)).collect())
+    let listed: Vec<_> = all.iter().flat_map(|one| member_endpoints(one, all, in_page)).collect();
+    let mut endpoints = Vec::new();
+    for endpoint in &listed {
+        let members = listed.iter().filter(|other| *other == endpoint).count();
+        if endpoints.contains(endpoint) {
+            continue;
+        }
+        if members > 1 {
+            let note = format!("Note: {members} members share {endpoint}; only one is asked\n");
+            client.host.print_error(note.as_bytes());
+        }
+        endpoints.push(endpoint.clone());
+    }
+    Ok(endpoints)
 }
 
 /// The client URLs of a member. A server's URLs are missing if the member that has listed it has

@@ -72,6 +72,7 @@ pub trait Host {
     fn interrupted(&self) -> impl Future<Output = ()>;
 
     /// Runs a program with these additional environment variables. Returns its exit code.
+    /// Dropping the future kills the program.
     fn run(
         &self,
         words: &[Bytes],
@@ -121,7 +122,7 @@ pub struct Target {
 }
 
 /// A connection to the members of a cluster.
-pub trait Cluster {
+pub trait Cluster: Sized {
     /// The stream type of a streaming call.
     type Stream<M: Method>: Stream<M>;
 
@@ -133,6 +134,12 @@ pub trait Cluster {
 
     /// Opens a stream with its first request.
     fn open<M: Method>(&self, first: M::Request) -> Self::Stream<M>;
+
+    /// The same connection with another token, or with none.
+    fn with_token(&self, token: Option<&str>) -> Result<Self, String>;
+
+    /// Sends later requests to the next endpoint. Open streams stay where they are.
+    fn fail_over(&self) {}
 
     /// Refuses endpoints at which this connection would reach another cluster than they name.
     fn check_endpoints(&self) -> impl Future<Output = Result<(), String>> {

@@ -67,7 +67,7 @@ async fn streamed<H: Host>(
     client: &Client<'_, H>,
     request: RangeRequest,
 ) -> Result<RangeResponse, Failure> {
-    let mut stream = client.cluster.open::<methods::RangeStream>(request);
+    let mut stream = client.cluster().open::<methods::RangeStream>(request);
     let all = async {
         let mut joined = RangeResponse::default();
         while let Some(part) = stream.next().await {
@@ -78,7 +78,7 @@ async fn streamed<H: Host>(
         }
         Ok(joined)
     };
-    client.with_command_timeout(&client.cluster, all).await.map_err(Failure::from)
+    client.with_command_timeout(&client.cluster(), all).await.map_err(Failure::from)
 }
 
 pub(crate) async fn put<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {

@@ -8,7 +8,9 @@ use api::lease::*;
 use crate::go;
 use crate::host::Host;
 use crate::methods;
-use crate::shell::{Client, Failure, Shell, error_text, text};
+use crate::shell::{ATTEMPT_TIMEOUT, Client, Failure, Shell, error_text, text};
+
+const RENEWAL_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 pub(crate) async fn grant<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let [ttl] = &*shell.input.args else {
@@ -77,10 +79,11 @@ pub(crate) async fn keep_alive<H: Host>(shell: Shell<'_, H>) -> Result<(), Failu
         parse_lease_id(&shell.input.args, "lease keep-alive command needs lease ID as argument")?;
     let client = shell.connect().await?;
     let once = client.input.is_on("once");
+    let mut ttl = i64::MAX;
     loop {
-        let answer =
-            client.call_untimed::<methods::LeaseKeepAlive>(LeaseKeepAliveRequest { id }).await;
-        let answer = answer.map_err(|error| Failure::connection(error_text(&error)))?;
+        let answer = renew(&client, id, ttl).await;
+        let (answer, _) = answer.map_err(|error| Failure::connection(error_text(&error)))?;
+        ttl = answer.ttl;
         if answer.ttl <= 0 {
             if once {
                 return Err(Failure::connection(error_text(&api::Error::LeaseNotFound)));
@@ -105,16 +108,20 @@ pub(crate) fn renewal_interval(ttl: i64) -> Duration {
     Duration::from_secs(ttl.max(1).unsigned_abs()) / 3
 }
 
-/// Renews a lease, and returns only when it has expired or was revoked.
-pub(crate) async fn renew_until_expired<H: Host>(client: &Client<'_, H>, id: i64) -> Failure {
-    loop {
-        match client.call_untimed::<methods::LeaseKeepAlive>(LeaseKeepAliveRequest { id }).await {
-            Ok(answer) if answer.ttl <= 0 => return Failure::error("session expired"),
-            Ok(answer) => client.host.sleep(renewal_interval(answer.ttl)).await,
-            // The lease may still exist, and another member may be able to renew it.
-            Err(_) => client.host.sleep(Duration::from_millis(500)).await,
-        }
-    }
+/// Renews a lease whose TTL is `ttl` seconds, at whichever member answers. Also returns when the
+/// answered request was sent: the lease lasts at least its TTL from then.
+pub(crate) async fn renew<H: Host>(
+    client: &Client<'_, H>,
+    id: i64,
+    ttl: i64,
+) -> api::Result<(LeaseKeepAliveResponse, Duration)> {
+    // A member that hangs is given up in time to reach another one.
+    let timeout = renewal_interval(ttl).clamp(RENEWAL_TIMEOUT_MIN, ATTEMPT_TIMEOUT);
+    let attempt = async || {
+        let (sent, request) = (client.host.now(), LeaseKeepAliveRequest { id });
+        Ok((client.call_untimed::<methods::LeaseKeepAlive>(request).await?, sent))
+    };
+    client.repeat(timeout, attempt).await
 }
 
 fn parse_lease_id(args: &[Bytes], usage: &str) -> Result<i64, Failure> {

@@ -26,6 +26,7 @@ pub mod methods;
 mod mirror;
 mod print;
 mod secrets;
+mod session;
 mod shell;
 mod snapshot;
 mod suggest;
@@ -33,6 +34,7 @@ mod table;
 mod txn;
 mod utl;
 mod watch;
+mod watches;
 
 pub use host::{Cluster, File, Host, MEMBER_SCHEME, ReadRange, Stream, Target};
 pub use methods::Method;

@@ -12,7 +12,7 @@ use futures_util::future::{Either, select};
 use crate::host::{Cluster, Host};
 use crate::methods;
 use crate::shell::{Client, Failure, Shell, text};
-use crate::watch::Watches;
+use crate::watches::Watches;
 
 /// Key-value pairs per range request.
 const PAGE_SIZE: i64 = 1000;

@@ -20,6 +20,10 @@ use crate::secrets::{HIDDEN, without_login};
 const MAX_REQUEST_BYTES: i64 = 2 * 1024 * 1024;
 /// The default of `--max-recv-bytes`.
 const MAX_RESPONSE_BYTES: i64 = i32::MAX as i64;
+/// The time for one attempt of a request that is repeated until it is answered.
+pub(crate) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The pause before a request or a stream is tried again.
+pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The exit code and the message of a failed command. The constructors use etcdctl's exit codes.
 #[derive(Debug)]
@@ -100,12 +104,11 @@ pub(crate) struct Client<'h, H: Host> {
     pub(crate) host: &'h H,
     pub(crate) input: Input,
     pub(crate) format: Format,
-    pub(crate) cluster: H::Cluster,
+    /// The connection, with the newest token.
+    cluster: RefCell<Rc<H::Cluster>>,
     target: Target,
     /// The user's name and password, to log in again when the token has ended.
     login: Option<AuthenticateRequest>,
-    /// The connection with the newest token, once the token of `cluster` has ended.
-    renewed: RefCell<Option<Rc<H::Cluster>>>,
 }
 
 impl<'h, H: Host> Shell<'h, H> {
@@ -124,35 +127,24 @@ impl<'h, H: Host> Shell<'h, H> {
         }
         let format = Format::from_name(input.text("write-out"), input.is_on("hex"))
             .ok_or_else(|| Failure::feature("unsupported output format"))?;
-        let target = target(input)?;
-        let login = login(self.host, input).await?;
-        let cluster = self.host.connect(target.clone()).map_err(Failure::args)?;
-        let Self { host, input } = self;
-        let mut client = Client {
-            host,
-            input,
-            format,
-            cluster,
-            target,
-            login: None,
-            renewed: RefCell::default(),
-        };
-        match login {
-            Login::Anonymous => {}
-            Login::Token(token) => client.set_token(token)?,
-            Login::User(request) => {
-                match client.call::<methods::Authenticate>(request.clone()).await {
-                    Ok(answer) => {
-                        client.set_token(answer.token)?;
-                        client.login = Some(request);
-                    }
-                    Err(error) if error.text() == "etcdserver: authentication is not enabled" => {}
-                    Err(error) => return Err(Failure::connection(error_text(&error))),
-                }
+        let mut target = target(input)?;
+        let login = match login(self.host, input).await? {
+            Login::Anonymous => None,
+            Login::User(request) => Some(request),
+            Login::Token(token) => {
+                target.token = Some(token);
+                None
             }
+        };
+        let cluster = self.host.connect(target.clone()).map_err(Failure::args)?;
+        let (Self { host, input }, cluster) = (self, RefCell::new(Rc::new(cluster)));
+        let mut client = Client { host, input, format, cluster, target, login };
+        if client.can_log_in() {
+            let token = client.with_command_timeout(&client.cluster(), client.log_in()).await;
+            client.target.token = token.map_err(|error| Failure::connection(error_text(&error)))?;
         }
         // The check follows the login, because only users may read the list of members.
-        client.cluster.check_endpoints().await.map_err(Failure::args)?;
+        client.cluster().check_endpoints().await.map_err(Failure::args)?;
         Ok(client)
     }
 }
@@ -225,16 +217,72 @@ async fn login<H: Host>(host: &H, input: &Input) -> Result<Login, Failure> {
 }
 
 impl<H: Host> Client<'_, H> {
-    /// Sends this token with all later requests.
-    fn set_token(&mut self, token: String) -> Result<(), Failure> {
-        self.target.token = Some(token);
-        self.cluster = self.host.connect(self.target.clone()).map_err(Failure::args)?;
-        Ok(())
+    pub(crate) fn cluster(&self) -> Rc<H::Cluster> {
+        self.cluster.borrow().clone()
+    }
+
+    pub(crate) fn can_log_in(&self) -> bool {
+        self.login.is_some()
+    }
+
+    /// Logs in, and sends the new token with all later requests. Returns the token; `None` if the
+    /// cluster has no authentication.
+    pub(crate) async fn log_in(&self) -> Result<Option<String>, Error> {
+        let Some(login) = self.login.clone() else { return Ok(None) };
+        let anonymous = self.cluster().with_token(None).map_err(Error::Invalid)?;
+        let token = match anonymous.call::<methods::Authenticate>(login).await {
+            Ok(answer) => Some(answer.token),
+            Err(error) if error.text() == "etcdserver: authentication is not enabled" => None,
+            Err(error) => return Err(error),
+        };
+        let cluster = anonymous.with_token(token.as_deref()).map_err(Error::Invalid)?;
+        self.cluster.replace(Rc::new(cluster));
+        Ok(token)
     }
 
     /// Sends a request, and waits for its answer within `--command-timeout`.
     pub(crate) async fn call<M: Method>(&self, request: M::Request) -> Result<M::Response, Error> {
-        self.with_command_timeout(&self.cluster, self.call_untimed::<M>(request)).await
+        self.with_command_timeout(&self.cluster(), self.call_untimed::<M>(request)).await
+    }
+
+    /// Sends a request until a member answers it, so it must be safe to repeat.
+    pub(crate) async fn call_patiently<M: Method>(
+        &self,
+        request: M::Request,
+    ) -> Result<M::Response, Error> {
+        self.repeat(ATTEMPT_TIMEOUT, async || self.call_untimed::<M>(request.clone()).await).await
+    }
+
+    /// Repeats `attempt` while the cluster is unavailable. An attempt that takes longer than
+    /// `timeout` is repeated at the next endpoint. A long outage is reported once.
+    pub(crate) async fn repeat<T>(
+        &self,
+        timeout: Duration,
+        attempt: impl AsyncFn() -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let mut report_at = Some(self.host.now() + ATTEMPT_TIMEOUT);
+        loop {
+            let why = match self.with_timeout(timeout, attempt()).await {
+                Some(Err(error)) if error.code() == Code::Unavailable => error_text(&error),
+                Some(answer) => return answer,
+                None => {
+                    self.cluster().fail_over();
+                    self.why_unanswered()
+                }
+            };
+            if report_at.take_if(|at| *at <= self.host.now()).is_some() {
+                self.warn_of_outage(&why);
+            }
+            self.host.sleep(RETRY_DELAY).await;
+        }
+    }
+
+    pub(crate) fn why_unanswered(&self) -> String {
+        self.cluster().connection_error().unwrap_or_else(|| "no member answers".into())
+    }
+
+    pub(crate) fn warn_of_outage(&self, why: &str) {
+        self.host.print_error(format!("Warning: {why}; still trying\n").as_bytes());
     }
 
     /// Like [`call`](Self::call), but on the given connection.
@@ -269,23 +317,13 @@ impl<H: Host> Client<'_, H> {
         &self,
         request: M::Request,
     ) -> Result<M::Response, Error> {
-        let renewed = self.renewed.borrow().clone();
-        let cluster = renewed.as_deref().unwrap_or(&self.cluster);
-        let Some(login) = &self.login else {
-            return self.call_untimed_at::<M>(cluster, request).await;
-        };
-        let ended = match self.call_untimed_at::<M>(cluster, request.clone()).await {
-            Err(error @ (Error::InvalidAuthToken | Error::AuthOldRevision)) => error,
-            answer => return answer,
-        };
-        let connect = |token| {
-            let target = Target { token, ..self.target.clone() };
-            self.host.connect(target).map_err(|_| ended.clone())
-        };
-        let answer = connect(None)?.call::<methods::Authenticate>(login.clone()).await?;
-        let cluster = Rc::new(connect(Some(answer.token))?);
-        self.renewed.replace(Some(cluster.clone()));
-        self.call_untimed_at::<M>(&cluster, request).await
+        if self.can_log_in() {
+            match self.call_untimed_at::<M>(&self.cluster(), request.clone()).await {
+                Err(error) if Error::OF_LOGINS.contains(&error) => self.log_in().await?,
+                answer => return answer,
+            };
+        }
+        self.call_untimed_at::<M>(&self.cluster(), request).await
     }
 
     /// Like [`call_untimed`](Self::call_untimed), but on the given connection.

@@ -31,7 +31,7 @@ pub(crate) async fn save<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
 
 /// Writes the backup to a file. Returns the version of the server.
 async fn receive<H: Host>(client: &Client<'_, H>, path: &str) -> Result<String, Failure> {
-    let mut stream = client.cluster.open::<methods::Snapshot>(SnapshotRequest {});
+    let mut stream = client.cluster().open::<methods::Snapshot>(SnapshotRequest {});
     let (mut file, mut version, mut remaining) = (None, String::new(), u64::MAX);
     while let Some(part) = stream.next().await {
         let part = part.map_err(|error| Failure::interrupted(error_text(&error)))?;

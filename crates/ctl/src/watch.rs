@@ -3,24 +3,20 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
-use std::time::Duration;
 
 use api::watch::*;
-use api::{Bytes, Code, Error, prefix_end};
-use futures_util::future::{Either, pending, select};
+use api::{Bytes, Error, prefix_end};
+use futures_util::future::{Either, select};
 
 use crate::go;
 use crate::grammar::{Input, UsageError};
-use crate::host::{Cluster, Host, Stream};
+use crate::host::Host;
 use crate::keys::ZERO;
-use crate::methods;
 use crate::print::event_type_name;
 use crate::shell::{Client, Failure, Shell, error_text};
 use crate::table::ROOT;
 use crate::txn::split;
-
-/// The delay before watches are resumed on a new stream.
-const RECONNECT_DELAY: Duration = Duration::from_millis(100);
+use crate::watches::Watches;
 
 const BAD_ARG_COUNT: &str = "bad number of arguments";
 
@@ -41,7 +37,7 @@ pub(crate) async fn watch<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     }
     let watch_spec = watch_spec(&shell.input, &env_args).map_err(Failure::args)?;
     let client = shell.connect().await?;
-    let mut watches = Watches::new(&client);
+    let mut watches = Watches::new(&client).requiring_leader();
     watches.start(watch_spec.create);
     loop {
         let response = watches.next().await;
@@ -54,7 +50,7 @@ pub(crate) async fn watch<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
 
 /// Reads watches from standard input, and prints changes at the same time.
 async fn interactive<H: Host>(client: Client<'_, H>, env_args: &[Bytes]) -> Result<(), Failure> {
-    let mut watches = Watches::new(&client);
+    let mut watches = Watches::new(&client).requiring_leader();
     let mut commands = BTreeMap::<i64, Vec<Bytes>>::new();
     let mut line = Box::pin(client.host.line());
     loop {
@@ -179,125 +175,4 @@ async fn show<H: Host>(
         return Err(Failure::silent(1));
     }
     Ok(())
-}
-
-/// Watches that share one stream. If the stream breaks, they resume on a new one.
-pub(crate) struct Watches<'c, H: Host> {
-    client: &'c Client<'c, H>,
-    stream: Option<<H::Cluster as Cluster>::Stream<methods::Watch>>,
-    /// The requests of open watches, by id. `start_revision` is advanced to where each must resume.
-    open: BTreeMap<i64, WatchCreateRequest>,
-    last_id: i64,
-}
-
-impl<'c, H: Host> Watches<'c, H> {
-    pub(crate) fn new(client: &'c Client<'c, H>) -> Self {
-        Self { client, stream: None, open: BTreeMap::new(), last_id: 0 }
-    }
-
-    /// Starts a watch, and returns its id.
-    pub(crate) fn start(&mut self, create: WatchCreateRequest) -> i64 {
-        self.last_id += 1;
-        let create = WatchCreateRequest { watch_id: self.last_id, ..create };
-        self.open.insert(self.last_id, create.clone());
-        self.send(WatchRequest::Create(create));
-        self.last_id
-    }
-
-    /// Asks for the progress of all watches, if there is a stream.
-    fn request_progress(&mut self) {
-        if self.stream.is_some() {
-            self.send(WatchRequest::Progress(WatchProgressRequest {}));
-        }
-    }
-
-    fn send(&mut self, request: WatchRequest) {
-        match &mut self.stream {
-            Some(stream) => stream.send(request),
-            None => self.stream = Some(self.client.cluster.open::<methods::Watch>(request)),
-        }
-    }
-
-    /// The next response: changes, progress, or the end of a watch.
-    pub(crate) async fn next(&mut self) -> WatchResponse {
-        loop {
-            let Some(stream) = &mut self.stream else { return pending().await };
-            match stream.next().await {
-                Some(Ok(response)) => {
-                    if let Some(response) = self.handle_response(response) {
-                        return response;
-                    }
-                }
-                Some(Err(error)) if !may_resume(&error) => {
-                    self.stream = None;
-                    self.open.clear();
-                    return canceled(error_text(&error));
-                }
-                Some(Err(_)) | None => {
-                    self.client.host.sleep(RECONNECT_DELAY).await;
-                    self.stream = None;
-                    for create in self.open.clone().into_values() {
-                        self.send(WatchRequest::Create(create));
-                    }
-                }
-            }
-        }
-    }
-
-    /// Records the progress of a watch. Returns the response, unless it only confirms the creation.
-    fn handle_response(&mut self, response: WatchResponse) -> Option<WatchResponse> {
-        let id = response.watch_id;
-        if response.canceled {
-            // Forget the watch. Id -1 means that a creation failed, so take the newest watch.
-            self.open.remove(&if id == -1 { self.last_id } else { id });
-            return Some(match response.created {
-                true => canceled(response.cancel_reason),
-                false => response,
-            });
-        }
-        if let Some(create) = self.open.get_mut(&id) {
-            create.start_revision = resume_at(create.start_revision, &response);
-        }
-        Some(response).filter(|response| !response.created)
-    }
-}
-
-/// The revision to resume from after `response`, given the previous resume revision `start`.
-fn resume_at(start: i64, response: &WatchResponse) -> i64 {
-    match response.events.last() {
-        Some(event) => start.max(event.kv.mod_revision + 1),
-        // The watch starts in the past, and its old events are still to come. Do not skip them.
-        None if response.created && start > 0 => start,
-        None => start.max(response.header.revision + 1),
-    }
-}
-
-fn canceled(cancel_reason: String) -> WatchResponse {
-    WatchResponse { watch_id: -1, canceled: true, cancel_reason, ..WatchResponse::default() }
-}
-
-/// Whether watches may resume at another member after this error.
-fn may_resume(error: &Error) -> bool {
-    matches!(error.code(), Code::Unavailable | Code::Internal) && *error != Error::NoLeader
-}
-
-#[cfg(test)]
-mod tests {
-    use api::kv::{KeyValue, ResponseHeader};
-    use api::watch::Event;
-
-    use super::*;
-
-    #[test]
-    fn a_watch_from_an_old_revision_resumes_where_it_stopped() {
-        let header = ResponseHeader { revision: 90, ..ResponseHeader::default() };
-        let created = WatchResponse { header, created: true, ..WatchResponse::default() };
-        assert_eq!(resume_at(0, &created), 91);
-        assert_eq!(resume_at(5, &created), 5);
-        let kv = KeyValue { mod_revision: 7, ..KeyValue::default() };
-        let events = vec![Event { kv, ..Event::default() }];
-        assert_eq!(resume_at(5, &WatchResponse { events, ..WatchResponse::default() }), 8);
-        let progress = WatchResponse { created: false, ..created };
-        assert_eq!(resume_at(8, &progress), 91);
-    }
 }

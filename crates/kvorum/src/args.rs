@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::error::{ContextKind, ContextValue};
 use clap::{Parser, Subcommand};
@@ -134,6 +135,12 @@ pub(crate) fn parse<P: Parser>(args: impl Iterator<Item = OsString>) -> P {
         }
         std::process::exit(error.exit_code())
     })
+}
+
+/// Parses a duration of etcd's flags, which may have a sign. A negative one counts as 0.
+pub(crate) fn parse_period(text: &str) -> Result<Duration, String> {
+    let period = sidecar::parse_duration(text.strip_prefix(['+', '-']).unwrap_or(text))?;
+    Ok(if text.starts_with('-') { Duration::ZERO } else { period })
 }
 
 #[cfg(test)]

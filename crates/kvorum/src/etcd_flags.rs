@@ -56,9 +56,7 @@ const UNUSED: &[&str] = &[
     "distributed-tracing-service-name",
     "downgrade-check-time",
     "feature-gates",
-    "grpc-keepalive-interval",
     "grpc-keepalive-min-time",
-    "grpc-keepalive-timeout",
     "log-rotation-config-json",
     "logger",
     "max-snapshots",
@@ -68,8 +66,6 @@ const UNUSED: &[&str] = &[
     "snapshot-catchup-entries",
     "v2-deprecation",
     "wal-dir",
-    "warning-apply-duration",
-    "warning-unary-request-duration",
 ];
 
 /// Boolean flags of etcd that have no effect in Kvorum.
@@ -348,7 +344,9 @@ fn is_switch(arg: &Arg) -> bool {
 fn normalize(arg: &Arg, value: &str) -> Option<String> {
     let Some(comma) = arg.get_value_delimiter() else {
         let is_choice = !is_switch(arg) && !arg.get_possible_values().is_empty();
-        return (!value.is_empty() || !is_choice).then(|| value.to_owned());
+        // An empty flag that has a variable stays, so that clap does not read the variable instead.
+        let is_optional = arg.get_default_values().is_empty() && arg.get_env().is_none();
+        return (!value.is_empty() || !(is_choice || is_optional)).then(|| value.to_owned());
     };
     let items = value.split(comma).map(str::trim).filter(|item| !item.is_empty());
     let items = items.collect::<Vec<_>>().join(&comma.to_string());
@@ -486,11 +484,11 @@ mod tests {
             "--cert-file=",
         ];
         let args = flags(&input, &[("ETCD_CORS", " a , b,"), ("ETCD_LISTEN_PEER_URLS", ",")]);
-        for flag in ["--listen-client-urls=http://a:1,http://b:2", "--cors=a,b", "--cert-file="] {
+        for flag in ["--listen-client-urls=http://a:1,http://b:2", "--cors=a,b"] {
             assert!(args.contains(&flag.into()), "{flag}: {args:?}");
         }
         assert!(args.contains(&"--log-level=info".into()), "the default: {args:?}");
-        for flag in ["--listen-metrics-urls", "--listen-peer-urls"] {
+        for flag in ["--listen-metrics-urls", "--listen-peer-urls", "--cert-file"] {
             assert!(!args.iter().any(|input| input.starts_with(flag)), "{flag}: {args:?}");
         }
     }

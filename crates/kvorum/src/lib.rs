@@ -85,6 +85,7 @@ where
         _ => None,
     };
     log::start(&args.log, server)?;
+    net::descriptors::raise_limit();
     line.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     match args.command {
         Command::Open(args) => block_on(hub::open(args)),

@@ -3,7 +3,8 @@
 use std::fmt;
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Write, stderr, stdout};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use clap::ValueEnum;
@@ -20,6 +21,12 @@ use tracing_subscriber::registry::LookupSpan;
 
 pub(crate) use sidecar::USER_LOG;
 
+use crate::args::parse_period;
+
+/// The defaults of etcd's `--warning-unary-request-duration` and `--warning-apply-duration`.
+const SLOW_REQUEST: Duration = Duration::from_millis(300);
+pub(crate) const SLOW_APPLY: Duration = Duration::from_millis(100);
+
 /// A server's flags for logging, as in etcd.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct LogArgs {
@@ -32,6 +39,24 @@ pub(crate) struct LogArgs {
     /// Where to log: stderr, stdout or files, separated by commas
     #[arg(long, value_delimiter = ',', value_name = "OUTPUTS", default_value = "stderr")]
     log_outputs: Vec<String>,
+    /// Log calls that take longer than this, with their caller and key; 0 means 300ms
+    #[arg(long, value_name = "DURATION", default_value = "300ms", value_parser = parse_period)]
+    warning_unary_request_duration: Duration,
+    /// Log changes that take longer than this to apply; 0 means 100ms
+    #[arg(long, value_name = "DURATION", default_value = "100ms", value_parser = parse_period)]
+    warning_apply_duration: Duration,
+}
+
+impl LogArgs {
+    pub(crate) fn slow_request(&self) -> Duration {
+        let duration = self.warning_unary_request_duration;
+        if duration.is_zero() { SLOW_REQUEST } else { duration }
+    }
+
+    pub(crate) fn slow_apply(&self) -> Duration {
+        let duration = self.warning_apply_duration;
+        if duration.is_zero() { SLOW_APPLY } else { duration }
+    }
 }
 
 /// The log levels. Their aliases are the names of zap, etcd's logger.
@@ -105,6 +130,29 @@ fn writer(outputs: &[String]) -> Result<BoxMakeWriter> {
         });
     }
     Ok(combined.unwrap_or_else(|| BoxMakeWriter::new(stderr)))
+}
+
+/// Limits the lines that one warning adds to the log in each second.
+pub(crate) struct Throttle {
+    per_second: u32,
+    /// The start of the current second, and its lines so far.
+    window: Mutex<(Instant, u32)>,
+}
+
+impl Throttle {
+    pub(crate) fn new(per_second: u32) -> Self {
+        Self { per_second, window: Mutex::new((Instant::now(), 0)) }
+    }
+
+    /// Counts a line, and returns whether to log it.
+    pub(crate) fn allows(&self) -> bool {
+        let (since, lines) = &mut *self.window.lock().unwrap_or_else(PoisonError::into_inner);
+        if since.elapsed() >= Duration::from_secs(1) {
+            (*since, *lines) = (Instant::now(), 0);
+        }
+        *lines = lines.saturating_add(1);
+        *lines <= self.per_second
+    }
 }
 
 /// An output that hides passwords in URLs and the keys of invitations, whoever has logged them.

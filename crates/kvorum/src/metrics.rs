@@ -48,6 +48,7 @@ struct Inner {
     quota: IntGauge,
     size: IntGauge,
     size_in_use: IntGauge,
+    quota_used: IntGauge,
     puts: IntGauge,
     deletes: IntGauge,
     revision: IntGauge,
@@ -120,7 +121,11 @@ impl Metrics {
             size: gauge("etcd_mvcc_db_total_size_in_bytes", "Bytes of the store on the disk"),
             size_in_use: gauge(
                 "etcd_mvcc_db_total_size_in_use_in_bytes",
-                "Bytes of all versions of all keys",
+                "Bytes of the store that a defragmentation would not free",
+            ),
+            quota_used: gauge(
+                "kvorum_quota_used_bytes",
+                "Bytes of all versions of all keys, which the quota limits",
             ),
             puts: gauge("etcd_mvcc_put_total", "Puts that this member has seen"),
             deletes: gauge("etcd_mvcc_delete_total", "Deletions that this member has seen"),
@@ -150,7 +155,7 @@ impl Metrics {
             apply_timer: Mutex::default(),
             slow_applies: counter(
                 "etcd_server_slow_apply_total",
-                "Changes and reads that took longer than 100 ms",
+                "Changes and reads that took longer than --warning-apply-duration",
             ),
             slow_reads: counter(
                 "etcd_server_slow_read_indexes_total",
@@ -176,6 +181,12 @@ impl Metrics {
     pub(crate) fn with_heartbeat(self, interval: Duration) -> Self {
         // This cannot fail: the interval is set only once, before the member starts.
         let _ = self.0.heartbeat.set(interval);
+        self
+    }
+
+    /// Sets the time above which an entry counts as slow to apply.
+    pub(crate) fn with_slow_apply(self, duration: Duration) -> Self {
+        self.0.apply_timer.lock().unwrap_or_else(PoisonError::into_inner).expected = duration;
         self
     }
 
@@ -243,6 +254,7 @@ impl Metrics {
         inner.pending.set(saturating_i64(counts.proposals as u64));
         inner.watchers.set(saturating_i64(counts.watchers as u64));
         inner.leases.set(saturating_i64(counts.leases as u64));
+        inner.quota_used.set(saturating_i64(counts.store_bytes));
         inner.compact_revision.set(counts.compact_revision);
         inner.watch_streams.set(saturating_i64(watch_streams as u64));
     }

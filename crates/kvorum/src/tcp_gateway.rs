@@ -6,19 +6,22 @@ use std::sync::PoisonError;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, anyhow, ensure};
 use clap::{Args, Subcommand};
+use futures_util::future::join_all;
 use sidecar::parse_duration;
 use tokio::io::copy_bidirectional;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use crate::log::USER_LOG;
+use crate::net::bind::{Listener, bind};
+use crate::net::listen::ACCEPT_BACKOFF;
+use crate::net::transport::configure_tcp;
+use crate::net::url::ListenUrl;
 
 /// The time after which a member that does not accept a connection counts as down.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// The pause after a failed accept, because the process may have too many open files.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The subcommands of `gateway`, as in etcd.
 #[derive(Debug, Subcommand)]
@@ -60,26 +63,20 @@ pub(crate) async fn run(args: GatewayArgs) -> Result<()> {
         address: ctl::without_login(address),
         down_until: Mutex::default(),
     });
-    let members: &Members = Box::leak(Box::new(Members {
+    let members: &'static Members = Box::leak(Box::new(Members {
         all: all.collect(),
         next: AtomicUsize::new(0),
         retry_delay: args.retry_delay,
     }));
     ensure!(!members.all.is_empty(), "--endpoints names no member");
-    let listener = TcpListener::bind(&args.listen_addr);
-    let listener =
-        listener.await.with_context(|| format!("cannot listen at {}", args.listen_addr))?;
-    let address = listener.local_addr()?;
+    let url = ListenUrl::of_address("http", &args.listen_addr);
+    let url = url.map_err(|why| anyhow!("--listen-addr: {why}"))?;
+    let (urls, listeners) = bind("--listen-addr", &[url]).await?;
+    let url = urls[0].to_string();
+    let address = without_scheme(&url);
     tracing::info!(target: USER_LOG, "ready to proxy client requests at {address}");
-    loop {
-        match listener.accept().await {
-            Ok((client, _)) => drop(tokio::spawn(members.serve(client))),
-            Err(error) => {
-                tracing::warn!("cannot accept a connection: {error}");
-                sleep(ACCEPT_BACKOFF).await;
-            }
-        }
-    }
+    join_all(listeners.into_iter().map(|listener| members.accept(listener))).await;
+    Ok(())
 }
 
 /// The `HOST:PORT` of an endpoint, which may be given as a URL.
@@ -89,11 +86,24 @@ fn without_scheme(endpoint: &str) -> &str {
 }
 
 impl Members {
+    async fn accept(&'static self, listener: Listener) {
+        let Listener::Tcp { socket, .. } = listener else { return };
+        loop {
+            match socket.accept().await {
+                Ok((client, _)) => drop(tokio::spawn(self.serve(client))),
+                Err(error) => {
+                    tracing::warn!("cannot accept a connection: {error}");
+                    sleep(ACCEPT_BACKOFF).await;
+                }
+            }
+        }
+    }
+
     async fn serve(&self, mut client: TcpStream) {
         // If no member is up, the connection is closed, and the client tries again.
         let Some(mut member) = self.connect().await else { return };
-        // Send small messages without delay. This fails only if a connection is closed.
-        let _ = (client.set_nodelay(true), member.set_nodelay(true));
+        configure_tcp(&client);
+        configure_tcp(&member);
         // After an error both connections are closed, so that both ends notice it.
         let _ = copy_bidirectional(&mut client, &mut member).await;
     }

@@ -216,6 +216,13 @@ impl Cluster for Session {
         }
     }
 
+    fn with_token(&self, token: Option<&str>) -> Result<Self, String> {
+        Ok(Self {
+            credentials: token.map(|token| Credentials::token(token.into())),
+            ..self.clone()
+        })
+    }
+
     fn connection_error(&self) -> Option<String> {
         None
     }

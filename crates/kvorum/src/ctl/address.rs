@@ -11,6 +11,7 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::TlsConnector;
 
 use crate::net::tls::{self, Stream};
+use crate::net::transport::configure_tcp;
 use crate::net::url::server_name;
 
 #[derive(Clone)]
@@ -72,7 +73,7 @@ pub(crate) async fn connect(
         Address::Unix { path, tls } => (Box::new(UnixStream::connect(path).await?), tls),
         Address::Tcp { address, tls } => {
             let stream = TcpStream::connect(address).await?;
-            stream.set_nodelay(true)?;
+            configure_tcp(&stream);
             (Box::new(stream), tls)
         }
     };

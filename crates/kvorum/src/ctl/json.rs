@@ -57,11 +57,7 @@ struct Line<'a> {
 impl Gateway {
     /// Returns a client if the server supports JSON but not gRPC, given the `status` of a failed
     /// gRPC call. Such a server cannot have executed that call, so it is safe to repeat.
-    pub(super) async fn find(
-        address: &Address,
-        token: Option<&str>,
-        status: &Status,
-    ) -> Option<Self> {
+    pub(super) async fn find(address: &Address, status: &Status) -> Option<Self> {
         let has_grpc = match status.message().starts_with(NO_GRPC) {
             true => !matches!(status.code(), Code::Unimplemented | Code::Unknown),
             false => std::error::Error::source(status).is_none() || speaks_http2(address).await,
@@ -72,7 +68,11 @@ impl Gateway {
         let version = http1::send(address.clone(), Request::get("/version"), "");
         let answer = tokio::time::timeout(PROBE_TIMEOUT, version).await.ok()?.ok()?;
         let is_etcd = answer.status() == StatusCode::OK && is_json(&answer);
-        is_etcd.then(|| Self { address: address.clone(), token: token.map(str::to_owned) })
+        is_etcd.then(|| Self { address: address.clone(), token: None })
+    }
+
+    pub(super) fn with_token(self, token: Option<&str>) -> Self {
+        Self { token: token.map(str::to_owned), ..self }
     }
 
     pub(super) async fn call<M: Method>(

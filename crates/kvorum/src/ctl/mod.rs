@@ -1,10 +1,12 @@
 //! `kvorum ctl`: the commands of the crate `ctl` in a terminal, over gRPC or JSON.
 
 pub(crate) mod address;
+mod child;
 pub(crate) mod files;
 pub(crate) mod grpc;
 mod http1;
 mod json;
+mod liveness;
 mod metrics;
 mod terminal;
 

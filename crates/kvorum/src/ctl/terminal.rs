@@ -12,7 +12,7 @@ use std::os::unix::ffi::OsStringExt;
 use tokio::process::Command;
 
 use super::grpc::Members;
-use super::{files, metrics};
+use super::{child, files, metrics};
 use crate::net::stop;
 use crate::server::offline;
 
@@ -44,8 +44,11 @@ impl Host for Terminal {
 
     fn print(&self, bytes: &[u8]) {
         let mut out = std::io::stdout().lock();
-        if out.write_all(bytes).and_then(|()| out.flush()).is_err() {
-            // Exit quietly: the reader, such as `head`, has closed the pipe.
+        if let Err(error) = out.write_all(bytes).and_then(|()| out.flush()) {
+            // Exit quietly if the reader, such as `head`, has closed the pipe.
+            if error.kind() != ErrorKind::BrokenPipe {
+                self.print_error(format!("Error: cannot write the output: {error}\n").as_bytes());
+            }
             std::process::exit(self.exit_code_of_print.load(Ordering::Relaxed).into());
         }
     }
@@ -110,7 +113,10 @@ impl Host for Terminal {
         let mut args = args.iter().map(|arg| OsString::from_vec(arg.to_vec()));
         let program = args.next().ok_or("no command")?;
         let mut command = Command::new(&program);
-        let status = command.args(args).envs(variables).kill_on_drop(true).status().await;
+        // The key of a lock has the id of a lease that no other command has.
+        let marker = variables.iter().find(|(name, _)| *name == "ETCD_LOCK_KEY");
+        let marker = marker.map(|(name, value)| format!("{name}={value}"));
+        let status = child::run(command.args(args).envs(variables), marker).await;
         let status = status.map_err(|error| format!("{}: {error}", program.display()))?;
         // Report 255 for a process that a signal has ended, because it has no exit code.
         Ok(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX))

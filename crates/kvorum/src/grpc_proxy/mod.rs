@@ -8,6 +8,7 @@
 //! ```
 
 mod cache;
+mod upstream;
 mod watches;
 
 use std::collections::BTreeMap;
@@ -24,15 +25,19 @@ use tokio::task::AbortHandle;
 use tonic_health::server::health_reporter;
 
 use self::cache::ReadCache;
-use self::watches::{WatchAnswer, Watches};
+use self::upstream::WatchAnswer;
+use self::watches::Watches;
 use crate::ctl::grpc::Members;
 use crate::log::USER_LOG;
+use crate::net::bind::bind;
 use crate::net::callers::{Callers, ToMember};
-use crate::net::listen::{self, Port, STREAMS_MAX};
+use crate::net::descriptors::Share;
+use crate::net::listen::{self, Port};
 use crate::net::origin::{self, Addresses};
 use crate::net::stop;
 use crate::net::task::{TaskHandle, TaskRequest};
 use crate::net::tls::common_name;
+use crate::net::transport::{Transport, TransportArgs};
 use crate::net::url::ListenUrl;
 use crate::server::follow::target;
 use crate::server::security;
@@ -78,16 +83,14 @@ pub(crate) struct ProxyArgs {
     /// CA certificates in PEM: each client must have a certificate that one of them has signed
     #[arg(long, value_name = "FILE", requires = "cert_file")]
     trusted_ca_file: Option<PathBuf>,
-    /// Calls that one connection may make at once
-    #[arg(long, value_name = "CALLS", default_value_t = STREAMS_MAX)]
-    max_concurrent_streams: u32,
+    #[command(flatten)]
+    transport: TransportArgs,
 }
 
 /// Serves until a signal ends the proxy.
 pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
     let scheme = if args.cert_file.is_some() { "https" } else { "http" };
-    let url: ListenUrl = format!("{scheme}://{}", args.listen_addr)
-        .parse()
+    let url = ListenUrl::of_address(scheme, &args.listen_addr)
         .map_err(|why| anyhow!("--listen-addr: {why}"))?;
     let tls = security::hub_tls(
         &args.cert_file,
@@ -108,7 +111,7 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
         ..target(args.endpoints, args.cacert.as_ref(), args.cert.as_ref().zip(args.key.as_ref()))
     });
     let members = members.map_err(|why| anyhow!("--endpoints: {why}"))?;
-    let (urls, listeners) = listen::bind("--listen-addr", &[url]).await?;
+    let (urls, listeners) = bind("--listen-addr", &[url]).await?;
     let addresses = Addresses::for_server(urls, Vec::new());
     let (task, requests) = TaskHandle::new();
     let cluster = "default";
@@ -119,8 +122,8 @@ pub(crate) async fn run(args: ProxyArgs) -> Result<()> {
         .fallback_service(Router::new().layer(middleware::from_fn(services::unknown)))
         .layer(middleware::from_fn_with_state(addresses.clone(), origin::check));
     let (stopper, stop) = stop::stop("the proxy stops");
-    let streams = args.max_concurrent_streams.min(STREAMS_MAX);
-    let port = Port { kind: "client", tls, streams, metrics: None, kv, router };
+    let (transport, connections) = (Transport::Clients(args.transport), Share::of_clients());
+    let port = Port { kind: "client", tls, transport, connections, metrics: None, kv, router };
     for listener in listeners {
         tokio::spawn(listen::accept(listener, port.clone(), stop.clone()));
     }
@@ -172,6 +175,7 @@ impl Proxy {
                         let token = call.credentials.unwrap_or_default().token;
                         self.watches.request(stream, call.request, &token, &mut self.callers);
                     }
+                    Some(Some(ToMember::Release(stream))) => self.watches.release(stream),
                     Some(Some(ToMember::End(id))) => {
                         self.watches.end(id);
                         // Abort the call, so that an unsent write does not take effect after its

@@ -2,15 +2,21 @@
 //!
 //! Each new watch is first created at the member, which checks its token and its permission. Only
 //! then does it join an equal one.
+//!
+//! An upstream watch resumes at another member if its own is lost. The watch of a client that reads
+//! too slowly is paused, and later goes on from the history with an upstream watch of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use std::time::Duration;
 
-use api::watch::{WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse};
-use api::{Error, Message as _, Result};
-use ctl::{Cluster as _, Stream as _, methods};
+use api::watch::{WatchCreateRequest, WatchRequest, WatchResponse};
+use api::{Code, Error, Message as _, Result};
+use client::Watch;
+use ctl::Cluster as _;
 use tokio::sync::mpsc;
-use tokio::task::AbortHandle;
 
+use super::upstream::{Cursor, Upstream, WatchAnswer};
 use crate::ctl::grpc::Members;
 use crate::net::callers::Callers;
 
@@ -19,6 +25,7 @@ use crate::net::callers::Callers;
 const ANSWER_BUFFER: usize = 256;
 /// The watch id in responses that belong to no single watch: progress responses and refusals.
 const NO_WATCH_ID: i64 = -1;
+const RESUME_DELAY: Duration = Duration::from_millis(100);
 
 /// Identifies a client's watch by stream id and watch id.
 type ClientWatch = (u64, i64);
@@ -31,6 +38,10 @@ pub(super) struct Watches {
     shared: BTreeMap<Vec<u8>, u64>,
     /// The number of the upstream watch that serves each client's watch.
     clients: BTreeMap<ClientWatch, u64>,
+    /// The clients' watches that have no upstream watch, because the queue of their stream is full.
+    paused: BTreeMap<ClientWatch, Cursor>,
+    /// The next id to assign on each stream.
+    next_ids: BTreeMap<u64, i64>,
     /// Pending progress requests, by stream: the upstream watches that have yet to respond, and the
     /// lowest revision reported so far.
     progress: BTreeMap<u64, (BTreeSet<u64>, i64)>,
@@ -44,23 +55,32 @@ struct UpstreamWatch {
     clients: Vec<ClientWatch>,
     /// The key in `shared`.
     shared: Option<Vec<u8>>,
-    /// The revision up to which the clients have all events.
-    revision: i64,
-    requests: mpsc::UnboundedSender<WatchRequest>,
-    task: AbortHandle,
+    cursor: Cursor,
+    stream: Upstream,
+    /// How many members in a row have refused the watch because they have no leader.
+    leaderless: usize,
 }
 
-/// A response on the upstream watch with the number `watch`.
-pub(super) struct WatchAnswer {
-    pub(super) watch: u64,
-    pub(super) answer: Result<WatchResponse>,
+fn of_stream(stream: u64) -> RangeInclusive<ClientWatch> {
+    (stream, i64::MIN)..=(stream, i64::MAX)
 }
 
 impl Watches {
     pub(super) fn new(members: Members) -> Self {
         let (sender, receiver) = mpsc::channel(ANSWER_BUFFER);
-        let (watches, shared, clients, progress) = <_>::default();
-        Self { members, watches, shared, clients, progress, last_number: 0, sender, receiver }
+        let (watches, shared, clients, paused, next_ids, progress, last_number) = <_>::default();
+        Self {
+            members,
+            watches,
+            shared,
+            clients,
+            paused,
+            next_ids,
+            progress,
+            last_number,
+            sender,
+            receiver,
+        }
     }
 
     pub(super) async fn next_answer(&mut self) -> WatchAnswer {
@@ -77,33 +97,31 @@ impl Watches {
         match request {
             WatchRequest::Create(create) => self.create(stream, create, token, callers),
             WatchRequest::Cancel(cancel) => {
-                let client = (stream, cancel.watch_id);
-                if let Some(watch) = self.clients.remove(&client) {
-                    self.unsubscribe(watch, client);
-                    let canceled = WatchResponse {
-                        watch_id: cancel.watch_id,
-                        canceled: true,
-                        ..WatchResponse::default()
-                    };
-                    callers.send(stream, Ok(canceled));
+                let (watch_id, client) = (cancel.watch_id, (stream, cancel.watch_id));
+                match self.clients.remove(&client) {
+                    Some(watch) => self.unsubscribe(watch, client),
+                    None if self.paused.remove(&client).is_some() => {}
+                    None => return,
                 }
+                let canceled = WatchResponse { watch_id, canceled: true, ..<_>::default() };
+                callers.send(stream, Ok(canceled));
             }
             WatchRequest::Progress(_) => self.request_progress(stream),
             WatchRequest::Nothing => {}
         }
     }
 
-    /// Requests the progress of all upstream watches of a stream.
+    /// Requests the progress of all upstream watches of a stream. As in etcd, there is no answer
+    /// while one of its watches is behind.
     fn request_progress(&mut self, stream: u64) {
-        let stream_watches = self.clients.range((stream, i64::MIN)..=(stream, i64::MAX));
-        let watches: BTreeSet<u64> = stream_watches.map(|(_, watch)| *watch).collect();
+        let watches: BTreeSet<u64> = self.clients.range(of_stream(stream)).map(|c| *c.1).collect();
+        if watches.is_empty() || self.paused.range(of_stream(stream)).next().is_some() {
+            return;
+        }
         for watch in watches.iter().filter_map(|watch| self.watches.get(watch)) {
-            // This fails if the watch has ended; its clients then get the error.
-            let _ = watch.requests.send(WatchRequest::Progress(WatchProgressRequest {}));
+            watch.stream.request_progress();
         }
-        if !watches.is_empty() {
-            self.progress.insert(stream, (watches, i64::MAX));
-        }
+        self.progress.insert(stream, (watches, i64::MAX));
     }
 
     fn create(
@@ -113,63 +131,70 @@ impl Watches {
         token: &str,
         callers: &mut Callers,
     ) {
-        let requested_id = create.watch_id;
-        let is_taken = |id| self.clients.contains_key(&(stream, id));
-        if requested_id != 0 && is_taken(requested_id) {
-            let refused = WatchResponse {
-                watch_id: NO_WATCH_ID,
-                created: true,
-                canceled: true,
-                cancel_reason: "mvcc: duplicate watch ID provided on the WatchStream".into(),
-                ..WatchResponse::default()
-            };
-            callers.send(stream, Ok(refused));
-            return;
-        }
-        let free_id = || (0..).find(|id| !is_taken(*id)).unwrap_or_default();
-        let client = (stream, if requested_id == 0 { free_id() } else { requested_id });
+        let is_taken = |id| {
+            self.clients.contains_key(&(stream, id)) || self.paused.contains_key(&(stream, id))
+        };
+        let id = match create.watch_id {
+            // As in etcd, an assigned id is not assigned again after its watch has ended.
+            0 => {
+                let next_id = self.next_ids.entry(stream).or_default();
+                let id = (*next_id..).find(|id| !is_taken(*id)).unwrap_or_default();
+                *next_id = id + 1;
+                id
+            }
+            id if is_taken(id) => {
+                let refused = WatchResponse {
+                    watch_id: NO_WATCH_ID,
+                    created: true,
+                    canceled: true,
+                    cancel_reason: "mvcc: duplicate watch ID provided on the WatchStream".into(),
+                    ..WatchResponse::default()
+                };
+                callers.send(stream, Ok(refused));
+                return;
+            }
+            id => id,
+        };
         let create = WatchCreateRequest { watch_id: 0, ..create };
         // Only watches from the current revision are shared. Others must first replay history.
         let shared = (create.start_revision == 0)
             .then(|| [create.encode_to_vec().as_slice(), token.as_bytes()].concat());
         match self.members.with_token(Some(token).filter(|token| !token.is_empty())) {
-            Ok(members) => self.open(&members, create, shared, client),
-            Err(_) => drop(callers.send(stream, Err(Error::InvalidAuthToken))),
+            Ok(members) => {
+                self.open(Cursor { watch: Watch::new(create), members }, shared, (stream, id));
+            }
+            Err(_) => self.fail(stream, Error::InvalidAuthToken, callers),
         }
     }
 
-    fn open(
-        &mut self,
-        members: &Members,
-        create: WatchCreateRequest,
-        shared: Option<Vec<u8>>,
-        client: ClientWatch,
-    ) {
+    fn open(&mut self, mut cursor: Cursor, shared: Option<Vec<u8>>, client: ClientWatch) {
         self.last_number += 1;
-        let (number, sender) = (self.last_number, self.sender.clone());
-        let (requests, mut request_receiver) = mpsc::unbounded_channel();
-        let mut answers = members.open::<methods::Watch>(WatchRequest::Create(create));
-        let task = tokio::spawn(async move {
-            loop {
-                let answer = tokio::select! {
-                    Some(request) = request_receiver.recv() => {
-                        answers.send(request);
-                        continue;
-                    }
-                    answer = answers.next() => answer,
-                };
-                let lost = || Err(Error::Unavailable("the member has ended the watch".into()));
-                let answer = answer.unwrap_or_else(lost);
-                let is_last = answer.is_err();
-                if sender.send(WatchAnswer { watch: number, answer }).await.is_err() || is_last {
-                    return;
-                }
-            }
-        });
-        let task = task.abort_handle();
-        let watch = UpstreamWatch { clients: vec![client], shared, revision: 0, requests, task };
+        let number = self.last_number;
+        let stream = Upstream::open(&mut cursor, Duration::ZERO, (number, self.sender.clone()));
+        let watch = UpstreamWatch { clients: vec![client], shared, cursor, stream, leaderless: 0 };
         self.watches.insert(number, watch);
         self.clients.insert(client, number);
+    }
+
+    /// Goes on with the paused watches of a stream.
+    pub(super) fn release(&mut self, stream: u64) {
+        let paused: Vec<_> = self.paused.extract_if(of_stream(stream), |_, _| true).collect();
+        for (client, cursor) in paused {
+            self.open(cursor, None, client);
+        }
+    }
+
+    /// Pauses the clients of an upstream watch whose queues are full.
+    fn pause_slow_clients(&mut self, number: u64, callers: &Callers) {
+        let Some(watch) = self.watches.get(&number) else { return };
+        let slow = watch.clients.iter().filter(|(stream, _)| callers.is_full(*stream));
+        let slow: Vec<_> = slow.map(|client| (*client, watch.cursor.clone())).collect();
+        for (client, cursor) in slow {
+            self.progress.remove(&client.0);
+            self.clients.remove(&client);
+            self.paused.insert(client, cursor);
+            self.unsubscribe(number, client);
+        }
     }
 
     /// Forwards an upstream response to all clients of the watch.
@@ -179,40 +204,89 @@ impl Watches {
         answer: Result<WatchResponse>,
         callers: &mut Callers,
     ) {
-        let Some(watch) = self.watches.get_mut(&number) else { return };
-        let response = match answer {
+        let mut response = match answer {
             Ok(response) => response,
-            Err(error) => {
-                let streams: BTreeSet<u64> = watch.clients.iter().map(|client| client.0).collect();
-                for stream in streams {
-                    callers.send(stream, Err(error.clone()));
-                    self.end(stream);
-                }
-                return;
-            }
+            Err(error) => return self.handle_error(number, &error, callers),
         };
-        watch.revision = watch.revision.max(response.header.revision);
-        if response.watch_id == NO_WATCH_ID && !response.canceled {
-            return self.handle_progress(number, response, callers);
+        if !response.events.is_empty() {
+            self.pause_slow_clients(number, callers);
         }
-        if response.created && !response.canceled {
-            // The member has allowed the watch, so it joins an equal one, or lets others join it.
-            let shared = watch.shared.clone();
-            let existing = shared.map_or(number, |key| *self.shared.entry(key).or_insert(number));
-            if existing != number {
-                let client = watch.clients[0];
-                return self.join(client, (number, existing), response, callers);
+        let Some(watch) = self.watches.get_mut(&number) else { return };
+        let is_resumed = response.created && watch.cursor.watch.revision().is_some();
+        watch.leaderless = 0;
+        if is_resumed && response.needs_login() {
+            // Only the clients can log in again. They do so when they resume their streams.
+            let error = Error::Unavailable("the watch needs a new token; watch again".into());
+            for (stream, _) in watch.clients.clone() {
+                self.fail(stream, error.clone(), callers);
             }
+            return;
         }
+        if is_resumed && self.progress.values().any(|(waiting, _)| waiting.contains(&number)) {
+            watch.stream.request_progress();
+        }
+        if !response.canceled && !watch.cursor.watch.filter_response(&mut response) {
+            return;
+        }
+        response.created &= !is_resumed;
+        match (response.created, response.canceled) {
+            (false, false) if response.watch_id == NO_WATCH_ID => {
+                return self.handle_progress(number, response, callers);
+            }
+            // The member has allowed the watch, so it joins an equal one, or lets others join it.
+            (true, false) => {
+                let shared = watch.shared.clone();
+                let other = shared.map_or(number, |key| *self.shared.entry(key).or_insert(number));
+                if other != number {
+                    let client = watch.clients[0];
+                    return self.join(client, (number, other), response, callers);
+                }
+            }
+            _ => {}
+        }
+        let (is_refused, is_canceled) = (response.created && response.canceled, response.canceled);
+        let pieces = match watch.cursor.watch.request().fragment {
+            true => response.into_fragments(),
+            false => vec![response],
+        };
         for (stream, id) in watch.clients.clone() {
-            let is_refused = response.created && response.canceled;
             let watch_id = if is_refused { NO_WATCH_ID } else { id };
-            callers.send(stream, Ok(WatchResponse { watch_id, ..response.clone() }));
-            if response.canceled {
+            for piece in &pieces {
+                callers.send(stream, Ok(WatchResponse { watch_id, ..piece.clone() }));
+            }
+            if is_canceled {
                 self.clients.remove(&(stream, id));
                 self.unsubscribe(number, (stream, id));
             }
         }
+    }
+
+    /// Resumes a watch whose member is unavailable. Any other error ends its clients' streams,
+    /// and so does the lack of a leader at all members, for clients that require one.
+    fn handle_error(&mut self, number: u64, error: &Error, callers: &mut Callers) {
+        let Some(watch) = self.watches.get_mut(&number) else { return };
+        let resumes = error.code() == Code::Unavailable;
+        if resumes {
+            let answers = (number, self.sender.clone());
+            watch.stream = Upstream::open(&mut watch.cursor, RESUME_DELAY, answers);
+        }
+        watch.leaderless += usize::from(*error == Error::NoLeader);
+        let has_no_leader = watch.leaderless >= self.members.endpoints();
+        for (stream, _) in watch.clients.clone() {
+            match resumes {
+                false => self.fail(stream, error.clone(), callers),
+                true if has_no_leader && callers.requires_leader(stream) => {
+                    self.fail(stream, Error::NoLeader, callers);
+                }
+                true => {}
+            }
+        }
+    }
+
+    /// Ends a stream with an error.
+    fn fail(&mut self, stream: u64, error: Error, callers: &mut Callers) {
+        callers.send(stream, Err(error));
+        self.end(stream);
     }
 
     /// Moves a client from its own upstream watch, which has answered `created`, to a shared one.
@@ -226,7 +300,8 @@ impl Watches {
         let (stream, id) = client;
         let watch = self.watches.get_mut(&shared).expect("`shared` lists only open watches");
         watch.clients.push(client);
-        (created.watch_id, created.header.revision) = (id, watch.revision);
+        created.watch_id = id;
+        created.header.revision = watch.cursor.watch.revision().unwrap_or_default();
         callers.send(stream, Ok(created));
         self.clients.insert(client, shared);
         // A pending progress request must now wait for the shared watch.
@@ -255,7 +330,9 @@ impl Watches {
     /// Ends all watches of a stream.
     pub(super) fn end(&mut self, stream: u64) {
         self.progress.remove(&stream);
-        let ended = self.clients.extract_if((stream, i64::MIN)..=(stream, i64::MAX), |_, _| true);
+        self.next_ids.remove(&stream);
+        self.paused.extract_if(of_stream(stream), |_, _| true).for_each(drop);
+        let ended = self.clients.extract_if(of_stream(stream), |_, _| true);
         for (client, watch) in ended.collect::<Vec<_>>() {
             self.unsubscribe(watch, client);
         }
@@ -268,7 +345,6 @@ impl Watches {
         let (stream, _) = client;
         let is_used_by_stream = watch.clients.iter().any(|(other, _)| *other == stream);
         if watch.clients.is_empty() {
-            watch.task.abort();
             if let Some(shared) = &watch.shared
                 && self.shared.get(shared) == Some(&number)
             {

@@ -25,10 +25,13 @@ use tonic_health::server::health_reporter;
 use self::bindings::Bindings;
 pub(crate) use self::open::open;
 use crate::args::HubArgs;
-use crate::net::listen::{Port, STREAMS_MAX};
+use crate::net::bind::bind;
+use crate::net::descriptors::Share;
+use crate::net::listen::Port;
 use crate::net::origin::{self, Addresses};
 use crate::net::relay::{RelayHandle, RelayRoute, Sockets, accept_socket};
 use crate::net::site::Site;
+use crate::net::transport::{Transport, TransportArgs};
 use crate::net::{listen, site, stop};
 use crate::server::security;
 use crate::services::{self, Backend, Consoles, Services};
@@ -39,7 +42,7 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
     let build = site.build()?;
     let tls = security::hub_tls(&args.cert_file, &args.key_file, None, &args.listen_client_urls)?;
     // Bind first, so that no data directory is created if a port is in use.
-    let (urls, listeners) = listen::bind("--listen-client-urls", &args.listen_client_urls).await?;
+    let (urls, listeners) = bind("--listen-client-urls", &args.listen_client_urls).await?;
     let mut bindings = Bindings::open(&args.data_dir)?;
     let urls = [args.advertise_client_urls, urls].concat();
     let addresses = Addresses::new(urls).with_cors_origins(args.cors);
@@ -68,7 +71,10 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
             .fallback_service(pages.layer(middleware::from_fn(services::unsupported_by_hub))),
     };
     let router = router.layer(middleware::from_fn_with_state(addresses, origin::check));
-    let port = Port { kind: "client", tls, streams: STREAMS_MAX, metrics: None, kv, router };
+    let transport =
+        if public { Transport::Strict } else { Transport::Clients(TransportArgs::default()) };
+    let connections = Share::of_clients();
+    let port = Port { kind: "client", tls, transport, connections, metrics: None, kv, router };
     for listener in listeners {
         tokio::spawn(listen::accept(listener, port.clone(), stop.clone()));
     }

@@ -4,27 +4,47 @@ use std::time::{Duration, Instant};
 
 use node::Counts;
 
-/// The default of etcd's `--warning-apply-duration`.
-const SLOW_APPLY: Duration = Duration::from_millis(100);
+use crate::log::{SLOW_APPLY, Throttle};
+
+/// The warnings about slow entries in one second.
+const WARNINGS_PER_SECOND: u32 = 10;
 
 /// Measures how long the next committed entry has waited to be applied.
-#[derive(Default)]
 pub(super) struct ApplyTimer {
+    /// The value of `--warning-apply-duration`.
+    pub(super) expected: Duration,
     applied: u64,
     waiting_since: Option<Instant>,
+    warnings: Throttle,
+}
+
+impl Default for ApplyTimer {
+    fn default() -> Self {
+        let warnings = Throttle::new(WARNINGS_PER_SECOND);
+        Self { expected: SLOW_APPLY, applied: 0, waiting_since: None, warnings }
+    }
 }
 
 impl ApplyTimer {
     /// Records a turn (one iteration of the node's event loop) from `began` to `now`. Returns
-    /// whether the turn, or a single entry that took several turns, exceeded [`SLOW_APPLY`]. A long
-    /// backlog of quick entries does not count.
+    /// whether the turn, or a single entry that took several turns, was slow, and logs it then. A
+    /// long backlog of quick entries does not count.
     pub(super) fn is_slow(&mut self, began: Instant, now: Instant, counts: &Counts) -> bool {
         let waiting_since = self.waiting_since.unwrap_or(began);
         let has_applied = counts.applied > self.applied;
         self.applied = counts.applied;
         let has_backlog = counts.applied < counts.committed;
         self.waiting_since = has_backlog.then_some(if has_applied { now } else { waiting_since });
-        now - began > SLOW_APPLY || (has_applied && now - waiting_since > SLOW_APPLY)
+        let took = now - if has_applied { waiting_since } else { began };
+        if took > self.expected && self.warnings.allows() {
+            tracing::warn!(
+                ?took,
+                "expected-duration" = ?self.expected,
+                "applied-index" = counts.applied,
+                "apply request took too long"
+            );
+        }
+        took > self.expected
     }
 }
 

@@ -9,6 +9,7 @@ use api::{Error, Result};
 use tokio::sync::oneshot;
 
 use super::leader::LeaderTracker;
+use super::queue::Fill;
 use super::task::{TaskRequest, WatchSender};
 
 pub(crate) struct Callers {
@@ -26,6 +27,8 @@ struct PendingCall {
 pub(crate) enum ToMember {
     Call(Call),
     Watch(u64, WatchCall),
+    /// The stream, whose queue was full, can take events again.
+    Release(u64),
     /// The caller has disconnected.
     End(u64),
 }
@@ -64,6 +67,9 @@ impl Callers {
             }
             // Drop the request: the stream has already ended with an error, which its caller gets.
             TaskRequest::Send { .. } => {}
+            TaskRequest::Writable { id } => {
+                return self.streams.get(&id)?.usage.is_writable().then_some(ToMember::Release(id));
+            }
             TaskRequest::End { id } => {
                 let was_pending =
                     self.calls.remove(&id).is_some() | self.streams.remove(&id).is_some();
@@ -94,13 +100,23 @@ impl Callers {
         }
     }
 
-    /// Sends a response on a watch stream. Returns false if the stream has ended.
-    pub(crate) fn send(&mut self, id: u64, result: Result<WatchResponse>) -> bool {
-        let is_open = self.streams.get(&id).is_some_and(|answers| answers.send(result));
-        if !is_open {
-            self.streams.remove(&id);
+    /// Sends a response on a watch stream. Returns the state of its queue; `None` if the stream has
+    /// ended.
+    pub(crate) fn send(&mut self, id: u64, result: Result<WatchResponse>) -> Option<Fill> {
+        if result.is_ok() {
+            return Some(self.streams.get(&id)?.send(result));
         }
-        is_open
+        self.streams.remove(&id)?.send(result);
+        None
+    }
+
+    /// Whether the queue of a watch stream is full, until [`ToMember::Release`].
+    pub(crate) fn is_full(&self, id: u64) -> bool {
+        self.streams.get(&id).is_some_and(|answers| answers.usage.is_full())
+    }
+
+    pub(crate) fn requires_leader(&self, id: u64) -> bool {
+        self.streams.get(&id).is_some_and(|answers| answers.requires_leader)
     }
 
     /// Ends the streams that require a leader, if there has been none for too long. Returns their
@@ -138,24 +154,20 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stream_that_is_read_too_slowly_ends() {
+    async fn a_full_stream_is_released_once_it_is_read() {
         let (mut callers, (task, mut requests)) = (Callers::new(1000), TaskHandle::new());
         let mut stream = task.watch(CallOptions::default());
         assert!(handle_next(&mut callers, &mut requests).is_none());
-        let kv = KeyValue { value: vec![0; 20 * 1024 * 1024].into(), ..KeyValue::default() };
-        let event = Event { kv, ..Event::default() };
-        let mut send = || {
-            let events = vec![event.clone()];
-            callers.send(1, Ok(WatchResponse { events, ..WatchResponse::default() }))
-        };
-        assert!(send());
+        let value = vec![0; api::limits::WATCH_QUEUE_BYTES * 3 / 4].into();
+        let events = vec![Event { kv: KeyValue { value, ..<_>::default() }, ..<_>::default() }];
+        let response = WatchResponse { events, ..WatchResponse::default() };
+        assert_eq!(callers.send(1, Ok(response.clone())), Some(Fill::Unchanged));
+        assert_eq!(callers.send(1, Ok(response)), Some(Fill::Full));
         stream.next().await.expect("the first response");
-        assert!(send() && !send(), "two unread responses exceed the limit");
-        stream.next().await.expect("the buffered response");
-        let error = stream.next().await.expect_err("the stream has ended");
-        assert!(error.text().contains("too slowly"), "{error}");
-        drop(stream);
-        assert!(handle_next(&mut callers, &mut requests).is_none(), "the stream has already ended");
+        assert!(requests.is_empty() && callers.is_full(1), "the queue is still over half full");
+        stream.next().await.expect("the second response");
+        assert!(matches!(handle_next(&mut callers, &mut requests), Some(ToMember::Release(1))));
+        assert!(!callers.is_full(1));
     }
 
     #[tokio::test]

@@ -1,4 +1,4 @@
-//! A stream wrapper that counts the bytes of client connections for the metrics.
+//! A stream wrapper that accounts for a connection: its descriptor, and its bytes for the metrics.
 
 use std::io::{IoSlice, Result};
 use std::pin::Pin;
@@ -6,19 +6,22 @@ use std::task::{Context, Poll};
 
 use prometheus::IntCounter;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::sync::OwnedSemaphorePermit;
 
 use crate::metrics::Metrics;
 
 /// A connection, and the counters of the bytes that it receives and sends.
 pub(crate) struct Metered<S> {
     stream: S,
+    /// The permit for the descriptor. It stays with the stream when that becomes a WebSocket.
+    _permit: OwnedSemaphorePermit,
     counters: Option<(IntCounter, IntCounter)>,
 }
 
 impl<S> Metered<S> {
     /// Counts the bytes of `stream` in these metrics, if there are any.
-    pub(crate) fn new(stream: S, metrics: Option<&Metrics>) -> Self {
-        Self { stream, counters: metrics.map(Metrics::client_counters) }
+    pub(crate) fn new(stream: S, permit: OwnedSemaphorePermit, metrics: Option<&Metrics>) -> Self {
+        Self { stream, _permit: permit, counters: metrics.map(Metrics::client_counters) }
     }
 
     fn sent(&self, polled: &Poll<Result<usize>>) {

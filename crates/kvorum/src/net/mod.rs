@@ -9,9 +9,11 @@
 //!            └────────┘  └──────────────┘
 //! ```
 
+pub(crate) mod bind;
 pub(crate) mod callers;
 pub(crate) mod calls;
 pub(crate) mod connection;
+pub(crate) mod descriptors;
 pub(crate) mod embedded;
 pub(crate) mod leader;
 pub(crate) mod link;
@@ -27,6 +29,7 @@ pub(crate) mod socket;
 pub(crate) mod stop;
 pub(crate) mod task;
 pub(crate) mod tls;
+pub(crate) mod transport;
 mod unix;
 pub(crate) mod upgrade;
 pub(crate) mod url;

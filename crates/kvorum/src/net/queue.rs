@@ -52,9 +52,9 @@ pub(super) struct Dequeued {
     pub(super) became_writable: bool,
 }
 
-/// The fill level of the queue, which both ends share.
+/// The fill level of a queue, which both ends share. The queue of a watch stream has one too.
 #[derive(Clone)]
-struct SharedUsage(Arc<Mutex<Usage>>);
+pub(super) struct SharedUsage(Arc<Mutex<Usage>>);
 
 struct Usage {
     bytes: usize,
@@ -68,8 +68,7 @@ struct Usage {
 /// Creates both ends of a queue that is full above `full_bytes`.
 pub(super) fn queue(full_bytes: usize) -> (Queue, QueueReceiver) {
     let (sender, receiver) = mpsc::unbounded_channel();
-    let usage = Usage { bytes: 0, full_bytes, is_full: false, is_notified: false };
-    let usage = SharedUsage(Arc::new(Mutex::new(usage)));
+    let usage = SharedUsage::new(full_bytes);
     (Queue { sender, usage: usage.clone() }, QueueReceiver { receiver, usage })
 }
 
@@ -85,10 +84,7 @@ impl Queue {
     /// the queue has filled up again meanwhile, this returns false and another notification
     /// follows.
     pub(crate) fn is_writable(&self) -> bool {
-        let mut usage = self.usage.lock();
-        usage.is_notified = false;
-        usage.is_full = usage.is_full && !usage.is_low();
-        !usage.is_full
+        self.usage.is_writable()
     }
 
     /// Ends the link after all items that were added before.
@@ -126,25 +122,42 @@ impl QueueReceiver {
 }
 
 impl SharedUsage {
+    pub(super) fn new(full_bytes: usize) -> Self {
+        let usage = Usage { bytes: 0, full_bytes, is_full: false, is_notified: false };
+        Self(Arc::new(Mutex::new(usage)))
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.lock().is_full
+    }
+
+    /// Takes a notification of free space, as [`Queue::is_writable`] does.
+    pub(super) fn is_writable(&self) -> bool {
+        let mut usage = self.lock();
+        usage.is_notified = false;
+        usage.is_full = usage.is_full && !usage.is_low();
+        !usage.is_full
+    }
+
     fn lock(&self) -> MutexGuard<'_, Usage> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn add(&self, bytes: usize) -> Fill {
+    pub(super) fn add(&self, bytes: usize) -> Fill {
         let mut usage = self.lock();
         usage.bytes += bytes;
-        if usage.bytes > limits::LINK_QUEUE_BYTES {
-            Fill::Slow
-        } else if usage.bytes > usage.full_bytes && !usage.is_full {
+        if usage.bytes > usage.full_bytes && !usage.is_full {
             usage.is_full = true;
             Fill::Full
+        } else if usage.bytes > limits::LINK_QUEUE_BYTES {
+            Fill::Slow
         } else {
             Fill::Unchanged
         }
     }
 
     /// Subtracts bytes. Returns whether to notify the sender of free space.
-    fn subtract(&self, bytes: usize) -> bool {
+    pub(super) fn subtract(&self, bytes: usize) -> bool {
         let mut usage = self.lock();
         usage.bytes -= bytes;
         let notify = usage.is_full && !usage.is_notified && usage.is_low();

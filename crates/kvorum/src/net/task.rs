@@ -6,17 +6,20 @@
 //!         ◄──────── answer ───────────────┤
 //!  stream ◄─ Stream ◄───── WatchSender ───┘   never blocks the task
 //! ```
+//!
+//! When the queue of a watch stream is full, the task holds its session at the member. The watches
+//! go on from the history once the caller has read half of the queue.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use api::limits::WATCH_QUEUE_BYTES;
 use api::session::{Call, Credentials, Request, Response, WatchCall};
 use api::watch::{WatchRequest, WatchResponse};
 use api::{Error, Result};
 use tokio::sync::{mpsc, oneshot};
 
-/// The limit on the buffered bytes of a watch stream. A stream that exceeds it is ended.
-const MAX_BUFFERED_BYTES: usize = 32 * 1024 * 1024;
+use super::queue::{Fill, SharedUsage};
 
 /// A request to the task. Each call and each stream has an id of its own, from 1.
 pub(crate) enum TaskRequest {
@@ -26,6 +29,8 @@ pub(crate) enum TaskRequest {
     Open { id: u64, answers: WatchSender },
     /// Sends a request on a watch stream.
     Send { id: u64, call: WatchCall },
+    /// The full queue of a watch stream has space again.
+    Writable { id: u64 },
     /// The caller of a call or a stream has disconnected.
     End { id: u64 },
 }
@@ -63,14 +68,14 @@ pub(crate) struct Stream {
     id: u64,
     sender: mpsc::UnboundedSender<TaskRequest>,
     queue: mpsc::UnboundedReceiver<Result<WatchResponse>>,
-    buffered_bytes: Arc<AtomicUsize>,
+    usage: SharedUsage,
     credentials: Option<Credentials>,
 }
 
 /// The task's end of a watch stream.
 pub(crate) struct WatchSender {
     queue: mpsc::UnboundedSender<Result<WatchResponse>>,
-    buffered_bytes: Arc<AtomicUsize>,
+    pub(super) usage: SharedUsage,
     /// Whether the stream ends when there is no leader.
     pub(super) requires_leader: bool,
 }
@@ -113,11 +118,10 @@ impl TaskHandle {
     /// Opens a watch stream. If it requires a leader, it ends when there is none for too long.
     pub(crate) fn watch(&self, options: CallOptions) -> Stream {
         let CallOptions { requires_leader, credentials } = options;
-        let (id, buffered_bytes) = (self.next_id(), Arc::<AtomicUsize>::default());
+        let (id, usage) = (self.next_id(), SharedUsage::new(WATCH_QUEUE_BYTES));
         let (answers, queue) = mpsc::unbounded_channel();
-        let answers =
-            WatchSender { queue: answers, buffered_bytes: buffered_bytes.clone(), requires_leader };
-        let stream = Stream { id, sender: self.sender.clone(), queue, buffered_bytes, credentials };
+        let answers = WatchSender { queue: answers, usage: usage.clone(), requires_leader };
+        let stream = Stream { id, sender: self.sender.clone(), queue, usage, credentials };
         stream.send_to_task(TaskRequest::Open { id, answers });
         stream
     }
@@ -146,7 +150,9 @@ impl Stream {
     pub(crate) async fn next(&mut self) -> Result<WatchResponse> {
         // The task closes the channel without sending an error only when the process is stopping.
         let response = self.queue.recv().await.unwrap_or(Err(Error::Stopped))?;
-        self.buffered_bytes.fetch_sub(size(&response), Ordering::Relaxed);
+        if self.usage.subtract(size(&response)) {
+            self.send_to_task(TaskRequest::Writable { id: self.id });
+        }
         Ok(response)
     }
 }
@@ -158,29 +164,16 @@ impl Drop for Stream {
 }
 
 impl WatchSender {
-    /// Sends a response to the caller. Returns false if this ends the stream, because the response
-    /// is an error or the caller reads too slowly.
-    pub(super) fn send(&self, result: Result<WatchResponse>) -> bool {
-        let size = result.as_ref().map_or(0, size);
-        let before = self.buffered_bytes.fetch_add(size, Ordering::Relaxed);
-        let result = match before > 0 && before + size > MAX_BUFFERED_BYTES {
-            true => Err(Error::Unavailable(
-                "the watch stream is read too slowly; watch again from the last revision seen"
-                    .into(),
-            )),
-            false => result,
-        };
-        let is_open = result.is_ok();
+    /// Queues a response for the caller. An error ends the stream.
+    pub(super) fn send(&self, result: Result<WatchResponse>) -> Fill {
+        let fill = self.usage.add(result.as_ref().map_or(0, size));
         // This fails if the caller has dropped its stream; a `TaskRequest::End` then follows.
         let _ = self.queue.send(result);
-        is_open
+        fill
     }
 }
 
 /// The approximate size of a response in memory.
 fn size(response: &WatchResponse) -> usize {
-    let pair = |kv: &api::kv::KeyValue| size_of_val(kv) + kv.key.len() + kv.value.len();
-    let events = response.events.iter();
-    size_of_val(response)
-        + events.map(|e| pair(&e.kv) + e.prev_kv.as_ref().map_or(0, pair)).sum::<usize>()
+    size_of_val(response) + size_of_val(&*response.events) + response.event_bytes()
 }

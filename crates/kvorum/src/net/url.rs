@@ -8,7 +8,7 @@ use http::uri::Authority;
 
 /// A URL to listen on or to connect to: `http://HOST:PORT`, `https://HOST:PORT`, `unix://FILE`, or
 /// `unixs://FILE` with TLS.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Eq)]
 pub(crate) struct ListenUrl {
     /// A name or an IP address, without brackets; for a Unix socket, the path of its file.
     pub(crate) host: String,
@@ -23,6 +23,12 @@ impl ListenUrl {
     /// A URL for clear text.
     pub(crate) fn plain(host: &str, port: u16) -> Self {
         Self { host: host.into(), port, tls: false, is_unix: false }
+    }
+
+    /// Parses `HOST:PORT` of a flag such as `--listen-addr`. As in Go, no host means all addresses.
+    pub(crate) fn of_address(scheme: &str, address: &str) -> Result<Self, String> {
+        let host = if address.starts_with(':') { "0.0.0.0" } else { "" };
+        format!("{scheme}://{host}{address}").parse()
     }
 
     pub(crate) fn scheme(&self) -> &'static str {
@@ -44,7 +50,15 @@ impl ListenUrl {
     }
 
     pub(crate) fn ip(&self) -> Option<IpAddr> {
-        self.host.parse().ok()
+        self.host.parse().ok().map(|ip: IpAddr| ip.to_canonical())
+    }
+}
+
+/// All spellings of an IP address are equal.
+impl PartialEq for ListenUrl {
+    fn eq(&self, other: &Self) -> bool {
+        (self.port, self.scheme()) == (other.port, other.scheme())
+            && (self.host == other.host || self.ip().is_some_and(|ip| other.ip() == Some(ip)))
     }
 }
 
@@ -106,6 +120,8 @@ mod tests {
         let url = |host: &str, port| Ok(ListenUrl::plain(host, port));
         assert_eq!("http://127.0.0.1:2379".parse(), url("127.0.0.1", 2379));
         assert_eq!("http://[::1]:80/".parse(), url("::1", 80));
+        assert_eq!("http://[0:0:0:0:0:0:0:0001]:80".parse(), url("::1", 80));
+        assert_eq!(ListenUrl::of_address("http", ":80"), url("0.0.0.0", 80));
         assert_eq!("http://My.Host:0".parse(), url("my.host", 0));
         assert_eq!("https://h:1".parse(), Ok(ListenUrl { tls: true, ..ListenUrl::plain("h", 1) }));
         assert_eq!(" HTTP://h:1 ".parse(), url("h", 1));

@@ -16,10 +16,10 @@ use api::kv::CompactionRequest;
 use api::report::{MemberReport, Role};
 use api::session::Request;
 use clap::ValueEnum;
-use sidecar::parse_duration;
 use tokio::sync::watch::Receiver;
 use tokio::time::{Instant, sleep};
 
+use crate::args::parse_period;
 use crate::net::task::{CallOptions, TaskHandle};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
@@ -48,24 +48,29 @@ impl Retention {
     /// Reads etcd's flags; `None` if all history is kept.
     pub(crate) fn new(mode: Mode, text: &str) -> Result<Option<Self>> {
         let flag_error = |why: String| anyhow!("--auto-compaction-retention: {why}");
-        let number: Option<i64> = text.parse().ok();
+        let number: Option<i64> = if text.is_empty() { Some(0) } else { text.parse().ok() };
         Ok(match (mode, number) {
             (_, Some(0)) => None,
             (_, Some(number)) if number < 0 => {
                 return Err(flag_error(format!("{text} is negative")));
             }
             (Mode::Revision, Some(number)) => Some(Self::Revisions(number)),
-            (Mode::Revision, None) => {
-                return Err(flag_error(format!("{text:?} is not a number of revisions")));
-            }
             (Mode::Periodic, Some(hours)) => {
-                let hours = u32::try_from(hours).map_err(|error| flag_error(error.to_string()))?;
-                Some(Self::Period(HOUR * hours))
+                Some(Self::Period(HOUR * u32::try_from(hours).unwrap_or(u32::MAX)))
             }
-            (Mode::Periodic, None) => {
-                let period = parse_duration(text).map_err(flag_error)?;
-                (period > Duration::ZERO).then_some(Self::Period(period))
-            }
+            (_, None) => match (mode, parse_period(text).map_err(flag_error)?) {
+                (_, Duration::ZERO) => None,
+                (Mode::Periodic, period) => Some(Self::Period(period)),
+                (Mode::Revision, period) => {
+                    let count = i64::try_from(period.as_nanos()).unwrap_or(i64::MAX);
+                    tracing::warn!(
+                        "--auto-compaction-retention={text} is a time, but the mode is revision: \
+                         as in etcd, {count} revisions are kept, one for each nanosecond. To keep \
+                         that time, set --auto-compaction-mode=periodic"
+                    );
+                    Some(Self::Revisions(count))
+                }
+            },
         })
     }
 }
@@ -195,8 +200,11 @@ mod tests {
         assert_eq!(read(Mode::Periodic, "1"), Ok(Some(Retention::Period(HOUR))));
         assert_eq!(read(Mode::Periodic, "5m"), Ok(Some(Retention::Period(MINUTE * 5))));
         assert_eq!(read(Mode::Revision, "7"), Ok(Some(Retention::Revisions(7))));
-        for (mode, text) in [(Mode::Revision, "5m"), (Mode::Periodic, "-1"), (Mode::Periodic, "x")]
-        {
+        assert_eq!(read(Mode::Revision, "1s"), Ok(Some(Retention::Revisions(1_000_000_000))));
+        assert_eq!(read(Mode::Periodic, "+1h"), Ok(Some(Retention::Period(HOUR))));
+        assert_eq!(read(Mode::Periodic, "-1h"), Ok(None));
+        assert_eq!((read(Mode::Periodic, ""), read(Mode::Revision, "")), (Ok(None), Ok(None)));
+        for (mode, text) in [(Mode::Revision, "x"), (Mode::Periodic, "-1"), (Mode::Periodic, "x")] {
             let error = read(mode, text).expect_err(text);
             assert!(error.contains("--auto-compaction-retention"), "{error}");
         }

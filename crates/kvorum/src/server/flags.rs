@@ -12,7 +12,6 @@ use node::{
     DEFAULT_TOKEN, DirectoryOwner, Logins, MembershipConfig, SignedTokens, StorageLimits, Timing,
     Urls,
 };
-use sidecar::parse_duration;
 
 use super::CLUSTER;
 use super::access::AccessArgs;
@@ -25,9 +24,10 @@ use super::old_format::PeerUrls;
 use super::requests::RequestArgs;
 use super::security::TlsArgs;
 use crate::archive::ArchiveArgs;
+use crate::args::parse_period;
 use crate::log::LogArgs;
-use crate::net::listen::STREAMS_MAX;
 use crate::net::site::Site;
+use crate::net::transport::TransportArgs;
 use crate::net::url::ListenUrl;
 
 /// The value of `--auth-token` for tokens that members keep in memory.
@@ -120,7 +120,7 @@ pub(crate) struct ServerArgs {
         long,
         value_name = "DURATION",
         default_value = "10m",
-        value_parser = parse_duration
+        value_parser = parse_period
     )]
     watch_progress_notify_interval: Duration,
     /// The most committed entries before their changes are flushed from memory to the store
@@ -168,6 +168,8 @@ pub(crate) struct ServerArgs {
     pub(crate) archive: ArchiveArgs,
     #[command(flatten)]
     requests: RequestArgs,
+    #[command(flatten)]
+    pub(super) transport: TransportArgs,
     /// `extensive` also measures how long gRPC calls take
     #[arg(long, value_enum, default_value = "basic")]
     metrics: MetricsLevel,
@@ -207,8 +209,6 @@ pub(crate) struct Settings {
     pub(crate) listen_client: Vec<ListenUrl>,
     pub(crate) listen_http: Vec<ListenUrl>,
     pub(crate) listen_metrics: Vec<ListenUrl>,
-    /// The limit on concurrent calls on one connection.
-    pub(crate) streams: u32,
     /// Whether to measure how long gRPC calls take.
     pub(crate) measures_calls: bool,
     pub(crate) advertise_client: Vec<ListenUrl>,
@@ -287,7 +287,6 @@ impl ServerArgs {
             listen_client,
             listen_http: self.listen_client_http_urls.clone(),
             listen_metrics: self.listen_metrics_urls.clone(),
-            streams: self.requests.max_concurrent_streams.min(STREAMS_MAX),
             measures_calls: self.metrics == MetricsLevel::Extensive,
             advertise_client: or_default(&self.advertise_client_urls, local(2379)),
             listen_peer: if is_dialed { self.listen_peer_urls.clone() } else { Vec::new() },
@@ -322,7 +321,7 @@ impl ServerArgs {
     fn signed_tokens(&self) -> Result<Option<Arc<Jwt>>> {
         let (kind, options) = self.auth_token.split_once(',').unwrap_or((&self.auth_token, ""));
         match kind {
-            SIMPLE => Ok(None),
+            SIMPLE | "" => Ok(None),
             "jwt" => Ok(Some(Arc::new(Jwt::new(options).context("--auth-token")?))),
             _ => bail!("--auth-token: expected simple or jwt, not {kind:?}"),
         }

@@ -125,7 +125,7 @@ impl Upstream for Members {
     }
 
     fn fail_over(&self) {
-        self.try_next_endpoint();
+        Cluster::fail_over(self);
     }
 
     fn connection_error(&self) -> Option<String> {

@@ -28,7 +28,7 @@ use anyhow::{Context, Result, anyhow};
 use api::Error;
 use api::frame::CloseCode;
 use api::report::{MemberReport, Role};
-use api::session::{Answer, ClientMessage, End as SessionEnd, ServerMessage};
+use api::session::{Answer, ClientMessage, End as SessionEnd, Hold, ServerMessage};
 use api::sidecar::{FromSidecar, ToSidecar};
 use node::{Hashing, Input, LinkId, LinkKind, Node, Output};
 use storage::{Done, FreeSpace};
@@ -307,6 +307,7 @@ impl Host {
         let (session, message) = match self.callers.handle_request(self.now(), request) {
             Some(ToMember::Call(call)) => (CALLS_SESSION, ClientMessage::Request(call)),
             Some(ToMember::Watch(id, call)) => (id, ClientMessage::Watch(call)),
+            Some(ToMember::Release(id)) => (id, ClientMessage::Hold(Hold { is_held: false })),
             Some(ToMember::End(id)) => return self.end_session(id),
             None => return,
         };
@@ -341,8 +342,14 @@ impl Host {
             ServerMessage::Lost(error) => Err(error),
             ServerMessage::Nothing => return,
         };
-        if !self.callers.send(session, answer) {
-            self.end_session(session);
+        match self.callers.send(session, answer) {
+            Some(Fill::Full) => {
+                let message = ClientMessage::Hold(Hold { is_held: true });
+                self.handle(Input::Client { session, message });
+            }
+            // A held session still gets the rest of a revision, however large that is.
+            Some(Fill::Unchanged | Fill::Slow) => {}
+            None => self.end_session(session),
         }
     }
 

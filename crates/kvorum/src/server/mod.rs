@@ -61,13 +61,16 @@ use self::host::{NodeExit, NodeHandle, Peers};
 use self::peers::DialTarget;
 use crate::log::USER_LOG;
 use crate::metrics::Metrics;
-use crate::net::listen::{Listener, Port, STREAMS_MAX};
+use crate::net::bind::{Listener, bind};
+use crate::net::descriptors::Share;
+use crate::net::listen::Port;
 use crate::net::origin;
 use crate::net::relay::{RelayHandle, RelayRoute, Sockets, accept_socket};
 use crate::net::site::Site;
 use crate::net::stop::{self, Stop};
 use crate::net::task::CallOptions;
 use crate::net::tls::Tls;
+use crate::net::transport::Transport;
 use crate::net::{listen, site};
 use crate::services::{self, Backend, Services};
 
@@ -101,14 +104,14 @@ where
     let client_urls = [listen_client, listen_http, listen_metrics].map(Vec::as_slice).concat();
     let client_tls = tls.for_clients(data_dir, &client_urls)?;
     let peer_tls = tls.for_peers(data_dir, listen_peer)?;
-    let (urls, client_listeners) = listen::bind("--listen-client-urls", listen_client).await?;
-    let (http_urls, http_listeners) =
-        listen::bind("--listen-client-http-urls", listen_http).await?;
-    let (metrics_urls, metrics_listeners) =
-        listen::bind("--listen-metrics-urls", listen_metrics).await?;
-    let (_, peer_listeners) = listen::bind("--listen-peer-urls", listen_peer).await?;
+    let (urls, client_listeners) = bind("--listen-client-urls", listen_client).await?;
+    let (http_urls, http_listeners) = bind("--listen-client-http-urls", listen_http).await?;
+    let (metrics_urls, metrics_listeners) = bind("--listen-metrics-urls", listen_metrics).await?;
+    let (_, peer_listeners) = bind("--listen-peer-urls", listen_peer).await?;
     let heartbeat = Duration::from_millis(settings.timing.heartbeat_ms);
-    let metrics = Metrics::new(settings.measures_calls).with_heartbeat(heartbeat);
+    let metrics = Metrics::new(settings.measures_calls)
+        .with_heartbeat(heartbeat)
+        .with_slow_apply(args.log.slow_apply());
     let follow = args.follow.source(&settings.data_dir)?;
     let sidecar_tasks = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
     let (node, mut end) = start_member(&mut settings, open, sidecar_tasks, metrics.clone())?;
@@ -144,6 +147,7 @@ where
     let task = node.task.clone();
     let services = Services::new(Backend::Node { cluster: CLUSTER, task }, &page)
         .with_request_bytes(settings.limits.requests.bytes)
+        .logging_calls_slower_than(args.log.slow_request())
         .counted_by(metrics.clone());
     let kv = services.kv(addresses.clone());
     let (health, health_service) = health_reporter();
@@ -160,10 +164,12 @@ where
         router = router.route("/build.json", get(async || file));
     }
     let router = router.fallback_service(pages).layer(guard);
-    let port = |router, kv| Port {
+    let clients = Share::of_clients();
+    let port = |router, kv, connections| Port {
         kind: "client",
         tls: client_tls.clone(),
-        streams: settings.streams,
+        transport: Transport::Clients(args.transport),
+        connections,
         metrics: Some(metrics.clone()),
         kv,
         router,
@@ -173,9 +179,9 @@ where
         false => router.clone().layer(middleware::from_fn(services::grpc_only)),
     };
     let ports = [
-        (client_listeners, port(client_router, Some(kv))),
-        (http_listeners, port(router, None)),
-        (metrics_listeners, port(metrics_router, None)),
+        (client_listeners, port(client_router, Some(kv), clients.clone())),
+        (http_listeners, port(router, None, clients)),
+        (metrics_listeners, port(metrics_router, None, Share::of_metrics())),
     ];
     for (listeners, port) in ports {
         for listener in listeners {
@@ -322,7 +328,8 @@ fn connect_peers(
     let port = Port {
         kind: "peer",
         tls: tls.clone(),
-        streams: STREAMS_MAX,
+        transport: Transport::Strict,
+        connections: Share::of_peers(),
         metrics: None,
         kv: None,
         router,

@@ -4,14 +4,9 @@ use api::limits::{
     LEARNERS, REQUEST_BYTES, REQUEST_BYTES_MAX, RequestLimits, TXN_OPS, TXN_OPS_MAX,
 };
 
-use crate::net::listen::STREAMS_MAX;
-
 /// Flags for the size and number of requests, and for the number of learners.
 #[derive(Debug, clap::Args)]
 pub(crate) struct RequestArgs {
-    /// Calls that one connection may make at once
-    #[arg(long, value_name = "CALLS", default_value_t = STREAMS_MAX)]
-    pub(crate) max_concurrent_streams: u32,
     /// Bytes of the largest request that clients may send, up to 10485760
     #[arg(long, value_name = "BYTES", default_value_t = REQUEST_BYTES)]
     max_request_bytes: usize,

@@ -1,7 +1,7 @@
 //! `/metrics`: the counters, and the member's current status.
 //!
 //! The store does not track its number of keys, so a scrape counts them. With many keys that is
-//! slow, so the last count is reused for a while.
+//! slow, and the last count is then reused for a while.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -24,6 +24,8 @@ use crate::net::task::{CallOptions, TaskHandle};
 
 /// After a count, wait this many times its duration, so that counting takes at most 1% of the time.
 const COUNT_BACKOFF_FACTOR: u32 = 100;
+/// A count that is quicker than this is repeated for every scrape.
+const QUICK_COUNT: Duration = Duration::from_millis(50);
 /// How long a request for metrics waits for the keys to be counted.
 const COUNT_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -85,7 +87,9 @@ impl Scrape {
             if let Some(Response::Range(range)) = scrape.call(Request::Range(range)).await {
                 scrape.metrics.set_keys(range.count);
             }
-            *next_count = Instant::now() + COUNT_BACKOFF_FACTOR * started.elapsed();
+            if started.elapsed() > QUICK_COUNT {
+                *next_count = Instant::now() + COUNT_BACKOFF_FACTOR * started.elapsed();
+            }
         });
         let _ = timeout(COUNT_TIMEOUT, counting).await;
     }

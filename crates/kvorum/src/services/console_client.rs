@@ -4,15 +4,16 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::Bytes;
 use api::frame::Frame;
 use api::session::{Call, Request};
+use api::{Bytes, Error};
 use client::{CallId, Client, Input, Output, StreamId, Timeouts};
 use node::Timing;
 use tokio::time::{Instant, sleep};
 
 use crate::net::callers::{Callers, ToMember};
 use crate::net::link::Ended;
+use crate::net::queue::Fill;
 use crate::net::relay::RelayLink;
 use crate::net::task::TaskRequest;
 
@@ -92,6 +93,11 @@ impl ConsoleClient {
                 self.streams.insert(stream, id);
                 self.client.send_on(stream, call);
             }
+            Some(ToMember::Release(id)) => {
+                if let Some((stream, _)) = self.streams.iter().find(|(_, other)| **other == id) {
+                    self.client.hold(*stream, false);
+                }
+            }
             Some(ToMember::End(id)) => self.end(id),
             None => {}
         }
@@ -167,10 +173,18 @@ impl ConsoleClient {
                 }
             }
             Output::Stream { stream, result } => {
-                if let Some(id) = self.streams.get(&stream).copied()
-                    && !self.callers.send(id, result)
-                {
-                    self.end(id);
+                let Some(id) = self.streams.get(&stream).copied() else { return };
+                match self.callers.send(id, result) {
+                    Some(Fill::Unchanged) => {}
+                    Some(Fill::Full) => self.client.hold(stream, true),
+                    // A member of an earlier release cannot hold a session.
+                    Some(Fill::Slow) => {
+                        let text = "the member does not pause the watch; watch again from the \
+                                    last revision seen";
+                        self.callers.send(id, Err(Error::Unavailable(text.into())));
+                        self.end(id);
+                    }
+                    None => self.end(id),
                 }
             }
             // This console uses no resumable watches, and `handle_output` handles `Send`.

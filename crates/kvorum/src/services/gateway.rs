@@ -16,13 +16,16 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use bytes::{Buf, BufMut, Bytes};
+use futures_util::future::select;
 use futures_util::stream::{iter, once, unfold};
 use futures_util::{SinkExt, Stream, StreamExt};
 use gateway::{Call, Values, error_json, http_status, stream_error_json};
-use http::header::{AUTHORIZATION, CONTENT_TYPE, SEC_WEBSOCKET_PROTOCOL, UPGRADE};
+use http::header::{AUTHORIZATION, CONTENT_TYPE, COOKIE, SEC_WEBSOCKET_PROTOCOL, UPGRADE};
 use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
+use tokio::sync::mpsc;
 use tokio::time::interval;
+use tokio_stream::wrappers::ReceiverStream;
 use tokio_tungstenite::tungstenite::Message;
 use tonic::Status;
 use tonic::client::Grpc;
@@ -30,11 +33,14 @@ use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::metadata::MetadataMap;
 
 use super::{CLUSTER_KEY, unimplemented};
+use crate::net::listen::RemoteAddr;
 use crate::net::upgrade::{Accepted, upgrade};
 
 /// The interval between pings on a WebSocket. If the client has disconnected, sending them
 /// eventually fails.
 const PING_INTERVAL: Duration = Duration::from_secs(10);
+/// The WebSocket protocol that announces a token as the next protocol.
+const BEARER: &str = "Bearer";
 /// HTTP headers with this prefix become gRPC metadata. The prefix is stripped from their names.
 const METADATA_PREFIX: &str = "grpc-metadata-";
 
@@ -53,20 +59,27 @@ async fn answer(State(grpc): State<Router>, request: Request) -> Response {
     let Some(call) = gateway::call(request.uri().path()) else {
         return refuse(&Status::not_found("Not Found").into());
     };
-    let mut metadata = metadata(request.headers());
+    let mut head = tonic::Request::new(());
+    *head.metadata_mut() = MetadataMap::from_headers(metadata(request.headers()));
+    if let Some(remote) = request.extensions().get::<RemoteAddr>() {
+        head.extensions_mut().insert(*remote);
+    }
     let upgrades = request.headers().get(UPGRADE);
     if upgrades.is_some_and(|to| to.as_bytes().eq_ignore_ascii_case(b"websocket")) {
-        // Browsers can set only this header on a WebSocket, so it carries `Bearer, TOKEN`.
-        let protocol = request.headers().get(SEC_WEBSOCKET_PROTOCOL).and_then(|p| p.to_str().ok());
-        let token = protocol.and_then(|protocol| protocol.strip_prefix("Bearer, "));
-        let token = token.and_then(|token| token.parse().ok());
-        let has_token = token.is_some();
-        metadata.extend(token.map(|token| (AUTHORIZATION, token)));
-        let serve = move |socket| serve_websocket_call(grpc, call, metadata, socket);
-        let mut response = upgrade(request, serve);
-        if has_token {
-            let bearer = HeaderValue::from_static("Bearer");
-            response.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, bearer);
+        // Browsers can set no other header on a WebSocket than the protocols, `Bearer, TOKEN`.
+        let protocols = header_values(request.headers(), SEC_WEBSOCKET_PROTOCOL, ',');
+        let protocol_token = protocols.skip_while(|protocol| *protocol != BEARER).nth(1);
+        let mut cookies = header_values(request.headers(), COOKIE, ';');
+        let token = protocol_token.or_else(|| cookies.find_map(|pair| pair.strip_prefix("token=")));
+        if let Some(Ok(token)) = token.map(|token| token.trim_matches('"').parse()) {
+            head.metadata_mut().insert(AUTHORIZATION.as_str(), token);
+        }
+        let has_protocol = protocol_token.is_some();
+        drop(cookies);
+        let mut response =
+            upgrade(request, move |socket| serve_websocket_call(grpc, call, head, socket));
+        if has_protocol {
+            response.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(BEARER));
         }
         return response;
     }
@@ -75,7 +88,7 @@ async fn answer(State(grpc): State<Router>, request: Request) -> Response {
     }
     let body = request.into_body().into_data_stream();
     let chunks = body.map(|chunk| chunk.map_err(|error| Status::cancelled(error.to_string())));
-    match invoke(grpc, call, metadata, chunks).await {
+    match invoke(grpc, call, head, chunks).await {
         Ok(lines) => {
             let lines = lines.map(Ok::<_, Infallible>);
             ([(CONTENT_TYPE, "application/json")], Body::from_stream(lines)).into_response()
@@ -113,38 +126,56 @@ impl Refusal {
 async fn serve_websocket_call(
     grpc: Router,
     call: &'static Call,
-    metadata: HeaderMap,
+    head: tonic::Request<()>,
     socket: Accepted,
 ) {
-    let (mut sink, stream) = socket.split();
-    let chunks = stream.filter_map(async |message| match message {
-        // Append a newline, because the parser skips invalid JSON up to the end of its line.
-        Ok(Message::Text(text)) => Some(Ok(Bytes::from(format!("{text}\n")))),
-        Ok(_) => None,
-        Err(error) => Some(Err(Status::aborted(error.to_string()))),
-    });
-    // Abort the call when the socket closes. If the requests simply ended, as an HTTP body does,
-    // the call would continue.
-    let closed = once(async { Err(Status::aborted("the socket is closed")) });
-    let lines = match invoke(grpc, call, metadata, chunks.chain(closed)).await {
-        Ok(lines) => lines.left_stream(),
-        Err(refusal) => once(async move { refusal.json() }).right_stream(),
-    };
-    let (mut lines, mut ping) = (pin!(lines), interval(PING_INTERVAL));
-    loop {
-        let message = tokio::select! {
-            line = lines.next() => match line {
-                Some(line) => Message::text(line.trim_end()),
-                None => break,
-            },
-            _ = ping.tick() => Message::Ping(Bytes::new()),
-        };
-        if sink.send(message).await.is_err() {
-            return;
+    let (mut sink, mut messages) = socket.split();
+    let (sender, chunks) = mpsc::channel(1);
+    // Reading goes on after the last request, so that the call is aborted when the socket closes.
+    let read = async {
+        while let Some(Ok(message)) = messages.next().await {
+            if message.is_text() || message.is_binary() {
+                // The parser skips invalid JSON up to the end of its line, so append a newline.
+                let chunk = Bytes::from([&message.into_data(), &b"\n"[..]].concat());
+                // This fails if the call takes no more requests.
+                let _ = sender.send(Ok(chunk)).await;
+            }
         }
-    }
-    // This fails if the client has disconnected.
-    let _ = sink.close().await;
+    };
+    let write = async {
+        let lines = once(invoke(grpc, call, head, ReceiverStream::new(chunks)));
+        let lines = lines.flat_map(|lines| match lines {
+            Ok(lines) => lines.left_stream(),
+            Err(refusal) => iter([refusal.json()]).right_stream(),
+        });
+        let (mut lines, mut ping) = (pin!(lines), interval(PING_INTERVAL));
+        ping.reset();
+        loop {
+            let message = tokio::select! {
+                line = lines.next() => match line {
+                    Some(line) => Message::text(line.trim_end()),
+                    None => break,
+                },
+                _ = ping.tick() => Message::Ping(Bytes::new()),
+            };
+            if sink.send(message).await.is_err() {
+                return;
+            }
+        }
+        // This fails if the client has disconnected.
+        let _ = sink.close().await;
+    };
+    select(pin!(read), pin!(write)).await;
+}
+
+/// The items of all headers with this name.
+fn header_values(
+    headers: &HeaderMap,
+    name: HeaderName,
+    separator: char,
+) -> impl Iterator<Item = &str> {
+    let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
+    values.flat_map(move |value| value.split(separator)).map(str::trim)
 }
 
 /// Calls a gRPC method with the JSON requests in `chunks`. Returns the lines of the response, or an
@@ -152,11 +183,10 @@ async fn serve_websocket_call(
 async fn invoke(
     grpc: Router,
     call: &'static Call,
-    metadata: HeaderMap,
+    head: tonic::Request<()>,
     chunks: impl Stream<Item = Result<Bytes, Status>> + Send + 'static,
 ) -> Result<impl Stream<Item = String> + Send, Refusal> {
-    let mut request = tonic::Request::new(requests(call, chunks));
-    *request.metadata_mut() = MetadataMap::from_headers(metadata);
+    let request = head.map(|()| requests(call, chunks));
     let path = PathAndQuery::from_static(call.method);
     let mut services = Grpc::new(grpc).max_decoding_message_size(usize::MAX);
     let encode_error = Arc::<OnceLock<Status>>::default();

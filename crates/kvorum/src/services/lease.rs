@@ -1,11 +1,20 @@
 //! The Lease service.
 
-use etcdpb::etcdserverpb as pb;
-use futures_util::stream::unfold;
+use api::limits::BATCHED_RENEWALS;
+use etcdpb::{etcdserverpb as pb, to_status};
+use futures_util::future::join_all;
+use futures_util::stream::{StreamExt as _, iter};
+use recipes::Member as _;
+use tokio::sync::Semaphore;
 use tonic::codegen::BoxStream;
-use tonic::{Request, Response, Result, Streaming};
+use tonic::{Request, Response, Result, Status, Streaming};
 
-use super::{Services, normalize_status};
+use super::caller::Caller;
+use super::{Services, mismatch, normalize_status};
+
+/// What is left of [`BATCHED_RENEWALS`]. The first renewal of a batch does not count, so that a
+/// client with one lease never waits for those with thousands.
+static FREE_RENEWALS: Semaphore = Semaphore::const_new(BATCHED_RENEWALS);
 
 #[tonic::async_trait]
 impl pb::lease_server::Lease for Services {
@@ -23,28 +32,15 @@ impl pb::lease_server::Lease for Services {
         self.answer(request).await
     }
 
-    /// Each message is a separate call. The answers have the order of the messages.
+    /// Renews in batches: all messages that have arrived share one round trip to the quorum. The
+    /// answers have the order of the messages, and the first error ends the stream.
     async fn lease_keep_alive(
         &self,
         request: Request<Streaming<pb::LeaseKeepAliveRequest>>,
     ) -> Result<Response<BoxStream<pb::LeaseKeepAliveResponse>>> {
-        let (metadata, extensions, requests) = request.into_parts();
-        let answers = unfold(Some((self.clone(), requests)), move |open| {
-            let (metadata, extensions) = (metadata.clone(), extensions.clone());
-            async move {
-                let (services, mut requests) = open?;
-                let answer = match requests.message().await {
-                    Ok(Some(message)) => {
-                        let request = Request::from_parts(metadata, extensions, message);
-                        services.answer(request).await.map(Response::into_inner)
-                    }
-                    Ok(None) => return None,
-                    Err(status) => Err(normalize_status(status)),
-                };
-                let is_open = answer.is_ok();
-                Some((answer, is_open.then_some((services, requests))))
-            }
-        });
+        let caller = self.caller(&request)?;
+        let batches = request.into_inner().ready_chunks(BATCHED_RENEWALS);
+        let answers = batches.then(move |batch| renew_all(caller.clone(), batch)).flat_map(iter);
         Ok(Response::new(Box::pin(answers)))
     }
 
@@ -61,4 +57,27 @@ impl pb::lease_server::Lease for Services {
     ) -> Result<Response<pb::LeaseLeasesResponse>> {
         self.answer(request).await
     }
+}
+
+async fn renew_all(
+    caller: Caller,
+    mut batch: Vec<Result<pb::LeaseKeepAliveRequest>>,
+) -> Vec<Result<pb::LeaseKeepAliveResponse>> {
+    if batch.len() == 1 {
+        return vec![renew(&caller, batch.remove(0)).await];
+    }
+    // A task of its own returns the permits even if the client has stopped reading.
+    let renewals = tokio::spawn(async move {
+        let _permits = FREE_RENEWALS.acquire_many(batch.len() as u32 - 1).await;
+        join_all(batch.into_iter().map(|request| renew(&caller, request))).await
+    });
+    renewals.await.unwrap_or_else(|error| vec![Err(Status::internal(error.to_string()))])
+}
+
+async fn renew(
+    caller: &Caller,
+    request: Result<pb::LeaseKeepAliveRequest>,
+) -> Result<pb::LeaseKeepAliveResponse> {
+    let answer = caller.call(request.map_err(normalize_status)?.into()).await;
+    answer.map_err(|error| to_status(&error))?.try_into().map_err(|_| mismatch())
 }

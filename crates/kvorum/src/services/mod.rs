@@ -21,9 +21,11 @@ mod kv;
 mod lease;
 mod lock;
 mod members;
+mod slow_calls;
 mod watch;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use api::kv::{KeyValue, ResponseOp};
 use api::limits::{NAME_CHARS, REQUEST_BYTES, REQUEST_OVERHEAD_BYTES};
@@ -54,6 +56,7 @@ use tonic_web::GrpcWebLayer;
 pub(crate) use self::console::Consoles;
 pub(crate) use self::health::version;
 pub(crate) use self::kv::Kv;
+use self::slow_calls::SlowCalls;
 use crate::metrics::Metrics;
 use crate::net::calls;
 use crate::net::origin::Addresses;
@@ -112,6 +115,7 @@ pub(crate) struct Services {
     receive_bytes: usize,
     /// The metrics for calls that arrive as JSON. The port measures those that arrive as gRPC.
     metrics: Option<Metrics>,
+    slow_calls: Option<Arc<SlowCalls>>,
 }
 
 /// Rejects all requests except gRPC calls, for use when HTTP has its own port.
@@ -198,7 +202,13 @@ impl Services {
     /// The services of a process whose page has this address.
     pub(crate) fn new(backend: Backend, page: &str) -> Self {
         let receive_bytes = REQUEST_BYTES + REQUEST_OVERHEAD_BYTES;
-        Self { backend, url: page.trim_end_matches('/').into(), receive_bytes, metrics: None }
+        let url = page.trim_end_matches('/').into();
+        Self { backend, url, receive_bytes, metrics: None, slow_calls: None }
+    }
+
+    /// Logs the calls that take longer than this.
+    pub(crate) fn logging_calls_slower_than(self, threshold: Duration) -> Self {
+        Self { slow_calls: Some(Arc::new(SlowCalls::new(threshold))), ..self }
     }
 
     /// Sets the size of the largest request (`--max-request-bytes`).
@@ -295,6 +305,7 @@ impl Services {
         extensions: &Extensions,
         request: Request,
     ) -> Result<Response, Status> {
+        let _timer = self.slow_calls.as_ref().and_then(|log| log.start(extensions, &request));
         let answer = self.task(metadata)?.call(request, options(metadata, extensions)?).await;
         answer.map_err(|error| to_status(&error))
     }

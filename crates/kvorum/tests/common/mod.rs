@@ -25,6 +25,15 @@ use tonic::transport::Channel;
 /// A generous timeout that only a failing test reaches.
 pub(crate) const WAIT: Duration = Duration::from_secs(20);
 
+/// Waits until a condition holds, for at most [`WAIT`].
+pub(crate) async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+    let started = Instant::now();
+    while !holds().await {
+        assert!(started.elapsed() < WAIT, "timed out waiting for {what}");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
 /// A running hub. Dropping it kills it.
 pub(crate) struct Hub {
     child: Child,

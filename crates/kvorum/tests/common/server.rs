@@ -353,11 +353,14 @@ impl Server {
 
     /// How often the member has synced its log since it was last started.
     pub(crate) async fn syncs(&self) -> u64 {
+        self.metric("etcd_disk_wal_fsync_duration_seconds_count").await
+    }
+
+    /// The value of a metric that is a whole number.
+    pub(crate) async fn metric(&self, name: &str) -> u64 {
         let page = self.get("/metrics").await;
-        let count = page
-            .lines()
-            .find_map(|line| line.strip_prefix("etcd_disk_wal_fsync_duration_seconds_count "));
-        count.and_then(|count| count.trim().parse().ok()).expect("the metric exists")
+        let value = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+        value.and_then(|value| value.trim().parse().ok()).expect("the metric exists")
     }
 }
 

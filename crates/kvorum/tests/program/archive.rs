@@ -313,12 +313,11 @@ async fn a_compaction_frees_space_while_changes_are_archived() {
     let started = Instant::now();
     loop {
         ctl(&server, &["put", "more", "changes"]);
-        let status = ctl(&server, &["endpoint", "status", "-w", "json"]);
-        let status: serde_json::Value = serde_json::from_str(&status).expect("valid JSON");
-        if status[0]["Status"]["dbSizeInUse"].as_u64().expect("a size") < 500_000 {
+        let bytes = server.metric("kvorum_quota_used_bytes").await;
+        if bytes < 500_000 {
             break;
         }
-        assert!(started.elapsed() < 3 * WAIT, "the large value is still there: {status}");
+        assert!(started.elapsed() < 3 * WAIT, "the large value is still there: {bytes}");
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
 }

@@ -359,7 +359,7 @@ async fn socket(address: &str, path: &str) -> Socket {
     tokio_tungstenite::connect_async(url).await.expect("open the WebSocket").0
 }
 
-async fn next(socket: &mut Socket) -> Option<Value> {
+pub(crate) async fn next(socket: &mut Socket) -> Option<Value> {
     let deadline = tokio::time::Instant::now() + WAIT;
     loop {
         let next = tokio::time::timeout_at(deadline, socket.next()).await.expect("no timeout");

@@ -10,17 +10,17 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::transport::Channel;
 
-use crate::common::WAIT;
 use crate::common::etcd::{Etcd, find_binary, run};
-use crate::common::server::{get, put, start_one};
+use crate::common::server::{Server, get, put, start_one, start_three};
+use crate::common::{WAIT, eventually};
 use crate::from_etcd::run_line;
 use crate::scripts::Proxy;
 
 /// The request sender and the response stream of a watch.
-type Stream =
+pub(crate) type Stream =
     (tokio::sync::mpsc::UnboundedSender<pb::WatchRequest>, tonic::Streaming<pb::WatchResponse>);
 
-async fn watch(channel: &Channel, create: pb::WatchCreateRequest) -> Stream {
+pub(crate) async fn watch(channel: &Channel, create: pb::WatchCreateRequest) -> Stream {
     let (sender, receiver) = tokio::sync::mpsc::unbounded_channel();
     sender.send(create.into()).expect("send");
     let stream = UnboundedReceiverStream::new(receiver);
@@ -28,7 +28,7 @@ async fn watch(channel: &Channel, create: pb::WatchCreateRequest) -> Stream {
     (sender, answers.into_inner())
 }
 
-async fn next(stream: &mut Stream) -> pb::WatchResponse {
+pub(crate) async fn next(stream: &mut Stream) -> pb::WatchResponse {
     let answer = timeout(WAIT, stream.1.message()).await.expect("no timeout");
     answer.expect("receive").expect("the stream is open")
 }
@@ -151,4 +151,40 @@ async fn a_watch_is_checked_before_it_joins_an_equal_one() {
     }
     ctl("--user root:pw role revoke-permission r a");
     assert!(open(&token).await.1.contains("permission denied"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_proxy_outlives_its_members() {
+    let mut servers = start_three().await;
+    let endpoints: Vec<_> = servers.iter().map(Server::address).collect();
+    let (_proxy, endpoint) = Proxy::listening(&endpoints.join(",")).await;
+    let channel = endpoint.connect_lazy();
+    let create = || pb::WatchCreateRequest { key: "a".into(), ..<_>::default() };
+    let (mut stream, mut kv) = (watch(&channel, create()).await, KvClient::new(channel.clone()));
+    assert_eq!(next(&mut stream).await.watch_id, 0);
+    stream.0.send(pb::WatchRequest::Cancel(pb::WatchCancelRequest { watch_id: 0 })).expect("send");
+    assert!(next(&mut stream).await.canceled);
+    stream.0.send(create().into()).expect("send");
+    assert_eq!(next(&mut stream).await.watch_id, 1, "an id is not used twice");
+
+    let mut version = 0;
+    for server in &mut servers {
+        server.kill();
+        let mut revision = 0;
+        eventually("a put through the proxy", async || {
+            revision = kv.put(put("a", "v")).await.map_or(0, |put| put.get_ref().header.revision);
+            revision > 0
+        })
+        .await;
+        // Each put is one revision and one event, also one whose answer was lost.
+        while version < revision - 1 {
+            let response = next(&mut stream).await;
+            assert!(!response.created && response.watch_id == 1, "{response:?}");
+            for event in response.events {
+                version += 1;
+                assert_eq!(event.kv.version, version);
+            }
+        }
+        server.start_and_wait().await;
+    }
 }

@@ -8,11 +8,15 @@ use etcdpb::v3electionpb as election;
 use etcdpb::v3electionpb::election_client::ElectionClient;
 use etcdpb::v3lockpb::lock_client::LockClient;
 use etcdpb::v3lockpb::{LockRequest, UnlockRequest};
+use futures_util::SinkExt as _;
 use tokio::time::timeout;
+use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tonic::transport::Channel;
 
-use crate::common::WAIT;
 use crate::common::server::{self, Server};
+use crate::common::{WAIT, eventually};
+use crate::from_etcd::run_line;
 
 /// A call that has not returned after this time counts as blocked.
 const BLOCKED_FOR: Duration = Duration::from_millis(500);
@@ -123,4 +127,81 @@ async fn after_a_leader_resigns_the_next_candidate_leads() {
     assert_eq!(next().await, "two");
     let error = elections(&server).proclaim(proclaim).await.expect_err("not the leader");
     assert_eq!(error.message(), "election: not leader");
+}
+
+/// Renewals that waited for each other would need one message of the follower each.
+#[tokio::test(flavor = "multi_thread")]
+async fn renewals_are_batched_and_answered_in_order() {
+    const RENEWALS: usize = 5000;
+    let servers = server::start_three().await;
+    let leader = server::leader(&servers).await;
+    let leases = [grant(&servers[leader], 60).await, 77, grant(&servers[leader], 90).await];
+    let requests = (0..RENEWALS).map(move |n| pb::LeaseKeepAliveRequest { id: leases[n % 3] });
+    let sent_bytes = async || {
+        let page = servers[leader].get("/metrics").await;
+        let lines = page.lines().filter(|line| line.starts_with("etcd_network_peer_sent_bytes"));
+        lines.filter_map(|line| line.rsplit(' ').next()?.parse::<usize>().ok()).sum::<usize>()
+    };
+    for index in [leader, (leader + 1) % 3] {
+        let (mut client, before) = (LeaseClient::new(servers[index].channel()), sent_bytes().await);
+        let answers = client.lease_keep_alive(tokio_stream::iter(requests.clone())).await;
+        let mut answers = answers.expect("a stream").into_inner();
+        for n in 0..RENEWALS {
+            let answer = answers.message().await.expect("receive").expect("an answer");
+            assert_eq!((answer.id, answer.ttl), (leases[n % 3], [60, 0, 90][n % 3]));
+        }
+        assert!(answers.message().await.expect("receive").is_none());
+        // A round of heartbeats for each renewal would be over 50 bytes each.
+        let sent = sent_bytes().await - before;
+        assert!(index != leader || (1..RENEWALS * 20).contains(&sent), "{sent} bytes");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_waiter_outlasts_its_token_and_leaves_no_key_if_it_goes_away() {
+    let mut server = server::members(&["a"]).remove(0).with(&["--auth-token-ttl=2"]);
+    server.start_and_wait().await;
+    let [first, second, third] =
+        [grant(&server, 600).await, grant(&server, 600).await, grant(&server, 600).await];
+    let held = locks(&server).lock(LockRequest { name: "l".into(), lease: first }).await;
+    let held = String::from_utf8(held.expect("lock").into_inner().key.into()).expect("text");
+    let ctl = |line: &str| {
+        let line = format!("--user=root:pw {line}");
+        run_line(env!("CARGO_BIN_EXE_kvorum").as_ref(), &server.address(), &line)
+    };
+    for line in ["user add root:pw", "user grant-role root root", "auth enable"] {
+        ctl(line);
+    }
+    let log_in = async || {
+        let (name, password) = ("root".into(), "pw".into());
+        let login = pb::AuthenticateRequest { name, password, ..<_>::default() };
+        let answer = pb::auth_client::AuthClient::new(server.channel()).authenticate(login).await;
+        answer.expect("log in").into_inner().token
+    };
+    let queued = async |count| {
+        let keys = || ctl("get --prefix --keys-only l/").split_whitespace().count();
+        eventually("the queue", async || keys() == count).await;
+    };
+
+    // These wait by WebSocket, with a binary message, and a token in each place that etcd reads.
+    let mut sockets = Vec::new();
+    for (lease, header, form) in
+        [(second, "cookie", "a=b; token="), (third, "sec-websocket-protocol", "Bearer,")]
+    {
+        let url = format!("ws://{}/v3/lock/lock", server.address());
+        let mut request = url.into_client_request().expect("a URL");
+        let value = format!("{form}{}", log_in().await);
+        request.headers_mut().insert(header, value.parse().expect("a header"));
+        let (mut socket, _) = tokio_tungstenite::connect_async(request).await.expect("connect");
+        let json = format!(r#"{{"name":"bA==","lease":"{lease}"}}"#);
+        socket.send(Message::binary(json)).await.expect("send");
+        sockets.push(socket);
+        queued(1 + sockets.len()).await;
+    }
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    drop(sockets.remove(0));
+    queued(2).await;
+    ctl(&format!("del {held}"));
+    let answer = crate::gateway::next(&mut sockets[0]).await.expect("an answer");
+    assert!(answer["key"].is_string(), "{answer}");
 }

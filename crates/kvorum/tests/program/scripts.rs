@@ -6,7 +6,10 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 
+use tonic::transport::Endpoint;
+
 use crate::common::etcd::{Etcd, find_binary, run};
+use crate::common::eventually;
 use crate::common::server::{free_port, start_one};
 
 const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
@@ -152,6 +155,13 @@ impl Proxy {
         command.args(["grpc-proxy", "start", "--endpoints", member, "--listen-addr", &address]);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         (Self(command.spawn().expect("spawn the process")), address)
+    }
+
+    /// Starts `kvorum` as a proxy for these members, and waits until it listens.
+    pub(crate) async fn listening(members: &str) -> (Self, Endpoint) {
+        let (proxy, address) = Self::start(KVORUM.as_ref(), members);
+        eventually("the proxy", async || std::net::TcpStream::connect(&address).is_ok()).await;
+        (proxy, Endpoint::from_shared(format!("http://{address}")).expect("a URL"))
     }
 }
 

@@ -24,7 +24,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("etcd-log", &["api"]),
     ("etcdpb", &["api"]),
     ("gateway", &[]),
-    ("ctl", &["api", "backup", "gateway"]),
+    ("ctl", &["api", "backup", "client", "gateway", "recipes"]),
     (
         "kvorum",
         &[

@@ -1,0 +1,171 @@
+//! The commands of `kvorum ctl` that run for long: they outlast tokens and restarts, and report the
+//! loss of a lock.
+
+use std::fs::{self, File};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use etcdpb::etcdserverpb::kv_client::KvClient;
+use tempfile::NamedTempFile;
+use tokio::time::timeout;
+
+use crate::common::server::{Server, get, leader, members, put, start_one, start_three};
+use crate::common::{eventually, wait_for_exit};
+use crate::from_etcd::run_line;
+use crate::scripts::Proxy;
+
+const KVORUM: &str = env!("CARGO_BIN_EXE_kvorum");
+
+/// A running command. Dropping it kills the process.
+struct Running {
+    child: Child,
+    output: NamedTempFile,
+}
+
+impl Running {
+    fn start(server: &Server, args: &[&str]) -> Self {
+        let output = NamedTempFile::new().expect("create a file");
+        let file = || File::options().append(true).open(output.path()).expect("open the file");
+        let mut command = Command::new(KVORUM);
+        command.args(["ctl", "--user=root:pw", "--endpoints", &server.address()]).args(args);
+        let child = command.stdin(Stdio::null()).stdout(file()).stderr(file()).spawn();
+        Self { child: child.expect("spawn the process"), output }
+    }
+
+    fn printed(&self) -> String {
+        fs::read_to_string(self.output.path()).expect("read the file")
+    }
+
+    async fn prints(&self, text: &str) {
+        eventually(text, async || self.printed().contains(text)).await;
+    }
+
+    fn interrupt(&mut self) -> Option<i32> {
+        let kill = Command::new("kill").args(["-INT", &self.child.id().to_string()]).status();
+        assert!(kill.expect("run kill").success());
+        wait_for_exit(&mut self.child).code()
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = (self.child.kill(), self.child.wait());
+    }
+}
+
+fn ctl(server: &Server, line: &str) -> String {
+    run_line(KVORUM.as_ref(), &server.address(), &format!("--user=root:pw {line}"))
+}
+
+async fn wait_for_keys(server: &Server, prefix: &str, count: usize) -> Vec<String> {
+    let keys = || ctl(server, &format!("get --prefix --keys-only {prefix}"));
+    eventually("the keys", async || keys().split_whitespace().count() == count).await;
+    keys().split_whitespace().map(Into::into).collect()
+}
+
+/// A restart also ends all tokens.
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_go_on_after_a_restart() {
+    let mut server = members(&["a"]).remove(0);
+    server.start_and_wait().await;
+    for line in ["user add root:pw", "user grant-role root root", "auth enable", "put w first"] {
+        ctl(&server, line);
+    }
+    let lease = ctl(&server, "lease grant 4").split(' ').nth(1).expect("an id").to_owned();
+    let renewer = Running::start(&server, &["lease", "keep-alive", &lease]);
+    let watcher = Running::start(&server, &["watch", "w", "--rev=1"]);
+    let observer = Running::start(&server, &["elect", "-l", "e"]);
+    let mut holder = Running::start(&server, &["lock", "l", "--ttl=30"]);
+    let mut leader = Running::start(&server, &["elect", "e", "one"]);
+    holder.prints("l/").await;
+    observer.prints("one").await;
+    watcher.prints("first").await;
+    let waiter = Running::start(&server, &["lock", "l", "--ttl=30", "echo", "my turn"]);
+    let candidate = Running::start(&server, &["elect", "e", "two"]);
+    wait_for_keys(&server, "l/", 2).await;
+    wait_for_keys(&server, "e/", 2).await;
+
+    server.kill();
+    let renewals = renewer.printed().matches("keepalived").count();
+    server.start();
+    let serves = || server.printed().matches("ready to serve").count() == 2;
+    eventually("the restart", async || serves()).await;
+    ctl(&server, "put w second");
+    watcher.prints("second").await;
+    let lines = watcher.printed();
+    let events: Vec<_> = lines.lines().filter(|line| !line.starts_with("Warning")).collect();
+    assert_eq!(events, ["PUT", "w", "first", "PUT", "w", "second"]);
+    eventually("a renewal", async || {
+        renewer.printed().matches("keepalived").count() > renewals + 1
+    })
+    .await;
+    assert!(!waiter.printed().contains("my turn") && !candidate.printed().contains("two"));
+    assert_eq!((holder.interrupt(), leader.interrupt()), (Some(0), Some(0)));
+    waiter.prints("my turn").await;
+    candidate.prints("two").await;
+    observer.prints("two").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lost_lock_stops_its_command() {
+    let server = start_one().await;
+    let script = "(sleep 60 & echo $! started); sleep 60";
+    for reason in ["its key is deleted", "no member has renewed its lease for 3 s"] {
+        let mut holder =
+            Running::start(&server, &["lock", "l", "--ttl=3", "--", "sh", "-c", script]);
+        holder.prints("started").await;
+        let key = wait_for_keys(&server, "l/", 1).await.remove(0);
+        match reason.contains("deleted") {
+            true => drop(ctl(&server, &format!("del {key}"))),
+            false => server.signal("STOP"),
+        }
+        // Even an orphan of the command is stopped at once, before the lease is revoked.
+        let stat = format!("/proc/{}/stat", holder.printed().split(' ').next().expect("an id"));
+        let runs = || fs::read_to_string(&stat).is_ok_and(|stat| !stat.contains(") Z"));
+        eventually("the end of the command", async || !runs()).await;
+        if cfg!(not(target_os = "linux")) {
+            holder.prints(reason).await;
+        }
+        server.signal("CONT");
+        assert_eq!(wait_for_exit(&mut holder.child).code(), Some(1));
+        assert!(holder.printed().contains(reason), "{}", holder.printed());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_waiter_that_is_interrupted_leaves_no_key() {
+    let server = start_one().await;
+    let holder = Running::start(&server, &["lock", "l"]);
+    holder.prints("l/").await;
+    let mut waiter = Running::start(&server, &["lock", "l", "--ttl=600"]);
+    wait_for_keys(&server, "l/", 2).await;
+    assert_eq!((waiter.interrupt(), &*waiter.printed()), (Some(1), "Error: context canceled\n"));
+    assert_eq!(ctl(&server, "get --prefix --keys-only l/").split_whitespace().count(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_frozen_endpoint_is_passed_over() {
+    let mut servers = start_three().await;
+    let leader = leader(&servers).await;
+    servers.swap(leader, 2);
+    let endpoints = servers.iter().map(Server::address).collect::<Vec<_>>().join(",");
+    let (_proxy, proxied) = Proxy::listening(&endpoints).await;
+    let mut kv = KvClient::new(proxied.connect_lazy());
+    kv.put(put("k", "1")).await.expect("put");
+    servers[0].signal("STOP");
+    run_line(KVORUM.as_ref(), &endpoints, "put k 2");
+    // The proxy's keepalive would notice it only after 16 s.
+    let read = timeout(Duration::from_secs(12), kv.range(get("k"))).await.expect("no timeout");
+    assert_eq!(read.expect("range").get_ref().kvs[0].value, "2");
+    kv.put(put("k", "3")).await.expect("put");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_watch_says_that_no_member_answers() {
+    let mut server = start_one().await;
+    ctl(&server, "put w first");
+    let watcher = Running::start(&server, &["watch", "w", "--rev=1"]);
+    watcher.prints("first").await;
+    server.kill();
+    watcher.prints("cannot be reached").await;
+}
