@@ -350,6 +350,11 @@ export class Host {
     this.#enter('cancel', (m) => m.cancel(session, id));
   }
 
+  // Holds or releases the events of a client that reads too slowly.
+  hold(session, isHeld) {
+    this.#enter('hold', (m) => m.hold(this.#now(), session, isHeld));
+  }
+
   // Such a client ends its session.
   end(session) {
     this.#enter('end', (m) => m.end(this.#now(), session));

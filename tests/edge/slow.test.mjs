@@ -1,4 +1,4 @@
-// Clients of Durable Objects that read events more slowly than the cluster creates them.
+// Clients of Durable Objects that stay: those that read events slowly, and those that wait for a lock.
 
 import assert from 'node:assert/strict';
 import { connect } from 'node:net';
@@ -7,56 +7,91 @@ import { scene } from '../browser/lib/scene.mjs';
 import { until } from '../browser/lib/until.mjs';
 import { Workerd } from './workerd.mjs';
 
-// Patches the limit on a client's send buffer from 16 MiB to 64 KiB.
-const LIMIT = { 'services.js': ['16 * 1024 * 1024', '64 * 1024'] };
 const CREATE = JSON.stringify({ create_request: { key: btoa('k') } });
 // More data than the sockets can buffer.
-const PUTS = 14;
+const PUTS = 16;
 const VALUE = Buffer.alloc(1024 * 1024, 'x').toString('base64');
 
-const REQUESTS = {
-  HTTP: [`Content-Length: ${CREATE.length}`, '', CREATE],
-  WebSocket: [
-    'Connection: Upgrade', 'Upgrade: websocket', 'Sec-WebSocket-Version: 13',
-    'Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==', '', '',
-  ],
-};
+const PROTOCOLS = ['HTTP', 'WebSocket'];
+const UPGRADE = [
+  'Connection: Upgrade', 'Upgrade: websocket', 'Sec-WebSocket-Version: 13',
+  'Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==',
+];
 
-/** Encodes a short WebSocket text frame. Clients must mask frames; this mask is all zeros. */
+/** Encodes a short binary WebSocket frame. Clients must mask frames; this mask is all zeros. */
 const message = (text) => Buffer.concat([
-  Buffer.from([0x81, 0x80 + text.length, 0, 0, 0, 0]), Buffer.from(text),
+  Buffer.from([0x82, 0x80 + text.length, 0, 0, 0, 0]), Buffer.from(text),
 ]);
 
-/** Opens a watch whose client reads nothing until `resume`. */
-async function watch(port, protocol) {
+/** Sends a request on a connection of its own. `received` has the answers, without their values. */
+async function call(stage, port, protocol, path, body, headers = []) {
   const socket = connect(port, '127.0.0.1');
-  const method = protocol === 'HTTP' ? 'POST' : 'GET';
-  const head = [`${method} /v3/watch HTTP/1.1`, 'Host: localhost', ...REQUESTS[protocol]];
-  socket.write(head.join('\r\n'));
+  stage.ends({ end: () => socket.destroy() });
+  const isHttp = protocol === 'HTTP';
+  const rest = isHttp ? [`Content-Length: ${body.length}`, '', body] : [...UPGRADE, '', ''];
+  socket.write([`${isHttp ? 'POST' : 'GET'} ${path} HTTP/1.1`, 'Host: localhost', ...headers, ...rest].join('\r\n'));
   const client = { socket, received: '' };
   socket.on('data', (bytes) => {
-    client.received = (client.received + bytes.toString('latin1')).slice(-1000);
+    client.received += bytes.toString('latin1').replace(/[eHh4]{100,}/g, '');
   });
-  if (protocol === 'WebSocket') {
+  if (!isHttp) {
     await until('the socket', () => client.received.includes('101'));
-    socket.write(message(CREATE));
+    socket.write(message(body));
   }
-  await until('the watch', () => client.received.includes('"created":true'));
-  socket.pause();
   return client;
 }
 
-scene('a watch that is read too slowly ends with an error', async (stage) => {
-  const workerd = stage.ends(await Workerd.start({ KVORUM_MEMBERS: '1' }, LIMIT));
+scene('a slow watcher goes on from the history, or hears that it is compacted', async (stage) => {
+  const workerd = stage.ends(await Workerd.start({ KVORUM_MEMBERS: '1' }));
   await workerd.serves('1');
-  const watches = await Promise.all(Object.keys(REQUESTS).map((name) => watch(workerd.port, name)));
-  for (const { socket } of watches) stage.ends({ end: () => socket.destroy() });
+  const watches = () => Promise.all(PROTOCOLS.map(async (protocol) => {
+    const client = await call(stage, workerd.port, protocol, '/v3/watch', CREATE);
+    await until('the watch', () => client.received.includes('"created":true'));
+    client.socket.pause();
+    return client;
+  }));
+  const [slow, tooSlow] = [await watches(), await watches()];
   for (let put = 0; put < PUTS; put += 1) {
     await workerd.ask('/v3/kv/put', { key: btoa('k'), value: VALUE });
   }
-  for (const client of watches) {
+  for (const client of slow) {
     client.socket.resume();
-    await until('the final error', () => client.received.includes('is read too slowly'));
+    await until('the last event', () => client.received.includes(`"version":"${PUTS}"`));
+    const versions = [...client.received.matchAll(/"version":"(\d+)"/g)].map(([, version]) => Number(version));
+    assert.deepEqual(versions, Array.from({ length: PUTS }, (_, index) => index + 1));
   }
-  assert.equal((await workerd.serves('1', 'k')).kvs[0].version, `${PUTS}`, 'every put must be applied');
+  await workerd.ask('/v3/kv/compaction', { revision: PUTS + 1 });
+  for (const client of tooSlow) {
+    client.socket.resume();
+    await until('the compaction', () => client.received.includes(`"compact_revision":"${PUTS + 1}"`));
+  }
+});
+
+scene('a waiter that goes away leaves no key, and members have a client URL', async (stage) => {
+  const workerd = stage.ends(await Workerd.start({ KVORUM_MEMBERS: '1' }));
+  await workerd.serves('1');
+  const { members } = await workerd.ask('/v3/cluster/member/list', {});
+  assert.deepEqual(members.map((member) => member.clientURLs), [[workerd.url]]);
+
+  for (const ID of [1, 2]) await workerd.ask('/v3/lease/grant', { ID, TTL: 600 });
+  await workerd.ask('/v3/lock/lock', { name: btoa('l'), lease: 1 });
+  await workerd.ask('/v3/auth/user/add', { name: 'root', password: 'pw' });
+  await workerd.ask('/v3/auth/user/grant', { user: 'root', role: 'root' });
+  await workerd.ask('/v3/auth/enable', {});
+  const { token } = await workerd.ask('/v3/auth/authenticate', { name: 'root', password: 'pw' });
+  const waits = async () => {
+    const response = await workerd.post('/v3/kv/range', { key: btoa('l/2') }, { Authorization: token });
+    return (await response.json()).count === '1';
+  };
+  for (const [protocol, header] of [
+    ['WebSocket', `Cookie: a=b; token=${token}`],
+    ['WebSocket', `Sec-WebSocket-Protocol: Bearer,${token}`],
+    ['HTTP', `Authorization: ${token}`],
+  ]) {
+    const request = JSON.stringify({ name: btoa('l'), lease: 2 });
+    const { socket } = await call(stage, workerd.port, protocol, '/v3/lock/lock', request, [header]);
+    await until(`the key of the waiter with ${header}`, waits);
+    socket.destroy();
+    await until(`the end of the waiter with ${header}`, async () => !await waits());
+  }
 });

@@ -30,11 +30,13 @@ function isAllowed(request, pathname, token) {
   if (!token || OPEN_TO_ALL.includes(pathname) || request.method === 'OPTIONS') return true;
   const given = [
     request.headers.get('Authorization')?.replace(/^Bearer /i, ''),
-    request.headers.get('Sec-WebSocket-Protocol')?.replace(/^Bearer, */, ''),
+    protocolTokenOf(request),
     cookieOf(request),
   ];
   return given.some((text) => isSame(text ?? '', token));
 }
+
+const protocolTokenOf = ({ headers }) => headers.get('Sec-WebSocket-Protocol')?.replace(/^Bearer, */, '');
 
 function cookieOf(request) {
   const [, token] = request.headers.get('Cookie')?.match(`(?:^|; )${COOKIE}=([^;]*)`) ?? [];
@@ -74,6 +76,9 @@ async function ask(request, env) {
     const forwarded = new Request(request);
     // Where the Worker has a token of its own, that of a user of etcd's has another header.
     if (env.TOKEN) forwarded.headers.delete('Authorization');
+    if (env.TOKEN && isSame(protocolTokenOf(request) ?? '', env.TOKEN)) {
+      forwarded.headers.set('Sec-WebSocket-Protocol', 'Bearer');
+    }
     const response = await links.ask(env, name, forwarded);
     if (response.webSocket) return response;
     const leader = response.headers.get('Kvorum-Leader');

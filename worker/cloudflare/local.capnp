@@ -37,6 +37,7 @@ const kvorum :Workerd.Worker = (
   ],
   # As in wrangler.jsonc.
   compatibilityDate = "2026-05-01",
+  compatibilityFlags = ["enable_request_signal", "request_signal_passthrough"],
   bindings = [
     (name = "MEMBER", durableObjectNamespace = "Member"),
     (name = "ASSETS", service = "site"),

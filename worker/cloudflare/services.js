@@ -7,13 +7,11 @@ const JSON_TYPE = { 'Content-Type': 'application/json' };
 const STREAMS = /^\/v3(beta)?\/(watch|lease\/keepalive)$/;
 const LASTS = /\/(watch|observe)$/;
 const PROBES = ['/health', '/version'];
-// The most bytes that may wait for whoever watches: all objects here share 128 MB. A slower one is
-// told so, and that is the last that it hears.
-const WAITING_BYTES = 16 * 1024 * 1024;
-const SLOW = {
-  code: 14,
-  text: 'the watch stream is read too slowly; watch again from the last revision seen',
-};
+const MEMBER_LIST = /\/cluster\/member\/list$/;
+// A watcher for whom more bytes wait is held until it has read half of them: all objects here share
+// 128 MB. A socket does not tell when it has room, so it is looked at.
+const WAITING_BYTES = 1024 * 1024;
+const ROOM_EVERY_MS = 10;
 // The size of one request in JSON, which has room for the largest one that a member takes, and that
 // of all requests without an answer. Small ones are taken in any case.
 const REQUEST_BYTES = 4 * 1024 * 1024;
@@ -22,6 +20,7 @@ const SMALL_BYTES = 64 * 1024;
 // The requests in the body of one watch: WATCHES_PER_SESSION in crates/api/src/limits.rs.
 const BODY_REQUESTS = 10_000;
 const TOO_MANY = { code: 8, text: 'etcdserver: too many requests' };
+const CANCELED = { code: 1, text: 'context canceled' };
 
 export class Services {
   #host;
@@ -66,7 +65,7 @@ export class Services {
         this.#held += piece.length;
       }
       if (refusal) return this.#refuse(refusal);
-      return await this.#post(pathname, await new Blob(pieces.splice(0)).text(), tokenOf(request));
+      return await this.#post(pathname, await new Blob(pieces.splice(0)).text(), request);
     } finally {
       this.#held -= held;
     }
@@ -80,20 +79,28 @@ export class Services {
     return bytes > SMALL_BYTES && this.#held > HELD_BYTES ? TOO_MANY : undefined;
   }
 
-  async #post(pathname, body, token) {
+  async #post(pathname, body, request) {
+    const token = tokenOf(request);
     if (LASTS.test(pathname)) return this.#watch(pathname, body, token);
-    const { code, text } = await this.ask(pathname, body, token);
+    const { code, text } = await this.ask(pathname, body, token, request.signal);
     if (code !== 0) return this.#refuse({ code, text });
-    const answer = STREAMS.test(pathname) ? line({ code, text }) : text;
+    const answer = STREAMS.test(pathname) ? line({ code, text }) : withClientUrl(text, request);
     return new Response(answer, { headers: JSON_TYPE });
   }
 
-  // What comes of a call: JSON, or the code of an error and its words.
-  ask(path, body, token) {
+  // What comes of a call: JSON, or the code of an error and its words. A call that `signal` aborts
+  // gives up its place in the queue of a lock.
+  ask(path, body, token, signal) {
+    if (signal?.aborted) return Promise.resolve(CANCELED);
     return new Promise((resolve) => {
       this.#last += 1;
-      this.#calls.set(this.#last, resolve);
-      this.#host.ask(CALLS, this.#last, path, body, token);
+      const id = this.#last;
+      this.#calls.set(id, resolve);
+      signal?.addEventListener('abort', () => {
+        if (this.#calls.delete(id)) this.#host.cancel(CALLS, id);
+        resolve(CANCELED);
+      });
+      this.#host.ask(CALLS, id, path, body, token);
     });
   }
 
@@ -109,6 +116,7 @@ export class Services {
     this.#streams.set(session, hear);
     return {
       say: (text) => this.#host.ask(session, 0, path, text, token),
+      hold: (isHeld) => this.#streams.has(session) && this.#host.hold(session, isHeld),
       end: () => this.#streams.delete(session) && this.#host.end(session),
     };
   }
@@ -122,13 +130,18 @@ export class Services {
     const { readable, writable } = new TransformStream();
     const writer = writable.getWriter();
     const encoder = new TextEncoder();
-    let waiting = 0;
-    const stream = this.open(path, (given) => {
-      const answer = waiting > WAITING_BYTES ? SLOW : given;
+    let [waiting, isHeld] = [0, false];
+    const stream = this.open(path, (answer) => {
       const bytes = encoder.encode(line(answer));
       waiting += bytes.length;
-      writer.write(bytes).then(() => { waiting -= bytes.length; }, () => stream.end());
-      if (answer === SLOW) stream.end();
+      writer.write(bytes).then(() => {
+        waiting -= bytes.length;
+        if (!isHeld || waiting > WAITING_BYTES / 2) return;
+        isHeld = false;
+        stream.hold(false);
+      }, () => stream.end());
+      isHeld ||= waiting > WAITING_BYTES;
+      if (isHeld) stream.hold(true);
       if (answer.code !== 0) writer.close().catch(() => {});
     }, token);
     writer.closed.catch(() => stream.end());
@@ -138,35 +151,55 @@ export class Services {
 
   #converse(path, request) {
     const [theirs, ours] = Object.values(new WebSocketPair());
-    const tell = (given) => {
-      const answer = ours.bufferedAmount > WAITING_BYTES ? SLOW : given;
-      ours.send(line(answer).trimEnd());
-      if (answer !== SLOW) return;
-      stream.end();
-      ours.close(1000);
+    const closed = new AbortController();
+    let looking = 0; // the timer, while the stream is held
+    const look = () => {
+      if (ours.bufferedAmount > WAITING_BYTES / 2) return;
+      clearInterval(looking);
+      looking = 0;
+      stream.hold(false);
     };
-    const token = tokenOf(request);
+    const tell = (answer) => {
+      ours.send(line(answer).trimEnd());
+      if (ours.bufferedAmount > WAITING_BYTES) looking ||= setInterval(look, ROOM_EVERY_MS);
+      if (looking) stream.hold(true);
+    };
+    const token = tokenOf(request) ?? socketTokenOf(request);
     const stream = LASTS.test(path) ? this.open(path, tell, token) : undefined;
-    ours.addEventListener('message', async ({ data }) => {
-      if (typeof data !== 'string') return;
-      const refusal = this.#refusalOf(data.length);
+    const end = () => {
+      closed.abort();
+      clearInterval(looking);
+      stream?.end();
+    };
+    let last; // the answer before this one: they leave in order
+    ours.binaryType = 'arraybuffer';
+    ours.addEventListener('message', ({ data: given }) => {
+      const refusal = this.#refusalOf(given.length ?? given.byteLength);
       if (refusal) {
-        stream?.end();
+        end();
         ours.send(line(refusal).trimEnd());
         ours.close(1000);
         return;
       }
+      const data = typeof given === 'string' ? given : new TextDecoder().decode(given);
       if (stream) {
         stream.say(data);
         return;
       }
       this.#held += data.length;
-      const answer = await this.ask(path, data, token);
-      this.#held -= data.length;
-      ours.send(STREAMS.test(path) || answer.code !== 0 ? line(answer).trimEnd() : answer.text);
-      if (!STREAMS.test(path)) ours.close(1000);
+      const asked = this.ask(path, data, token, STREAMS.test(path) ? undefined : closed.signal);
+      last = Promise.all([asked, last]).then(([answer]) => {
+        this.#held -= data.length;
+        if (closed.signal.aborted) return;
+        const isLine = STREAMS.test(path) || answer.code !== 0;
+        ours.send(isLine ? line(answer).trimEnd() : withClientUrl(answer.text, request));
+        if (STREAMS.test(path)) return;
+        end();
+        ours.close(1000);
+      });
     });
-    ours.addEventListener('close', () => stream?.end());
+    ours.addEventListener('close', end);
+    ours.addEventListener('error', end);
     ours.accept();
     const protocol = request.headers.get('Sec-WebSocket-Protocol');
     const headers = protocol?.startsWith('Bearer') ? { 'Sec-WebSocket-Protocol': 'Bearer' } : {};
@@ -185,6 +218,23 @@ export class Services {
 const tokenOf = ({ headers }) => headers.get('Grpc-Metadata-Token')
   || headers.get('Authorization')?.replace(/^Bearer /i, '')
   || undefined;
+
+// A page can give a socket its token as a protocol, or in a cookie. That of another site does not count.
+function socketTokenOf({ headers, url }) {
+  const isOwn = [null, new URL(url).origin].includes(headers.get('Origin'));
+  return headers.get('Sec-WebSocket-Protocol')?.match(/^Bearer, *([^, ]+)/)?.[1]
+    ?? (isOwn ? headers.get('Cookie')?.match(/(?:^|; *)token="?([^;"]+)/)?.[1] : undefined);
+}
+
+// The answer to a request. In a member list, members without a client URL get that of this Worker:
+// some clients, such as Patroni, connect only to those.
+function withClientUrl(text, { url }) {
+  const { pathname, origin } = new URL(url);
+  if (!MEMBER_LIST.test(pathname)) return text;
+  const list = JSON.parse(text);
+  for (const member of list.members ?? []) if (member.name) member.clientURLs ??= [origin];
+  return JSON.stringify(list);
+}
 
 function line({ code, text }) {
   if (code === 0) return `{"result":${text}}\n`;

@@ -143,7 +143,7 @@ export class Client {
       id: member.ID,
       name: member.name ?? '',
       peerURLs: member.peerURLs ?? [],
-      clientURLs: member.clientURLs ?? [],
+      clientURLs: member.clientURLs ?? (this.url && member.name ? [this.url] : []),
       isLearner: member.isLearner ?? false,
     }));
   }

@@ -54,7 +54,7 @@ export class Cluster {
     const [member] = this.#members;
     if (!member) {
       lost(new EtcdError(Code.Aborted, this.#why));
-      return { say() {}, end() {} };
+      return { say() {}, pause() {}, end() {} };
     }
     this.#streams.set(session, { member, hear, lost });
     const say = (message) => {
@@ -63,6 +63,7 @@ export class Cluster {
     if (request !== undefined) say(request);
     return {
       say,
+      pause: (isHeld) => this.#streams.has(session) && member.post({ type: 'hold', session, isHeld }),
       end: () => this.#streams.delete(session) && member.post({ type: 'end', session }),
     };
   }

@@ -2,6 +2,12 @@
 
 import { Code, EtcdError } from './error.js';
 
+// The least time for one renewal, and the pause after one that has failed.
+const ATTEMPT_MS = 1000;
+const RETRY_MS = 200;
+// A timer for a longer time would fire at once.
+const TIMER_MAX_MS = 2 ** 31 - 1;
+
 export class Lease {
   #etcd;
   #gone = new AbortController();
@@ -48,18 +54,24 @@ export class Lease {
 
   // Three signs of life in the time that one would do for. `heard` is when the last one left that
   // was answered: from then on the lease lives for as long as it lives.
-  #keepAlive(heard) {
+  #keepAlive(heard, delay = 1000 * this.ttl / 3) {
+    const left = () => heard + 1000 * this.ttl - performance.now();
     this.#timer = setTimeout(async () => {
       const sent = performance.now();
+      // A renewal that hangs is given up before the lease ends. After a pause of this thread it may
+      // have ended already, which only the cluster can say.
+      const patience = Math.max(ATTEMPT_MS, 1000 * this.ttl / 3);
+      const timeout = left() > RETRY_MS / 2 ? Math.min(left(), patience, TIMER_MAX_MS) : ATTEMPT_MS;
+      const signal = AbortSignal.timeout(Math.ceil(timeout));
       try {
-        const { TTL } = await this.#etcd.call('lease/keepalive', { ID: this.id });
+        const { TTL } = await this.#etcd.call('lease/keepalive', { ID: this.id }, { signal });
         if (!(Number(TTL) > 0)) this.#lost('etcdserver: requested lease not found');
         else if (!this.signal.aborted) this.#keepAlive(sent);
       } catch (error) {
-        if (performance.now() - heard >= 1000 * this.ttl) this.#lost(error.message);
-        else if (!this.signal.aborted) this.#keepAlive(heard);
+        if (left() < 2 * RETRY_MS) this.#lost(error.message);
+        else if (!this.signal.aborted) this.#keepAlive(heard, RETRY_MS);
       }
-    }, 1000 * this.ttl / 3);
+    }, Math.min(delay, TIMER_MAX_MS));
     this.#timer.unref?.();
   }
 

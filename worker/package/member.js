@@ -1,7 +1,7 @@
 // One member, on this very thread. What is said to it and what it says are messages, so that it can
 // as well be on another one: see thread.js of each platform.
 //
-//   start, ask, cancel, end, stop ──► member ──► started, leads, answer, stopped, failed
+//   start, ask, cancel, hold, end, stop ──► member ──► started, leads, answer, stopped, failed
 
 import { Host } from './host.js';
 import { instantiate } from './kvorum_worker.js';
@@ -59,6 +59,9 @@ export function member(openFiles, tell, openSidecar) {
         break;
       case 'cancel':
         host.cancel(message.session, message.id);
+        break;
+      case 'hold':
+        host.hold(message.session, message.isHeld);
         break;
       case 'end':
         host.end(message.session);

@@ -14,7 +14,8 @@ async function queue(etcd, name, value, { ttl = LEASE_SECONDS, signal }) {
   try {
     const key = `${name}/${BigInt(lease.id).toString(16)}`;
     const { revision } = await etcd.put(key, value, { lease, signal });
-    await firstOf(etcd, `${name}/`, revision, signal);
+    const given = signal ? [signal] : [];
+    await firstOf(etcd, `${name}/`, revision, AbortSignal.any([...given, lease.signal]));
     lease.signal.throwIfAborted();
     return { key, revision, lease };
   } catch (error) {
@@ -26,19 +27,42 @@ async function queue(etcd, name, value, { ttl = LEASE_SECONDS, signal }) {
 async function firstOf(etcd, prefix, revision, signal) {
   for (;;) {
     const before = await etcd.get(prefix, {
-      prefix: true, maxCreateRevision: revision - 1, sortBy: 'create', order: 'descend', limit: 1,
+      prefix: true, maxCreateRevision: revision, sortBy: 'create', order: 'descend', limit: 2,
       signal,
     });
-    if (before.kvs.length === 0) return;
-    const [{ key }] = before.kvs;
-    const events = etcd.watch(key, { revision: before.revision + 1, noPut: true, signal });
+    const [own, older] = before.kvs;
+    if (own?.createRevision !== revision) throw new EtcdError(Code.NotFound, 'mutex: session is expired');
+    if (!older) return;
+    await deleted(etcd, older.key, before.revision, signal);
+  }
+}
+
+// Waits until a key that exists at this revision is deleted, or its history is compacted.
+async function deleted(etcd, key, revision, signal) {
+  try {
     // One event is enough: the key is gone.
-    for await (const _ of events) break;
+    for await (const _ of etcd.watch(key, { revision: revision + 1, noPut: true, signal })) break;
+  } catch (error) {
+    if (error?.compactRevision === undefined) throw error;
+  }
+}
+
+// Revokes the lease of a lock once its key is gone: the next waiter has the lock then.
+async function guard(etcd, { key, revision, lease }) {
+  const { signal } = lease;
+  for (let at = revision; ;) {
+    await deleted(etcd, key, at, signal);
+    const read = await etcd.get(key, { signal });
+    if (read.kvs[0]?.createRevision !== revision) return lease.revoke();
+    at = read.revision;
   }
 }
 
 export async function lock(etcd, name, work, options) {
-  const { key, lease } = await queue(etcd, name, '', options);
+  const held = await queue(etcd, name, '', options);
+  const { key, lease } = held;
+  // It ends with an error when the lease does.
+  guard(etcd, held).catch(() => {});
   try {
     return await work({ key, signal: lease.signal });
   } finally {

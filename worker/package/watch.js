@@ -7,11 +7,14 @@ import { pauses } from './pauses.js';
 const PATH = '/v3/watch';
 // A reader that is so far behind is read on for when it has caught up: history keeps the rest.
 const AHEAD_EVENTS = 10_000;
+const AHEAD_BYTES = 16 * 1024 * 1024;
 // What a new connection does not change.
 const FOR_GOOD = new Set([
   Code.InvalidArgument, Code.NotFound, Code.Aborted, Code.PermissionDenied, Code.OutOfRange, Code.Unimplemented,
   Code.Unauthenticated,
 ]);
+
+const sizeOf = ({ kv, prev_kv: before }) => kv.key.length + (kv.value?.length ?? 0) + (before?.value?.length ?? 0);
 
 export class Watch {
   #way;
@@ -23,6 +26,7 @@ export class Watch {
   #next; // the first revision that was not heard of; 0 while "from now on" has no number
   #events = []; // that nobody has taken yet
   #taken = 0; // of these, those that were
+  #queuedBytes = 0; // of the keys and values of these events, in base64
   #held = []; // an answer of which more fragments follow
   #readers = []; // who waits for an event
   #end = null; // { error } once it is over
@@ -80,6 +84,7 @@ export class Watch {
   #forget() {
     this.#events = [];
     this.#taken = 0;
+    this.#queuedBytes = 0;
   }
 
   async #take() {
@@ -152,7 +157,8 @@ export class Watch {
     const told = news.map((event) => eventOf(event, this.#bytes));
     if (!this.#whole) told.forEach((event) => this.#tell(event));
     else if (told.length > 0) this.#tell(told);
-    if (this.#events.length - this.#taken > AHEAD_EVENTS) this.#stop();
+    if (this.#events.length > 0) for (const event of news) this.#queuedBytes += sizeOf(event);
+    if (this.#events.length > AHEAD_EVENTS || this.#queuedBytes > AHEAD_BYTES) this.#stop();
   }
 
   #canceled({ compact_revision: compacted, cancel_reason: reason }) {

@@ -15,6 +15,7 @@ import { Code, EtcdError } from '../error.js';
 const ANSWER_MS = 10_000;
 
 const MOVED = 'the members run in another tab now';
+const TIMED_OUT = 'etcdserver: request timed out';
 
 const gone = (words, unsent) => new EtcdError(Code.Unavailable, words, { unsent });
 
@@ -25,7 +26,7 @@ export class Tabs {
   #channel;
   #cluster = null; // while this tab runs it
   #asked = new Map(); // what another tab was asked, by number: { hear, lost, moved }
-  #served = new Map(); // streams for other tabs, by tab and number
+  #served = new Map(); // streams and calls for other tabs, by tab and number
   #last = 0;
   #close;
   #closed = new Promise((resolve) => {
@@ -62,6 +63,8 @@ export class Tabs {
       };
       const lost = (error) => {
         over();
+        // A call that is given up must not wait on for a lock.
+        if (sent && (signal?.aborted || error.message === TIMED_OUT)) this.#say({ id, end: true });
         reject(error);
       };
       const hear = (answer) => {
@@ -74,7 +77,7 @@ export class Tabs {
         }
       };
       const abort = () => lost(signal.reason);
-      const late = () => lost(gone('etcdserver: request timed out', !sent));
+      const late = () => lost(gone(TIMED_OUT, !sent));
       const timer = setTimeout(late, ANSWER_MS);
       signal?.addEventListener('abort', abort);
       const moved = () => lost(gone(MOVED, !sent));
@@ -186,7 +189,9 @@ export class Tabs {
     } else if (stream) {
       this.#streamsOf(from).set(id, this.#cluster.stream(path, request, { hear, lost }, token));
     } else {
-      this.#cluster.call(path, request, undefined, token).then(hear, lost);
+      const [calls, over] = [this.#streamsOf(from), new AbortController()];
+      calls.set(id, { end: () => over.abort() });
+      this.#cluster.call(path, request, over.signal, token).then(hear, lost).finally(() => calls.delete(id));
     }
   }
 

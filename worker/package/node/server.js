@@ -7,6 +7,8 @@ import { createServer as createHttp2 } from 'node:http2';
 import { createServer } from 'node:net';
 
 import { Code, EtcdError } from '../error.js';
+import { HTTP1, HTTP2, QUEUE_BYTES, TCP, eventWriter, maxConnections } from './connections.js';
+import { withClientUrl } from './members.js';
 
 // How a connection of HTTP/2 begins.
 const PREFACE = 'PRI';
@@ -16,6 +18,11 @@ const OBSERVE = '/v3electionpb.Election/Observe';
 const STREAMS = ['/v3/watch', '/v3/election/observe'];
 const PROBES = ['/health', '/version'];
 const KEEP_ALIVE = '/etcdserverpb.Lease/LeaseKeepAlive';
+const MEMBER_LIST = /^\/(etcdserverpb\.Cluster\/MemberList|v3(beta)?\/cluster\/member\/list)$/;
+const WILDCARDS = ['0.0.0.0', '[::]'];
+const BACKLOG = 65_535;
+// The renewals of one stream without an answer: BATCHED_RENEWALS in crates/api/src/limits.rs.
+const RENEWALS_MAX = 2048;
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 // HTTP's codes for gRPC's, as the gateway has them; 500 for all others.
 const STATUS = {
@@ -35,18 +42,29 @@ const tooLarge = (bytes, max) => new EtcdError(
 export async function listen(cluster, address) {
   const { hostname, port, protocol } = new URL(address);
   if (protocol !== 'http:') throw new TypeError(`a server listens at http://…, and not ${protocol}//${hostname}`);
-  const http = createHttp((request, response) => answer(cluster, request, response));
-  const http2 = createHttp2();
+  const isWildcard = WILDCARDS.includes(hostname);
+  const url = () => `http://${hostname}:${server.address()?.port}`;
+  // The cluster as a client sees it that has asked for this host.
+  const seenAt = (host) => ({
+    stream: (...args) => cluster.stream(...args),
+    call(path, ...args) {
+      const answered = cluster.call(path, ...args);
+      if (!MEMBER_LIST.test(path)) return answered;
+      return answered.then((list) => withClientUrl(list, isWildcard && host ? `http://${host}` : url()));
+    },
+  });
+  const http = createHttp(HTTP1, (request, response) => answer(seenAt(request.headers.host), request, response));
+  const http2 = createHttp2(HTTP2);
   http2.on('stream', (stream, headers) => {
     stream.on('error', () => {});
     // A client may have reset the stream already. CONNECT has no path, and HEAD no trailers.
     if (stream.destroyed || stream.closed) return;
-    if (headers[':method'] === 'POST') new Call(cluster, stream, headers[':path'], tokenOf(headers));
+    if (headers[':method'] === 'POST') new Call(seenAt(headers[':authority']), stream, headers[':path'], tokenOf(headers));
     else stream.respond({ ':status': 405 }, { endStream: true });
   });
   http2.on('sessionError', () => {});
   const sockets = new Set();
-  const server = createServer((socket) => {
+  const server = createServer(TCP, (socket) => {
     sockets.add(socket);
     socket.on('close', () => sockets.delete(socket));
     socket.on('error', () => {});
@@ -62,12 +80,15 @@ export async function listen(cluster, address) {
       }
     });
   });
-  server.listen(Number(port || 80), hostname.replace(/^\[|\]$/g, ''));
+  server.maxConnections = maxConnections();
+  // Without a host Node listens on all addresses of IPv4 and IPv6, as etcd does for a wildcard.
+  const host = isWildcard ? undefined : hostname.replace(/^\[|\]$/g, '');
+  server.listen({ port: Number(port || 80), host, backlog: BACKLOG });
   await once(server, 'listening').catch((error) => {
     throw new Error(`port ${port} on ${hostname} cannot be used (${error.code}); choose another`);
   });
   return {
-    url: `http://${hostname}:${server.address().port}`,
+    url: url(),
     async close() {
       server.close();
       for (const socket of sockets) socket.destroy();
@@ -89,6 +110,8 @@ class Call {
   #watch = null;
   #hearsMore = true;
   #last = Promise.resolve(); // answer to a call: they leave in order
+  #unanswered = 0;
+  #write;
   #over = new AbortController();
   #status = { 'grpc-status': 0 };
 
@@ -100,6 +123,8 @@ class Call {
     const headers = { ':status': 200, 'content-type': 'application/grpc' };
     stream.respond(headers, { waitForTrailers: true });
     stream.on('wantTrailers', () => stream.closed || stream.sendTrailers(this.#status));
+    this.#write = eventWriter(stream, (isPaused) => this.#watch?.pause(isPaused));
+    stream.on('drain', () => this.#regulate());
     stream.on('data', (bytes) => this.#hear(bytes));
     stream.on('end', () => this.#last.then(() => this.#watch || stream.end()));
     stream.on('close', () => {
@@ -144,22 +169,35 @@ class Call {
       this.#watch.say(message);
       return;
     }
-    const answer = this.#cluster.call(this.#method, message, this.#over.signal, this.#token);
+    // A renewal is never worth cancelling.
+    const signal = this.#method === KEEP_ALIVE ? undefined : this.#over.signal;
+    const answer = this.#cluster.call(this.#method, message, signal, this.#token);
     answer.catch(() => {});
+    this.#unanswered += 1;
+    this.#regulate();
     this.#last = this.#last.then(async () => {
       try {
         this.#say(await answer);
       } catch (error) {
         this.#fail(error);
       }
+      this.#unanswered -= 1;
+      this.#regulate();
     });
+  }
+
+  // Takes no more renewals while too many wait for their answers, or answers for the client.
+  #regulate() {
+    if (this.#method !== KEEP_ALIVE) return;
+    if (this.#unanswered > RENEWALS_MAX || this.#stream.writableLength > QUEUE_BYTES) this.#stream.pause();
+    else this.#stream.resume();
   }
 
   #say(message) {
     if (this.#stream.destroyed || this.#stream.writableEnded) return;
     const head = Buffer.alloc(5);
     head.writeUInt32BE(message.length, 1);
-    this.#stream.write(Buffer.concat([head, message]));
+    this.#write(Buffer.concat([head, message]));
     if (!this.#gives && this.#method !== KEEP_ALIVE) this.#stream.end();
   }
 
@@ -198,8 +236,9 @@ async function answer(cluster, request, response) {
     const body = (await bodyOf(request)).toString();
     if (STREAMS.includes(path)) {
       response.writeHead(200, JSON_TYPE).flushHeaders();
+      const write = eventWriter(response, (isPaused) => watch.pause(isPaused));
       const watch = cluster.stream(path, body, {
-        hear: (result) => response.write(`${JSON.stringify({ result })}\n`),
+        hear: (result) => write(`${JSON.stringify({ result })}\n`),
         lost: ({ code, message }) => {
           response.end(`${JSON.stringify({ error: { code, message } })}\n`);
         },
