@@ -57,7 +57,7 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
 }
 
 /// Builds an optimised program without the page.
-fn build_release() -> Result<PathBuf> {
+pub(super) fn build_release() -> Result<PathBuf> {
     let mut cargo = build::program_with(Path::new("none"));
     run::run(cargo.args(["--release", "--package", "kvorum"]))?;
     Ok(root::target().join("release/kvorum"))

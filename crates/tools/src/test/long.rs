@@ -14,7 +14,7 @@ use self::list::{LongTest, RoundKind};
 use self::results::{Row, read, sum, write};
 use super::count::{self, Counts};
 use super::steps::{logged, node_tests, step_tests};
-use super::{Prepared, etcd_suite, etcd_versions, kubernetes, prepare, robustness};
+use super::{Prepared, etcd_suite, etcd_versions, kubernetes, prepare, robustness, soak};
 use crate::digest::Digest;
 use crate::{next_build, root, run, vopr};
 
@@ -150,6 +150,10 @@ fn round(
         }
         RoundKind::EtcdVersions => {
             let (counts, result) = etcd_versions::all(prepared);
+            (counts.passed, result)
+        }
+        RoundKind::Soak(test) => {
+            let (counts, result) = soak::run(prepared, &log, test);
             (counts.passed, result)
         }
         RoundKind::Robustness => {

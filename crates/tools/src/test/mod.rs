@@ -15,6 +15,7 @@ mod kubernetes;
 mod long;
 mod quote;
 mod robustness;
+mod soak;
 mod steps;
 pub(crate) mod tools;
 mod watchdog;

@@ -19,8 +19,11 @@ pub(crate) struct LongTest {
 impl LongTest {
     /// Whether a second round would only repeat the first.
     pub(super) fn has_one_round(&self) -> bool {
-        use RoundKind::{EtcdSuite, EtcdVersions, Kubernetes, Mutants, NextBuild, Step};
-        matches!(self.round, EtcdSuite | EtcdVersions | Kubernetes | Mutants | NextBuild | Step(_))
+        use RoundKind::{EtcdSuite, EtcdVersions, Kubernetes, Mutants, NextBuild, Soak, Step};
+        matches!(
+            self.round,
+            EtcdSuite | EtcdVersions | Kubernetes | Mutants | NextBuild | Soak(_) | Step(_)
+        )
     }
 
     /// The programs that the test requires.
@@ -30,7 +33,10 @@ impl LongTest {
             RoundKind::Step(name) => {
                 STEPS.iter().find(|step| step.name == name).map_or(&[], |step| step.needs)
             }
-            RoundKind::EtcdSuite | RoundKind::EtcdVersions | RoundKind::Robustness => &[Need::Etcd],
+            RoundKind::EtcdSuite
+            | RoundKind::EtcdVersions
+            | RoundKind::Robustness
+            | RoundKind::Soak(_) => &[Need::Etcd],
             _ => &[],
         }
     }
@@ -73,6 +79,8 @@ pub(super) enum RoundKind {
     EtcdVersions,
     /// New histories of etcd's robustness tests.
     Robustness,
+    /// The Go test in `tests/soak` with this name. There is only one round.
+    Soak(&'static str),
     /// The Kubernetes API server and the tests of its storage. There is only one round.
     Kubernetes,
     /// A browser test that repeats `rounds` times, which it reads from `KVORUM_ROUNDS`.
@@ -214,6 +222,20 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         unit: "histories",
         covers: &["crates", "tests/robustness"],
         round: RoundKind::Robustness,
+    },
+    LongTest {
+        name: "soak",
+        about: "half an hour of leases, locks and watches through restarts and pauses, beside etcd",
+        unit: "tests",
+        covers: &["crates", "tests/soak"],
+        round: RoundKind::Soak("TestSoak"),
+    },
+    LongTest {
+        name: "renewals",
+        about: "20,000 leases on one stream, with members 10 ms apart, beside etcd",
+        unit: "tests",
+        covers: &["crates", "tests/soak"],
+        round: RoundKind::Soak("TestRenewals"),
     },
     LongTest {
         name: "kubernetes",
