@@ -135,7 +135,7 @@ pub trait Cluster: Sized {
     /// Opens a stream with its first request.
     fn open<M: Method>(&self, first: M::Request) -> Self::Stream<M>;
 
-    /// The same connection with another token, or with none.
+    /// A handle to this connection that sends another token, or none.
     fn with_token(&self, token: Option<&str>) -> Result<Self, String>;
 
     /// Sends later requests to the next endpoint. Open streams stay where they are.

@@ -15,7 +15,7 @@
 //! member at once. A member that has joined in this way from a browser tab or a script is a
 //! *guest*, which may leave at any time. [`voting`](crate::voting) has the rules for its vote.
 
-use std::net::Ipv6Addr;
+use core::net::Ipv6Addr;
 
 use api::cluster::{Invitation, MemberAddRequest};
 use api::identity::{ClusterId, Formation, Incarnation, InitialMember, RaftId};

@@ -62,7 +62,7 @@ mod tests {
         let log = File::open(crate::root::path("Cargo.toml")).unwrap();
         let mut command = run::command("sh");
         command.args(["-c", "sleep 600; true"]);
-        let error = super::run(&mut command, &log, Duration::from_millis(200)).unwrap_err();
+        let error = run(&mut command, &log, Duration::from_millis(200)).unwrap_err();
         assert!(error.to_string().contains("hangs"), "{error}");
     }
 }
