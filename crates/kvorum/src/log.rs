@@ -21,7 +21,7 @@ use tracing_subscriber::registry::LookupSpan;
 
 pub(crate) use sidecar::USER_LOG;
 
-use crate::args::parse_period;
+use crate::flags::parse_period;
 
 /// The defaults of etcd's `--warning-unary-request-duration` and `--warning-apply-duration`.
 const SLOW_REQUEST: Duration = Duration::from_millis(300);

@@ -21,7 +21,7 @@ use tracing_subscriber::fmt::format::{DefaultFields, Writer};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields as _};
 
 use super::{KeyArgs, inspect};
-use crate::ctl::files;
+use crate::files;
 
 /// A restore writes to this directory, and renames it to `member` once it is complete.
 const STAGING_DIR: &str = "member.new";
@@ -86,7 +86,7 @@ struct RestoreArgs {
 
 /// Runs the command with the arguments that follow `archive`.
 pub(crate) async fn run(argv: Vec<OsString>) -> ExitCode {
-    let cli = crate::args::parse::<ArchiveCli>(std::iter::once("archive".into()).chain(argv));
+    let cli = crate::flags::parse::<ArchiveCli>(std::iter::once("archive".into()).chain(argv));
     let log = tracing_subscriber::fmt().with_max_level(Level::WARN).with_writer(std::io::stderr);
     log.event_format(Warning).init();
     match dispatch(cli.command).await {

@@ -20,8 +20,8 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 use super::proxy::{Proxies, Proxy};
-use crate::ctl::address::{Address, connect};
-use crate::net::tls::Stream;
+use crate::grpc_client::address::{Address, connect};
+use crate::transport::tls::Stream;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for the response headers, in addition to the time allowed for the upload.

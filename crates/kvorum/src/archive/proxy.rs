@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use http::Uri;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::net::tls::Stream;
+use crate::transport::tls::Stream;
 
 /// The limit on the head of a proxy's answer to `CONNECT`.
 const HEAD_BYTES: usize = 16 * 1024;

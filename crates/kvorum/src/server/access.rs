@@ -1,7 +1,7 @@
-//! The flags `--cors` and `--host-whitelist`. [`crate::net::origin`] enforces them.
+//! The flags `--cors` and `--host-whitelist`. [`crate::transport::origin`] enforces them.
 
-use crate::net::origin::Addresses;
-use crate::net::url::ListenUrl;
+use crate::transport::origin::Addresses;
+use crate::transport::url::ListenUrl;
 
 /// The host names and web sites that a server accepts.
 #[derive(Debug, clap::Args)]

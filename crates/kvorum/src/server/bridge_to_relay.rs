@@ -1,5 +1,5 @@
 //! Connects the member to the relay of its own server, so that the page can reach it there. Both
-//! are tasks of this process; this copies frames between their links (see [`crate::net::link`]).
+//! are tasks of this process; this copies frames between their links (see [`crate::transport::link`]).
 
 use std::time::Duration;
 
@@ -8,9 +8,9 @@ use relay::AccessPolicy;
 use tokio::time::sleep;
 
 use super::host::{NodeHandle, NodeLink};
-use crate::net::link::Ended;
-use crate::net::queue::Outgoing;
-use crate::net::relay::{RelayHandle, RelayLink};
+use crate::services::relay::{RelayHandle, RelayLink};
+use crate::transport::link::Ended;
+use crate::transport::queue::Outgoing;
 
 /// Pause before the member connects again after the relay has closed its link.
 const RECONNECT_DELAY: Duration = Duration::from_millis(100);

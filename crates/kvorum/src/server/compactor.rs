@@ -19,8 +19,8 @@ use clap::ValueEnum;
 use tokio::sync::watch::Receiver;
 use tokio::time::{Instant, sleep};
 
-use crate::args::parse_period;
-use crate::net::task::{CallOptions, TaskHandle};
+use crate::calls::task::{CallOptions, TaskHandle};
+use crate::flags::parse_period;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 /// How often the revision is sampled in a period, or in an hour if that is shorter.

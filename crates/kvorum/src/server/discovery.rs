@@ -17,7 +17,7 @@ use ring::digest::{SHA256, digest};
 use tonic::Status;
 use tracing::{info, warn};
 
-use crate::net::connection::{Connection, ConnectionArgs};
+use crate::grpc_client::connection::{Connection, ConnectionArgs};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The delay before a retry if the discovery service fails.

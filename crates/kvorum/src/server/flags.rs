@@ -24,11 +24,11 @@ use super::old_format::PeerUrls;
 use super::requests::RequestArgs;
 use super::security::TlsArgs;
 use crate::archive::ArchiveArgs;
-use crate::args::parse_period;
+use crate::flags::parse_period;
 use crate::log::LogArgs;
-use crate::net::site::Site;
-use crate::net::transport::TransportArgs;
-use crate::net::url::ListenUrl;
+use crate::services::site::Site;
+use crate::transport::settings::TransportArgs;
+use crate::transport::url::ListenUrl;
 
 /// The value of `--auth-token` for tokens that members keep in memory.
 const SIMPLE: &str = "simple";

@@ -12,7 +12,7 @@ use async_trait::async_trait;
 use ctl::{Cluster, Stream, Target, methods};
 use sidecar::follow::{Answers, Settings, Source, Upstream};
 
-use crate::ctl::grpc::{CallStream, Members};
+use crate::grpc_client::members::{CallStream, Members};
 
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The idle time after which a keepalive ping is sent.

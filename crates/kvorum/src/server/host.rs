@@ -38,11 +38,11 @@ use tokio::time::sleep;
 
 use super::disk::{Disk, DiskEvent};
 use super::peer_links::PeerLinks;
+use crate::calls::callers::{Callers, ToMember};
+use crate::calls::task::{TaskHandle, TaskRequest};
 use crate::metrics::Metrics;
-use crate::net::callers::{Callers, ToMember};
-use crate::net::link::{Ended, Link, LinkEvent, Links};
-use crate::net::queue::{Fill, Queue};
-use crate::net::task::{TaskHandle, TaskRequest};
+use crate::transport::link::{Ended, Link, LinkEvent, Links};
+use crate::transport::queue::{Fill, Queue};
 
 /// Events that the inbox holds before their senders have to wait.
 const INBOX_EVENTS: usize = 256;

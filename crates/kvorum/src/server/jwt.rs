@@ -31,7 +31,7 @@ use x509_parser::pem::Pem;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 use x509_parser::x509::SubjectPublicKeyInfo;
 
-use crate::net::tls::{self, der_value};
+use crate::transport::tls::{self, der_value};
 
 /// How long a token is valid if `ttl` is not given; as in etcd.
 const DEFAULT_TTL: Duration = Duration::from_secs(5 * 60);

@@ -59,20 +59,20 @@ use self::disk::Disk;
 use self::flags::{ServerArgs, Settings};
 use self::host::{NodeExit, NodeHandle, Peers};
 use self::peers::DialTarget;
+use crate::calls::task::CallOptions;
 use crate::log::USER_LOG;
 use crate::metrics::Metrics;
-use crate::net::bind::{Listener, bind};
-use crate::net::descriptors::Share;
-use crate::net::listen::Port;
-use crate::net::origin;
-use crate::net::relay::{RelayHandle, RelayRoute, Sockets, accept_socket};
-use crate::net::site::Site;
-use crate::net::stop::{self, Stop};
-use crate::net::task::CallOptions;
-use crate::net::tls::Tls;
-use crate::net::transport::Transport;
-use crate::net::{listen, site};
+use crate::services::port::Port;
+use crate::services::relay::{RelayHandle, RelayRoute, Sockets, accept_socket};
+use crate::services::site::Site;
 use crate::services::{self, Backend, Services};
+use crate::services::{port, site};
+use crate::transport::bind::{Listener, bind};
+use crate::transport::descriptors::Share;
+use crate::transport::origin;
+use crate::transport::settings::Transport;
+use crate::transport::stop::{self, Stop};
+use crate::transport::tls::Tls;
 
 /// The cluster name that a server uses at its own relay and for gRPC calls.
 const CLUSTER: &str = "default";
@@ -185,7 +185,7 @@ where
     ];
     for (listeners, port) in ports {
         for listener in listeners {
-            tokio::spawn(listen::accept(listener, port.clone(), client_stop.clone()));
+            tokio::spawn(port::accept(listener, port.clone(), client_stop.clone()));
         }
     }
     drop(client_stop);
@@ -335,7 +335,7 @@ fn connect_peers(
         router,
     };
     for listener in listeners {
-        tokio::spawn(listen::accept(listener, port.clone(), stop.clone()));
+        tokio::spawn(port::accept(listener, port.clone(), stop.clone()));
     }
     let mut known = settings.urls();
     known.remove(&settings.name);

@@ -20,8 +20,8 @@ use tokio::time::timeout;
 
 use super::flags::ServerArgs;
 use super::{disk, start_member};
+use crate::calls::task::CallOptions;
 use crate::metrics::Metrics;
-use crate::net::task::CallOptions;
 
 /// How long the member may take to apply its log.
 const START_TIMEOUT: Duration = Duration::from_secs(120);

@@ -7,7 +7,7 @@ use node::StorageLimits;
 use storage::{Directory, LogOptions, Opened};
 
 use crate::log::USER_LOG;
-use crate::net::url::ListenUrl;
+use crate::transport::url::ListenUrl;
 
 /// The peer URLs of the initial members, by name.
 pub(crate) type PeerUrls = BTreeMap<String, Vec<ListenUrl>>;

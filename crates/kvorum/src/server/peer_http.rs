@@ -12,7 +12,7 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderName, StatusCode};
 use serde::Serialize;
 
-use crate::net::task::{CallOptions, TaskHandle};
+use crate::calls::task::{CallOptions, TaskHandle};
 use crate::services;
 
 /// The header in which etcd's answers name the cluster.

@@ -35,13 +35,13 @@ use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use super::host::{NodeHandle, Peers};
 use super::peer_http;
-use crate::net::listen::RemoteAddr;
-use crate::net::relay;
-use crate::net::socket::{Ended, config, serve};
-use crate::net::stop::Stop;
-use crate::net::tls::{self, Stream, Tls};
-use crate::net::upgrade::upgrade;
-use crate::net::url::ListenUrl;
+use crate::services::relay;
+use crate::transport::RemoteAddr;
+use crate::transport::socket::{Ended, config, serve};
+use crate::transport::stop::Stop;
+use crate::transport::tls::{self, Stream, Tls};
+use crate::transport::upgrade::upgrade;
+use crate::transport::url::ListenUrl;
 
 const PEER_PATH: &str = "/peer";
 /// The path of a relay, at a hub and on both ports of a server.

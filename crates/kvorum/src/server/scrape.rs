@@ -19,8 +19,8 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 use tower_http::compression::CompressionLayer;
 
+use crate::calls::task::{CallOptions, TaskHandle};
 use crate::metrics::Metrics;
-use crate::net::task::{CallOptions, TaskHandle};
 
 /// After a count, wait this many times its duration, so that counting takes at most 1% of the time.
 const COUNT_BACKOFF_FACTOR: u32 = 100;

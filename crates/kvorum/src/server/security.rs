@@ -13,8 +13,8 @@ use rcgen::{
     KeyUsagePurpose,
 };
 
-use crate::net::tls::{Settings, Tls, TlsPolicy};
-use crate::net::url::ListenUrl;
+use crate::transport::tls::{Settings, Tls, TlsPolicy};
+use crate::transport::url::ListenUrl;
 
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 /// Only its owner may read a key.

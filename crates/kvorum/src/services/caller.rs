@@ -12,7 +12,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Result};
 
 use super::{Services, options};
-use crate::net::task::{CallOptions, Stream, TaskHandle};
+use crate::calls::task::{CallOptions, Stream, TaskHandle};
 
 /// How often the deletion of a waiter's key is tried while the cluster is unavailable, and the
 /// pause between two attempts. After that, the key ends with its lease.

@@ -21,11 +21,11 @@ use tonic::Status;
 
 use super::DEFAULT_CLUSTER;
 use super::console_client::ConsoleClient;
-use crate::net::link::Ended;
-use crate::net::queue::Outgoing;
-use crate::net::relay::{RelayHandle, RelayLink};
-use crate::net::stop::Stop;
-use crate::net::task::{TaskHandle, TaskRequest};
+use crate::calls::task::{TaskHandle, TaskRequest};
+use crate::services::relay::{RelayHandle, RelayLink};
+use crate::transport::link::Ended;
+use crate::transport::queue::Outgoing;
+use crate::transport::stop::Stop;
 
 /// The limit on the clusters for which a hub forwards calls.
 const MAX_CONSOLES: usize = 64;

@@ -11,11 +11,11 @@ use client::{CallId, Client, Input, Output, StreamId, Timeouts};
 use node::Timing;
 use tokio::time::{Instant, sleep};
 
-use crate::net::callers::{Callers, ToMember};
-use crate::net::link::Ended;
-use crate::net::queue::Fill;
-use crate::net::relay::RelayLink;
-use crate::net::task::TaskRequest;
+use crate::calls::callers::{Callers, ToMember};
+use crate::calls::task::TaskRequest;
+use crate::services::relay::RelayLink;
+use crate::transport::link::Ended;
+use crate::transport::queue::Fill;
 
 /// The timeout of a call. It exceeds etcd's request timeout of 7 s, so it expires only if the
 /// member does not answer at all. `wait: 0` fails a call at once if no member is connected.

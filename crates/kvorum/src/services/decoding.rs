@@ -9,7 +9,7 @@ use tokio::sync::Semaphore;
 use tonic::Status;
 
 use super::Services;
-use crate::net::calls;
+use crate::transport::executor;
 
 /// The bytes that are left of [`DECODED_BYTES`].
 static FREE_BYTES: Semaphore = Semaphore::const_new(DECODED_BYTES);
@@ -29,7 +29,7 @@ impl Services {
         let _permit = match list_bytes <= DECODED_SMALL_BYTES {
             true => None,
             false => {
-                calls::move_to_own_task().await;
+                executor::move_to_own_task().await;
                 // A request that exceeds the limit by itself runs alone.
                 let bytes = u32::try_from(list_bytes.min(DECODED_BYTES)).unwrap_or(u32::MAX);
                 let permit = FREE_BYTES.acquire_many(bytes).await;

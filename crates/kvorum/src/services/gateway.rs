@@ -33,8 +33,8 @@ use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::metadata::MetadataMap;
 
 use super::{CLUSTER_KEY, unimplemented};
-use crate::net::listen::RemoteAddr;
-use crate::net::upgrade::{Accepted, upgrade};
+use crate::transport::RemoteAddr;
+use crate::transport::upgrade::{Accepted, upgrade};
 
 /// The interval between pings on a WebSocket. If the client has disconnected, sending them
 /// eventually fails.

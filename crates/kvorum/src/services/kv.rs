@@ -1,5 +1,5 @@
 //! The KV service. Most calls are for this service, so they bypass the router, and run on the
-//! connection's own task ([`calls`]).
+//! connection's own task ([`executor`]).
 
 use std::convert::Infallible;
 use std::future::ready;
@@ -20,8 +20,8 @@ use tonic::{Request, Response, Result};
 use tower::Service as _;
 
 use super::{Services, compression, normalized, with_limits};
-use crate::net::calls;
-use crate::net::origin::Addresses;
+use crate::transport::executor;
+use crate::transport::origin::Addresses;
 
 /// The content type prefix of gRPC-Web. The router handles such requests.
 const GRPC_WEB: &[u8] = b"application/grpc-web";
@@ -77,7 +77,7 @@ impl pb::kv_server::Kv for Services {
         &self,
         request: Request<pb::RangeRequest>,
     ) -> Result<Response<BoxStream<pb::RangeStreamResponse>>> {
-        calls::move_to_own_task().await;
+        executor::move_to_own_task().await;
         let (metadata, extensions, range) = request.into_parts();
         let (services, summary) = (self.clone(), pb::RangeResponse::default());
         let parts = try_unfold(Some((range, summary)), move |state| {

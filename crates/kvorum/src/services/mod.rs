@@ -14,6 +14,7 @@ mod compression;
 mod console;
 mod console_client;
 mod decoding;
+pub(crate) mod embedded;
 mod gateway;
 mod grpc_messages;
 mod health;
@@ -21,6 +22,9 @@ mod kv;
 mod lease;
 mod lock;
 mod members;
+pub(crate) mod port;
+pub(crate) mod relay;
+pub(crate) mod site;
 mod slow_calls;
 mod watch;
 
@@ -57,10 +61,10 @@ pub(crate) use self::console::Consoles;
 pub(crate) use self::health::version;
 pub(crate) use self::kv::Kv;
 use self::slow_calls::SlowCalls;
+use crate::calls::task::{CallOptions, TaskHandle};
 use crate::metrics::Metrics;
-use crate::net::calls;
-use crate::net::origin::Addresses;
-use crate::net::task::{CallOptions, TaskHandle};
+use crate::transport::executor;
+use crate::transport::origin::Addresses;
 
 /// The common name in the certificate that a client had to present. It identifies the user, unless
 /// the client has logged in as another one.
@@ -278,7 +282,7 @@ impl Services {
         let answer = self.call(&metadata, &extensions, message).await?;
         if !is_small(&answer) {
             // Encoding a large answer takes long, so the call moves to a task of its own.
-            calls::move_to_own_task().await;
+            executor::move_to_own_task().await;
         }
         A::try_from(answer).map(tonic::Response::new).map_err(|_| mismatch())
     }

@@ -10,7 +10,7 @@ use api::session::Request;
 use tonic::Extensions;
 
 use crate::log::Throttle;
-use crate::net::listen::RemoteAddr;
+use crate::transport::RemoteAddr;
 
 /// The lines in one second. When a disk stalls, thousands of calls are slow at once.
 const LINES_PER_SECOND: u32 = 100;

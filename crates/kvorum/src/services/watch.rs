@@ -8,7 +8,7 @@ use tonic::codegen::BoxStream;
 use tonic::{Result, Streaming};
 
 use super::{Services, normalize_status, options};
-use crate::net::task::Stream;
+use crate::calls::task::Stream;
 
 struct WatchDuplex {
     requests: Streaming<pb::WatchRequest>,

@@ -4,6 +4,7 @@
 
 mod docs;
 mod edges;
+mod layers;
 mod licences;
 mod lines;
 mod scripts;
@@ -23,6 +24,7 @@ const CHECKS: &[Check] = &[
     ("format", format),
     ("lines", lines::check),
     ("sources", sources::check),
+    ("layers", layers::check),
     ("dependencies", || edges::check(&metadata()?)),
     ("features", features),
     ("licences", || licences::check(&metadata()?)),

@@ -3,7 +3,7 @@
 use clap::Parser;
 
 use super::*;
-use crate::args::{Args, Command};
+use crate::commands::args::{Args, Command};
 
 fn settings(flags: &[&str]) -> Result<Settings, String> {
     let args = ["kvorum", "server"].iter().chain(flags);

@@ -14,9 +14,9 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::*;
-use crate::net::queue::Outgoing;
-use crate::net::task::CallOptions;
+use crate::calls::task::CallOptions;
 use crate::server::disk::open_files;
+use crate::transport::queue::Outgoing;
 
 /// A generous timeout, which only a failing test reaches.
 const WAIT: Duration = Duration::from_secs(20);

@@ -277,7 +277,7 @@ const fn fuzz(
 
 // The sources that each fuzz target covers, including the target itself.
 const FUZZER: &str = "crates/sim/tests/fuzz";
-const CERTIFICATES: &[&str] = &["crates/kvorum/src/net/tls", FUZZER];
+const CERTIFICATES: &[&str] = &["crates/kvorum/src/transport/tls", FUZZER];
 const TOKENS: &[&str] =
     &["crates/kvorum/src/server/jwt", "crates/kvorum/src/server/jwt.rs", FUZZER];
 const FRAMES: &[&str] = &["crates/api", "crates/sim/tests/fuzz"];

@@ -1,0 +1,127 @@
+//! The command line.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use clap::{Parser, Subcommand};
+use clap_complete::Shell;
+
+use crate::commands::bench::BenchArgs;
+use crate::commands::grpc_proxy::ProxyCommand;
+use crate::commands::tcp_gateway::GatewayCommand;
+use crate::server::flags::ServerArgs;
+use crate::services::site::Site;
+use crate::transport::url::ListenUrl;
+
+/// etcd, wherever WebAssembly runs.
+#[derive(Debug, Parser)]
+#[command(name = "kvorum", version)]
+pub(crate) struct Args {
+    /// What to log to stderr: error, warn, info, debug, or a filter such as `kvorum=debug`
+    #[arg(long, global = true, env = "KVORUM_LOG", default_value = "warn,news=info")]
+    pub(crate) log: String,
+    #[command(subcommand)]
+    pub(crate) command: Command,
+}
+
+/// The subcommands.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Serve the page on this machine and open it; the default command
+    Open(OpenArgs),
+    /// Serve the page, the relay between its members, and etcd's API, without a member of its own
+    Hub(HubArgs),
+    /// Run a member that keeps its data in a directory here, with etcd's flags and API
+    Server(Box<ServerArgs>),
+    /// Read, write and administer a cluster, with the commands of etcdctl: see `kvorum ctl help`
+    #[command(disable_help_flag = true)]
+    Ctl {
+        /// A command, its flags and arguments
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        args: Vec<OsString>,
+    },
+    /// Measure the throughput and latency of a cluster
+    Bench(BenchArgs),
+    /// Forward TCP connections to members, so that clients need only one address
+    Gateway {
+        #[command(subcommand)]
+        command: GatewayCommand,
+    },
+    /// Forward requests to members, and share watches of the same keys
+    GrpcProxy {
+        #[command(subcommand)]
+        command: ProxyCommand,
+    },
+    /// Print the completion script for a shell
+    Completion {
+        /// The shell to print the script for
+        shell: Shell,
+    },
+    /// Write the man pages into a directory
+    #[command(hide = true)]
+    Man {
+        /// The directory; created if missing
+        dir: PathBuf,
+    },
+}
+
+/// Flags of `kvorum open`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct OpenArgs {
+    /// The port on 127.0.0.1; browsers keep a cluster's data separately for each port
+    #[arg(long, default_value_t = 2379, value_parser = clap::value_parser!(u16).range(1..))]
+    pub(crate) port: u16,
+    /// Do not open the page in a browser
+    #[arg(long)]
+    pub(crate) no_open: bool,
+    /// Where to record which cluster owns which name [default: in the user's data directory]
+    #[arg(long, value_name = "DIR")]
+    pub(crate) data_dir: Option<PathBuf>,
+    /// A directory with the page's files, instead of those in the program
+    #[arg(long, value_name = "DIR")]
+    pub(crate) site: Option<Site>,
+}
+
+/// Flags of `kvorum hub`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct HubArgs {
+    /// URLs to listen on, separated by commas
+    #[arg(long, value_delimiter = ',', default_value = "http://127.0.0.1:2379")]
+    pub(crate) listen_client_urls: Vec<ListenUrl>,
+    /// URLs at which others reach the hub, if they differ, such as `https://hub.example:443`
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    pub(crate) advertise_client_urls: Vec<ListenUrl>,
+    /// The certificate for https:// URLs, in PEM; read again when it changes
+    #[arg(long, value_name = "FILE")]
+    pub(crate) cert_file: Option<PathBuf>,
+    /// The private key of the certificate, in PEM
+    #[arg(long, value_name = "FILE")]
+    pub(crate) key_file: Option<PathBuf>,
+    /// Where to record which cluster owns which name; created if missing
+    #[arg(long, value_name = "DIR", default_value = "hub.kvorum")]
+    pub(crate) data_dir: PathBuf,
+    /// Let anyone form a cluster on this hub; each is private, and only its members can use it
+    #[arg(long)]
+    pub(crate) public: bool,
+    /// A directory with the page's files, instead of those in the program; `none` serves no page
+    #[arg(long, value_name = "DIR")]
+    pub(crate) site: Option<Site>,
+    /// Other web sites whose pages may use this hub, separated by commas; `*` allows any
+    #[arg(long, value_delimiter = ',', value_name = "ORIGINS")]
+    pub(crate) cors: Vec<String>,
+    /// Other web sites that may show the page in a frame, separated by commas; `*` allows any
+    #[arg(long, value_delimiter = ',', value_name = "ORIGINS")]
+    pub(crate) frame_ancestors: Vec<String>,
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    #[test]
+    fn the_command_line_is_well_formed() {
+        Args::command().debug_assert();
+    }
+}

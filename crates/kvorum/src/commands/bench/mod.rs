@@ -1,0 +1,162 @@
+//! `kvorum bench`: measures the throughput and latency of clusters that speak etcd's API.
+//!
+//! Each caller waits for an answer before it sends its next request. With `--against`, the two
+//! clusters are measured alternately, so that other load on the machine affects both alike.
+
+mod ceiling;
+mod kubernetes;
+mod process;
+mod report;
+mod resources;
+mod server;
+mod work;
+
+use std::io::IsTerminal;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+
+use crate::commands::bench::process::Usage;
+use crate::commands::bench::report::Outcome;
+use crate::commands::bench::work::{Caller, Work};
+use crate::grpc_client::connection::ConnectionArgs;
+
+/// With `--against`, each cluster gets its requests in this many rounds.
+const ROUNDS: u64 = 10;
+
+/// Flags of `kvorum bench`, named as in etcd's benchmark tool.
+#[derive(Debug, clap::Args)]
+pub(crate) struct BenchArgs {
+    #[command(subcommand)]
+    work: Work,
+    /// Members to send requests to, separated by commas
+    #[arg(long, global = true, value_delimiter = ',', default_value = "127.0.0.1:2379")]
+    endpoints: Vec<String>,
+    /// Members of another cluster to compare with, separated by commas
+    #[arg(long, global = true, value_delimiter = ',', value_name = "ENDPOINTS")]
+    against: Vec<String>,
+    #[command(flatten)]
+    connection: ConnectionArgs,
+    /// Number of connections
+    #[arg(long, global = true, default_value_t = 1)]
+    conns: usize,
+    /// Number of callers, which share the connections
+    #[arg(long, global = true, default_value_t = 1)]
+    clients: usize,
+    /// Total number of requests
+    #[arg(long, global = true, default_value_t = 10_000)]
+    total: u64,
+    /// Maximum number of requests per second; 0 means no limit
+    #[arg(long, global = true, default_value_t = 0)]
+    rate: u64,
+    /// Print JSON
+    #[arg(long, global = true)]
+    json: bool,
+}
+
+pub(crate) async fn run(args: BenchArgs) -> Result<()> {
+    match &args.work {
+        Work::Ceiling(args) => return ceiling::serve(args).await,
+        Work::Recovery(args) => return resources::recovery(args).await,
+        Work::Memory(args) => return resources::memory(args).await,
+        Work::Growth(args) => return resources::growth(args).await,
+        _ => {}
+    }
+    ensure!(args.conns > 0 && args.clients > 0, "--conns and --clients must be at least 1");
+    let mut clusters = vec![Cluster::connect(&args, &args.endpoints).await?];
+    if !args.against.is_empty() {
+        clusters.push(Cluster::connect(&args, &args.against).await?);
+    }
+    let rounds = if clusters.len() == 1 { 1 } else { ROUNDS.min(args.total) };
+    for round in 0..rounds {
+        let range = args.total * round / rounds..args.total * (round + 1) / rounds;
+        for cluster in &mut clusters {
+            cluster.run_round(&args, range.clone()).await?;
+        }
+    }
+    let outcomes: Vec<Outcome> = clusters.into_iter().map(|cluster| cluster.outcome).collect();
+    match args.json {
+        true => println!("{}", report::json(&outcomes)),
+        false => print!("{}", report::text(&outcomes)),
+    }
+    let errors: u64 = outcomes.iter().flat_map(|outcome| outcome.errors.values()).sum();
+    ensure!(errors == 0, "{errors} requests failed");
+    Ok(())
+}
+
+struct Cluster {
+    callers: Vec<Caller>,
+    outcome: Outcome,
+}
+
+impl Cluster {
+    async fn connect(args: &BenchArgs, endpoints: &[String]) -> Result<Self> {
+        let connections = args.connection.connect(endpoints, args.conns).await?;
+        let mut callers = Vec::new();
+        for caller in 0..args.clients {
+            let connection = connections[caller % connections.len()].clone();
+            let caller = Caller::new(&args.work, connection, caller).await;
+            callers.push(caller.context("cannot prepare the callers")?);
+        }
+        let name = ctl::hide_secrets(&endpoints.join(","));
+        Ok(Self { callers, outcome: Outcome::new(&name) })
+    }
+
+    /// Sends the requests with these numbers.
+    async fn run_round(&mut self, args: &BenchArgs, numbers: std::ops::Range<u64>) -> Result<()> {
+        let next = Arc::new(AtomicU64::new(numbers.start));
+        let before = Usage::read(&self.outcome.name).await;
+        let started = Instant::now();
+        let mut tasks = Vec::new();
+        for mut caller in self.callers.drain(..) {
+            let (next, numbers, rate) = (next.clone(), numbers.clone(), args.rate);
+            tasks.push(tokio::spawn(async move {
+                let mut results = Vec::new();
+                loop {
+                    let number = next.fetch_add(1, Ordering::Relaxed);
+                    if number >= numbers.end {
+                        return (caller, results);
+                    }
+                    if rate > 0 {
+                        let due =
+                            Duration::from_secs_f64((number - numbers.start) as f64 / rate as f64);
+                        tokio::time::sleep_until((started + due).into()).await;
+                    }
+                    let sent_at = Instant::now();
+                    let answer = caller.send(number).await;
+                    results.push((caller.kind(number), answer.map(|()| sent_at.elapsed())));
+                }
+            }));
+        }
+        let progress = tokio::spawn(show_progress(self.outcome.name.clone(), next, args.total));
+        for caller in tasks {
+            let (caller, results) = caller.await?;
+            self.callers.push(caller);
+            results
+                .into_iter()
+                .for_each(|(kind, answer)| self.outcome.record_request(kind, answer));
+        }
+        progress.abort();
+        if std::io::stderr().is_terminal() {
+            // Remove the progress bar.
+            eprint!("\r\x1b[K");
+        }
+        self.outcome.record_round(started.elapsed(), before, Usage::read(&self.outcome.name).await);
+        Ok(())
+    }
+}
+
+/// Draws a progress bar until the task is aborted. Does nothing unless stderr is a terminal.
+async fn show_progress(name: String, next: Arc<AtomicU64>, total: u64) {
+    if !std::io::stderr().is_terminal() {
+        return;
+    }
+    loop {
+        tokio::time::sleep(Duration::from_millis(250)).await;
+        let done = next.load(Ordering::Relaxed).min(total);
+        let bar = "=".repeat((done * 40 / total.max(1)) as usize);
+        eprint!("\r{name} [{bar:40}] {done} of {total}");
+    }
+}

@@ -1,0 +1,111 @@
+//! The command line of `kvorum`. Only this layer reads arguments, installs a logger or a signal
+//! handler, and ends the process.
+
+pub(crate) mod args;
+mod bench;
+mod ctl;
+mod etcd_flags;
+mod grpc_proxy;
+mod hub;
+mod manual;
+mod tcp_gateway;
+
+use std::path::Path;
+use std::process::ExitCode;
+
+use ::ctl::hide_secrets;
+use storage::{Directory, FileError};
+
+use self::args::{Args, Command};
+use self::etcd_flags::{CommandLine, EarlyExit};
+use self::grpc_proxy::ProxyCommand;
+use self::tcp_gateway::GatewayCommand;
+use crate::transport::descriptors;
+use crate::{flags, log, server};
+
+/// Runs the command line. `open` opens the data directory of a member. It is a parameter so that
+/// tests can simulate the loss of unsynced data.
+pub fn run<D>(open: impl FnOnce(&Path) -> Result<D, FileError>) -> ExitCode
+where
+    D: Directory + Clone + Send + 'static,
+    D::File: Send + Sync + 'static,
+{
+    if let Some(code) = ctl::run_if_invoked_as_etcd_tool() {
+        return code;
+    }
+    let argv = std::env::args_os().map(|arg| arg.to_string_lossy().into_owned()).collect();
+    let env = std::env::vars_os().filter_map(|(name, value)| {
+        Some((name.into_string().ok()?, value.to_string_lossy().into_owned()))
+    });
+    let line = match etcd_flags::read(argv, env) {
+        Ok(line) => line,
+        Err(EarlyExit { message, code }) => {
+            match code {
+                0 => println!("{message}"),
+                _ => {
+                    eprintln!("{}\n`kvorum server --help` lists the flags", hide_secrets(&message));
+                }
+            }
+            return ExitCode::from(code);
+        }
+    };
+    let args: Args = flags::parse(line.args.iter().map(Into::into));
+    if let Command::Ctl { args } = args.command {
+        return ctl::run("kvorum ctl", args);
+    }
+    match start(args, line, open) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("kvorum: {}", hide_secrets(&format!("{error:#}")));
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn start<D>(
+    args: Args,
+    line: CommandLine,
+    open: impl FnOnce(&Path) -> Result<D, FileError>,
+) -> anyhow::Result<()>
+where
+    D: Directory + Clone + Send + 'static,
+    D::File: Send + Sync + 'static,
+{
+    let server = match &args.command {
+        Command::Server(server) => Some(&server.log),
+        _ => None,
+    };
+    log::start(&args.log, server)?;
+    descriptors::raise_limit();
+    line.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    match args.command {
+        Command::Open(args) => block_on(hub::open(args)),
+        Command::Hub(args) => block_on(hub::run(args, |page| eprintln!("kvorum hub: {page}"))),
+        Command::Server(args) => {
+            let signal = block_on(server::run(*args, open))?;
+            if line.is_etcd {
+                // Like etcd, re-raise the signal after a graceful shutdown.
+                signal_hook::low_level::emulate_default_handler(signal)?;
+            }
+            Ok(())
+        }
+        Command::Bench(args) => block_on(bench::run(args)),
+        Command::Gateway { command: GatewayCommand::Start(args) } => {
+            block_on(tcp_gateway::run(args))
+        }
+        Command::GrpcProxy { command: ProxyCommand::Start(args) } => {
+            block_on(grpc_proxy::run(args))
+        }
+        Command::Completion { shell } => manual::completion(shell),
+        Command::Man { dir } => manual::man(&dir),
+        Command::Ctl { .. } => unreachable!("`run` has handled it"),
+    }
+}
+
+/// Runs `work` to completion on a multi-threaded runtime.
+fn block_on<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let result = runtime.block_on(work);
+    runtime.shutdown_background();
+    result
+}

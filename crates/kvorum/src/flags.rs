@@ -1,0 +1,34 @@
+//! What all command lines share: errors without secrets, and durations.
+
+use std::ffi::OsString;
+use std::time::Duration;
+
+use clap::Parser;
+use clap::error::{ContextKind, ContextValue};
+use ctl::{HIDDEN, hide_secrets};
+
+/// Parses a command line, or prints the help or an error and exits. These quote arguments and
+/// variables, so their secrets are hidden.
+pub(crate) fn parse<P: Parser>(args: impl Iterator<Item = OsString>) -> P {
+    P::try_parse_from(args).unwrap_or_else(|mut error| {
+        // An invalid invitation need not look like a link, and may still have most of the key.
+        let flag = error.get(ContextKind::InvalidArg).map(ToString::to_string);
+        if flag.is_some_and(|flag| flag.starts_with("--join ")) {
+            error.insert(ContextKind::InvalidValue, ContextValue::String(HIDDEN.into()));
+        }
+        let text = error.render().to_string();
+        match hide_secrets(&text) {
+            // clap prints in colour.
+            hidden if hidden == text => error.exit(),
+            hidden if error.use_stderr() => eprint!("{hidden}"),
+            hidden => print!("{hidden}"),
+        }
+        std::process::exit(error.exit_code())
+    })
+}
+
+/// Parses a duration of etcd's flags, which may have a sign. A negative one counts as 0.
+pub(crate) fn parse_period(text: &str) -> Result<Duration, String> {
+    let period = sidecar::parse_duration(text.strip_prefix(['+', '-']).unwrap_or(text))?;
+    Ok(if text.starts_with('-') { Duration::ZERO } else { period })
+}

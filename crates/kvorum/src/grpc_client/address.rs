@@ -1,0 +1,87 @@
+//! The address of a member, and how to connect to it.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use ctl::Target;
+use hyper_util::rt::TokioIo;
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use tokio::net::{TcpStream, UnixStream};
+use tokio_rustls::TlsConnector;
+
+use crate::transport::settings::configure_tcp;
+use crate::transport::tls::{self, Stream};
+use crate::transport::url::server_name;
+
+#[derive(Clone)]
+pub(crate) enum Address {
+    Tcp { address: String, tls: Option<TlsConfig> },
+    Unix { path: PathBuf, tls: Option<TlsConfig> },
+}
+
+/// The name that the server's certificate must have, and the client's TLS configuration.
+type TlsConfig = (ServerName<'static>, Arc<ClientConfig>);
+
+impl Address {
+    /// Parses `HOST:PORT`, `http://…`, `https://…`, `unix://PATH` or `unixs://PATH`.
+    pub(crate) fn parse(text: &str, target: &Target) -> Result<Self, String> {
+        let (use_tls, is_unix, address) = match text.split_once("://") {
+            None => (target.tls, false, text),
+            Some(("http", address)) => (false, false, address),
+            Some(("https", address)) => (true, false, address),
+            Some(("unix", path)) => (false, true, path),
+            Some(("unixs", path)) => (true, true, path),
+            Some((other, _)) => return Err(format!("{text}: unsupported scheme {other}://")),
+        };
+        let address = address.trim_end_matches('/').to_owned();
+        let tls = match use_tls {
+            false => None,
+            true => {
+                let name = ServerName::try_from(server_name(&address).to_owned());
+                let name = name.map_err(|error| format!("{text}: {error}"))?;
+                let identity = target.certificate.as_ref();
+                let config = tls::api_client_config(
+                    target.authority.as_deref().map(Path::new),
+                    identity.map(|(certificate, key)| (Path::new(certificate), Path::new(key))),
+                    target.skip_verify,
+                );
+                Some((name, Arc::new(config.map_err(|error| format!("{error:#}"))?)))
+            }
+        };
+        Ok(match is_unix {
+            true => Self::Unix { path: address.into(), tls },
+            false => Self::Tcp { address, tls },
+        })
+    }
+
+    /// The URL to put into requests. It is always `http://`, because [`connect`] alone handles TLS
+    /// and Unix sockets.
+    pub(crate) fn url(&self) -> String {
+        match self {
+            Self::Tcp { address, .. } => format!("http://{address}"),
+            Self::Unix { .. } => "http://localhost".into(),
+        }
+    }
+}
+
+/// Connects to a member, by TLS if the address asks for it.
+pub(crate) async fn connect(
+    address: Address,
+) -> std::io::Result<TokioIo<Box<dyn Stream + 'static>>> {
+    let (stream, tls): (Box<dyn Stream>, _) = match address {
+        Address::Unix { path, tls } => (Box::new(UnixStream::connect(path).await?), tls),
+        Address::Tcp { address, tls } => {
+            let stream = TcpStream::connect(address).await?;
+            configure_tcp(&stream);
+            (Box::new(stream), tls)
+        }
+    };
+    Ok(TokioIo::new(match tls {
+        None => stream,
+        Some((name, config)) => {
+            let stream = TlsConnector::from(config).connect(name, stream).await;
+            Box::new(stream.map_err(tls::explain)?)
+        }
+    }))
+}

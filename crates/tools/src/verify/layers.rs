@@ -1,0 +1,80 @@
+//! Checks that the modules of `crates/kvorum` use only those below them, so that none is part of a
+//! circle.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result};
+
+use super::fail_if_any;
+use crate::root;
+
+/// The modules, the lowest first.
+const LAYERS: &[&str] = &[
+    "fuzz_harness",
+    "text",
+    "file_modes",
+    "files",
+    "flags",
+    "log",
+    "metrics",
+    "transport",
+    "grpc_client",
+    "calls",
+    "services",
+    "archive",
+    "server",
+    "commands",
+    "lib",
+    "main",
+];
+
+pub(super) fn check() -> Result<()> {
+    let (sources, mut all) = (root::path("crates/kvorum/src"), Vec::new());
+    let mut pending = vec![sources.clone()];
+    while let Some(path) = pending.pop() {
+        let context = || format!("cannot read {}", path.display());
+        if path.is_dir() {
+            for entry in fs::read_dir(&path).with_context(context)? {
+                pending.push(entry?.path());
+            }
+        } else if path.extension().is_some_and(|kind| kind == "rs") && !path.ends_with("tests.rs") {
+            let text = fs::read_to_string(&path).with_context(context)?;
+            all.extend(findings(path.strip_prefix(&sources)?, &text));
+        }
+    }
+    fail_if_any(all)
+}
+
+/// What a file, whose path is relative to `src`, uses of the modules above its own.
+fn findings(file: &Path, text: &str) -> Vec<String> {
+    let layer = |name: &str| LAYERS.iter().position(|layer| *layer == name);
+    let name = file.display().to_string();
+    let Some(own) = name.split(['/', '.']).next().and_then(layer) else {
+        return vec![format!("the module of {name} is not listed in verify/layers.rs")];
+    };
+    let code: Vec<_> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+    let code = code.join("\n");
+    let paths = code.split("crate::").skip(1).flat_map(|rest| match rest.strip_prefix('{') {
+        Some(list) => list.split(';').next().unwrap_or_default().split(',').collect(),
+        None => vec![rest],
+    });
+    let is_end = |letter: char| !letter.is_alphanumeric() && letter != '_';
+    let used = paths.filter_map(|path| path.trim_start().split(is_end).next());
+    let above = used.filter(|module| layer(module).is_some_and(|other| other > own));
+    above.map(|module| format!("{name} may not use `{module}`, which is above it")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::findings;
+
+    #[test]
+    fn only_uses_of_higher_modules_are_found() {
+        let count = |file: &str, text| findings(file.as_ref(), text).len();
+        assert_eq!(count("server/mod.rs", "use crate::{log, server::flags};"), 0);
+        assert_eq!(count("log.rs", "// See crate::server.\nuse crate::server::flags;"), 1);
+        assert_eq!(count("transport/tls/mod.rs", "use crate::{log,\n  services, server};"), 2);
+        assert_eq!(count("utils.rs", ""), 1);
+    }
+}
