@@ -32,6 +32,10 @@ func leaderAndFollower(t *testing.T, members []*member) map[string]*clientv3.Cli
 func TestRenewals(t *testing.T) {
 	const leases, callers, ttl = 20_000, 200, 10
 	for _, program := range programs {
+		t.Run(program+"/without delay", func(t *testing.T) {
+			client := leaderAndFollower(t, startCluster(t, program, 0))["leader"]
+			t.Logf("%.0f renewals a second", renewalsPerSecond(t, client))
+		})
 		for _, role := range []string{"leader", "follower"} {
 			t.Run(program+"/"+role, func(t *testing.T) {
 				client := leaderAndFollower(t, startCluster(t, program, 10*time.Millisecond))[role]
