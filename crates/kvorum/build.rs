@@ -3,7 +3,7 @@
 //! ```text
 //! KVORUM_EMBED_SITE=DIR    the site in this directory
 //! KVORUM_EMBED_SITE=none   no page
-//! otherwise                a release builds the site; other builds have no page
+//! otherwise                a release of the program builds the site; other builds have no page
 //! ```
 //!
 //! `cargo install` does not run `cargo xtask`, so a release build has to build the site itself. It
@@ -44,6 +44,8 @@ fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR"));
     let is_release = env::var("PROFILE").is_ok_and(|profile| profile == "release");
+    // Cargo sets this while it compiles the packages that a command names, not their dependencies.
+    let is_program = option_env!("CARGO_PRIMARY_PACKAGE").is_some();
     let site = match env::var_os(SITE_VAR) {
         Some(none) if none == "none" => None,
         Some(site) if !site.is_empty() => {
@@ -51,7 +53,7 @@ fn main() {
             println!("cargo::rerun-if-changed={}", site.join("build.json").display());
             Some(site)
         }
-        _ => is_release.then(|| build_site(&out)),
+        _ => (is_release && is_program).then(|| build_site(&out)),
     };
     fs::write(out.join("site.rs"), table(site.as_deref())).expect("write to OUT_DIR");
 }

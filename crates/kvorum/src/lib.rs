@@ -1,5 +1,28 @@
-//! `kvorum`, the native program: the server, which runs a member, and the hub, which serves the web
-//! page, relays between members in browsers, and forwards the requests of etcd's clients to them.
+//! A member of an etcd-compatible cluster, inside your program.
+//!
+//! ```
+//! use std::io::{Read, Write};
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let server = kvorum::Server::builder().in_memory().start().await?;
+//!
+//! // Any client of etcd works with this URL, over gRPC or JSON.
+//! let address = server.client_url().trim_start_matches("http://");
+//! let (mut connection, mut answer) = (std::net::TcpStream::connect(address)?, String::new());
+//! write!(connection, "GET /health HTTP/1.0\r\nHost: {address}\r\n\r\n")?;
+//! connection.read_to_string(&mut answer)?;
+//! assert!(answer.contains(r#""health":"true""#));
+//!
+//! server.shutdown().await?;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! A [`Server`] reads no arguments and none of the variables of `kvorum server`. It installs no
+//! signal handler and no logger, and never ends the process. It logs through `tracing`.
+//!
+//! [`Server`], [`Builder`] and [`Error`] are the public interface. Nothing else is promised.
 
 mod archive;
 mod calls;
@@ -11,6 +34,7 @@ mod flags;
 #[path = "../../sim/tests/fuzz/harness.rs"]
 mod fuzz_harness;
 mod grpc_client;
+mod library;
 mod log;
 mod metrics;
 mod server;
@@ -18,4 +42,6 @@ mod services;
 mod text;
 mod transport;
 
+#[doc(hidden)]
 pub use commands::run;
+pub use library::{Builder, Error, Server};

@@ -8,6 +8,7 @@ mod etcd_flags;
 mod grpc_proxy;
 mod hub;
 mod manual;
+mod server;
 mod tcp_gateway;
 
 use std::path::Path;
@@ -21,7 +22,7 @@ use self::etcd_flags::{CommandLine, EarlyExit};
 use self::grpc_proxy::ProxyCommand;
 use self::tcp_gateway::GatewayCommand;
 use crate::transport::descriptors;
-use crate::{flags, log, server};
+use crate::{flags, log};
 
 /// Runs the command line. `open` opens the data directory of a member. It is a parameter so that
 /// tests can simulate the loss of unsynced data.

@@ -441,6 +441,17 @@ impl Settings {
             && !disk::has_etcd_files(&self.data_dir)
     }
 
+    /// Replaces port 0 in the advertised URLs by the port at which the member listens.
+    pub(super) fn fill_in_ports(&mut self, client: &[ListenUrl], peer: &[ListenUrl]) {
+        let own = self.initial.get_mut(&self.name).map_or(&mut [][..], Vec::as_mut_slice);
+        for (advertised, bound) in [(&mut *self.advertise_client, client), (own, peer)] {
+            for url in advertised.iter_mut().filter(|url| url.port == 0) {
+                let bound = bound.iter().find(|bound| bound.scheme() == url.scheme());
+                url.port = bound.map_or(0, |bound| bound.port);
+            }
+        }
+    }
+
     /// Refuses flags that cannot form or join a cluster.
     pub(super) fn check_first_start(&mut self) -> Result<()> {
         self.first_start_error.take().map_or(Ok(()), Err)

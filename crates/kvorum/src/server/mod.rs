@@ -33,7 +33,6 @@ mod scrape;
 pub(crate) mod security;
 mod sidecar_host;
 
-use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -50,7 +49,7 @@ use axum::{Router, middleware};
 use node::{Config, Input, Node};
 use relay::AccessPolicy;
 use serde_json::json;
-use storage::{Directory, FileError, Opened};
+use storage::{Directory, FileError, MemDirectory, Opened};
 use tokio::time::{sleep, timeout};
 use tonic_health::ServingStatus;
 use tonic_health::server::{HealthReporter, health_reporter};
@@ -73,6 +72,7 @@ use crate::transport::origin;
 use crate::transport::settings::Transport;
 use crate::transport::stop::{self, Stop};
 use crate::transport::tls::Tls;
+use crate::transport::url::ListenUrl;
 
 /// The cluster name that a server uses at its own relay and for gRPC calls.
 const CLUSTER: &str = "default";
@@ -84,11 +84,20 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(250);
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Serves until a signal ends the server, and returns that signal. Fails if the member halts.
-pub(crate) async fn run<D>(
+/// The URLs at which a member has begun to serve.
+pub(crate) struct Ready {
+    pub(crate) client_urls: Vec<ListenUrl>,
+    pub(crate) peer_urls: Vec<ListenUrl>,
+}
+
+/// Serves until `end_of_run` completes, and returns its result. Fails if the member halts. `open`
+/// opens the log and the store, and `ready` is called once the member can serve writes.
+pub(crate) async fn run<D, T>(
     mut args: ServerArgs,
-    open: impl FnOnce(&Path) -> Result<D, FileError>,
-) -> Result<i32>
+    open: impl FnOnce(&mut Settings) -> Result<Opened<D>>,
+    ready: impl FnOnce(Ready) + Send + 'static,
+    end_of_run: impl Future<Output = Result<T>>,
+) -> Result<T>
 where
     D: Directory + Clone + Send + 'static,
     D::File: Send + Sync + 'static,
@@ -107,7 +116,8 @@ where
     let (urls, client_listeners) = bind("--listen-client-urls", listen_client).await?;
     let (http_urls, http_listeners) = bind("--listen-client-http-urls", listen_http).await?;
     let (metrics_urls, metrics_listeners) = bind("--listen-metrics-urls", listen_metrics).await?;
-    let (_, peer_listeners) = bind("--listen-peer-urls", listen_peer).await?;
+    let (peer_urls, peer_listeners) = bind("--listen-peer-urls", listen_peer).await?;
+    settings.fill_in_ports(&urls, &peer_urls);
     let heartbeat = Duration::from_millis(settings.timing.heartbeat_ms);
     let metrics = Metrics::new(settings.measures_calls)
         .with_heartbeat(heartbeat)
@@ -203,18 +213,20 @@ where
     // Drop the local `Stop` handle, or `stopper` would wait for it at shutdown.
     drop(stop);
     tracing::info!(target: USER_LOG, "clients are served at {page}");
-    tokio::spawn(report_ready(node.clone(), health));
+    let peer_urls = settings.initial.get(&settings.name).cloned().unwrap_or_default();
+    let urls = Ready { client_urls: settings.advertise_client.clone(), peer_urls };
+    tokio::spawn(report_ready(node.clone(), health, move || ready(urls)));
 
     let result = tokio::select! {
         Some(reason) = halted.recv() => {
             client_stopper.stop_within(DRAIN_TIMEOUT).await;
             leave(&node, end).await.and(Err(anyhow!(reason)))
         }
-        signal = stop::wait_for_signal() => match signal {
-            Ok(signal) => {
+        result = end_of_run => match result {
+            Ok(result) => {
                 client_stopper.stop_within(DRAIN_TIMEOUT).await;
                 sidecar.finish().await;
-                leave(&node, end).await.map(|()| signal)
+                leave(&node, end).await.map(|()| result)
             }
             Err(error) => Err(error),
         },
@@ -228,8 +240,8 @@ where
 }
 
 /// Waits until the member can serve writes, and reports that to the log, the health service and
-/// systemd. It probes with a linearizable read, which like a write needs a leader and a majority.
-async fn report_ready(node: NodeHandle, health: HealthReporter) {
+/// `ready`. It probes with a linearizable read, which like a write needs a leader and a majority.
+async fn report_ready(node: NodeHandle, health: HealthReporter, ready: impl FnOnce()) {
     let has_leader = |report: &Option<MemberReport>| {
         report.as_ref().is_some_and(|report| report.leader.is_some())
     };
@@ -246,29 +258,32 @@ async fn report_ready(node: NodeHandle, health: HealthReporter) {
     }
     health.set_service_status("", ServingStatus::Serving).await;
     tracing::info!(target: USER_LOG, "ready to serve client requests");
-    if let Err(error) = notify_systemd() {
-        tracing::warn!("cannot notify systemd that this member is ready: {error}");
-    }
+    ready();
 }
 
-/// Notifies systemd that the member is ready, if `NOTIFY_SOCKET` is set.
-fn notify_systemd() -> std::io::Result<()> {
-    let Some(path) = std::env::var_os("NOTIFY_SOCKET") else { return Ok(()) };
-    let socket = UnixDatagram::unbound()?;
-    // The name of an abstract socket begins with `@`.
-    #[cfg(target_os = "linux")]
-    if let Some(name) = path.as_encoded_bytes().strip_prefix(b"@") {
-        use std::os::linux::net::SocketAddrExt as _;
-        let address = std::os::unix::net::SocketAddr::from_abstract_name(name)?;
-        return socket.send_to_addr(b"READY=1", &address).map(drop);
-    }
-    socket.send_to(b"READY=1", path).map(drop)
-}
-
-/// Reads the directory and starts the node on it.
-fn start_member<D>(
+/// Opens the log and the store in the data directory, after it has imported etcd's files there.
+pub(crate) fn open_directory<D>(
     settings: &mut Settings,
     open: impl FnOnce(&Path) -> Result<D, FileError>,
+) -> Result<Opened<D>>
+where
+    D: Directory + Clone,
+    D::File: Send + Sync + 'static,
+{
+    restore::restore(settings, random()?)?;
+    let options = (random()?, settings.cache_bytes);
+    disk::open(&settings.data_dir, open, options, &settings.limits, &settings.initial)
+}
+
+/// Opens an empty log and store in memory.
+pub(crate) fn open_memory(settings: &mut Settings) -> Result<Opened<MemDirectory>> {
+    disk::open_memory(random()?, settings.cache_bytes)
+}
+
+/// Opens the log and the store, and starts the node on them.
+fn start_member<D>(
+    settings: &mut Settings,
+    open: impl FnOnce(&mut Settings) -> Result<Opened<D>>,
     sidecar_tasks: SidecarTasks,
     metrics: Metrics,
 ) -> Result<(NodeHandle, NodeExit)>
@@ -276,10 +291,7 @@ where
     D: Directory + Clone + Send + 'static,
     D::File: Send + Sync + 'static,
 {
-    restore::restore(settings, random()?)?;
-    let options = (random()?, settings.cache_bytes);
-    let limits = &settings.limits;
-    let opened = disk::open(&settings.data_dir, open, options, limits, &settings.initial)?;
+    let opened = open(settings)?;
     settings.adopt(node::owner(&opened.recovered)?)?;
     let started = Instant::now();
     let config = config(settings)?;

@@ -19,7 +19,7 @@ use storage::std_fs::StdDirectory;
 use tokio::time::timeout;
 
 use super::flags::ServerArgs;
-use super::{disk, start_member};
+use super::{disk, open_directory, start_member};
 use crate::calls::task::CallOptions;
 use crate::metrics::Metrics;
 
@@ -43,7 +43,8 @@ pub(crate) async fn open<'a>(dir: &Path) -> Result<ReadRange<'a>> {
     copy_files(dir, &data)?;
     let flags = ["kvorum", "--force-new-cluster", "--data-dir"].map(Path::new);
     let flags = Flags::try_parse_from(flags.into_iter().chain([&*data]))?;
-    let open = |dir: &Path| StdDirectory::open(dir).map(Arc::new);
+    let open =
+        |settings: &mut _| open_directory(settings, |dir| StdDirectory::open(dir).map(Arc::new));
     let mut settings = flags.server.settings()?;
     let (node, _) = start_member(&mut settings, open, <_>::default(), Metrics::new(false))?;
     let has_applied = |report: &Option<MemberReport>| {

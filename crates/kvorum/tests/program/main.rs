@@ -28,6 +28,7 @@ mod grpc_proxy;
 mod hub;
 mod hub_clients;
 mod leader;
+mod library;
 mod limits;
 mod locks;
 mod maintenance;

@@ -14,7 +14,7 @@ use self::list::{LongTest, RoundKind};
 use self::results::{Row, read, sum, write};
 use super::count::{self, Counts};
 use super::steps::{logged, node_tests, step_tests};
-use super::{Prepared, etcd_suite, etcd_versions, kubernetes, prepare, robustness, soak};
+use super::{Prepared, etcd_suite, etcd_versions, kubernetes, library, prepare, robustness, soak};
 use crate::digest::Digest;
 use crate::{next_build, root, run, vopr};
 
@@ -152,6 +152,7 @@ fn round(
             let (counts, result) = etcd_versions::all(prepared);
             (counts.passed, result)
         }
+        RoundKind::Library => (1, library::check()),
         RoundKind::Soak(test) => {
             let (counts, result) = soak::run(prepared, &log, test);
             (counts.passed, result)

@@ -12,6 +12,7 @@ mod etcd_suite;
 mod etcd_versions;
 mod figures;
 mod kubernetes;
+mod library;
 mod long;
 mod quote;
 mod robustness;

@@ -169,6 +169,11 @@ pub(super) fn when_changed(
     fs::write(&stamp, hash).with_context(|| format!("cannot write {}", stamp.display()))
 }
 
+/// protoc, which only the client in the test of the library needs.
+pub(super) fn protoc() -> Result<PathBuf> {
+    find_or_install("PROTOC", &["protoc"], "protoc", &["protobuf-compiler"])
+}
+
 /// Finds a program by its environment variable or on the PATH. Otherwise installs Debian's package,
 /// or returns an error that says how to install it.
 fn find_or_install(

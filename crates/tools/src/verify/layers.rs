@@ -24,6 +24,7 @@ const LAYERS: &[&str] = &[
     "services",
     "archive",
     "server",
+    "library",
     "commands",
     "lib",
     "main",

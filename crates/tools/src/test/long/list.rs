@@ -19,10 +19,19 @@ pub(crate) struct LongTest {
 impl LongTest {
     /// Whether a second round would only repeat the first.
     pub(super) fn has_one_round(&self) -> bool {
-        use RoundKind::{EtcdSuite, EtcdVersions, Kubernetes, Mutants, NextBuild, Soak, Step};
+        use RoundKind::{
+            EtcdSuite, EtcdVersions, Kubernetes, Library, Mutants, NextBuild, Soak, Step,
+        };
         matches!(
             self.round,
-            EtcdSuite | EtcdVersions | Kubernetes | Mutants | NextBuild | Soak(_) | Step(_)
+            EtcdSuite
+                | EtcdVersions
+                | Kubernetes
+                | Library
+                | Mutants
+                | NextBuild
+                | Soak(_)
+                | Step(_)
         )
     }
 
@@ -79,6 +88,8 @@ pub(super) enum RoundKind {
     EtcdVersions,
     /// New histories of etcd's robustness tests.
     Robustness,
+    /// The project of docs/library.md. There is only one round.
+    Library,
     /// The Go test in `tests/soak` with this name. There is only one round.
     Soak(&'static str),
     /// The Kubernetes API server and the tests of its storage. There is only one round.
@@ -222,6 +233,13 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         unit: "histories",
         covers: &["crates", "tests/robustness"],
         round: RoundKind::Robustness,
+    },
+    LongTest {
+        name: "library",
+        about: "an empty project with this repository as its git dependency",
+        unit: "projects",
+        covers: &["crates", "docs/library.md"],
+        round: RoundKind::Library,
     },
     LongTest {
         name: "soak",
