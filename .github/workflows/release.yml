@@ -6,6 +6,8 @@ on:
 permissions:
   contents: write
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
   dist:
     strategy:
       matrix:
@@ -22,7 +24,7 @@ jobs:
           name: dist-${{ matrix.os }}
           path: target/dist
   release:
-    needs: dist
+    needs: [ci, dist]
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/download-artifact@v4
@@ -33,7 +35,18 @@ jobs:
           mkdir release
           cp -n dist/*/*.tar.gz dist/*/*.deb dist/*/*.tgz release/
           cd release && sha256sum * > SHA256SUMS
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - run: npm publish --dry-run ./release/*.tgz
       - env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
         run: gh release create "${GITHUB_REF_NAME}" --generate-notes release/*
+      # The package is published only where the repository has the secret NPM_TOKEN.
+      - env:
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+        run: |
+          [ -n "$NPM_TOKEN" ] || exit 0
+          registry=$(npm config get registry)
+          npm publish "--${registry#https:}:_authToken=$NPM_TOKEN" ./release/*.tgz
