@@ -1,5 +1,5 @@
 //! Connects the member to the relay of its own server, so that the page can reach it there. Both
-//! are tasks of this process; this copies frames between their links (see [`crate::transport::link`]).
+//! are tasks of this process; this copies frames between their links.
 
 use std::time::Duration;
 

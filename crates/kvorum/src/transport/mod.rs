@@ -1,7 +1,7 @@
 //! Sockets, TLS, and the links that carry frames. Nothing here knows etcd's API.
 //!
 //! ```text
-//!  bind ─► TCP or Unix socket ─► tls ─► HTTP with `settings` ─► origin ─► upgrade ─► socket ◄► link
+//!  bind ─► connection ─► tls ─► HTTP with `settings` ─► origin ─► upgrade ─► socket ◄► link
 //! ```
 
 pub(crate) mod bind;
