@@ -67,6 +67,12 @@ pub(crate) fn build(kind: Kind, dir: &Path) -> Result<()> {
         }
     }
     collect_sources(&mut files)?;
+    if kind == Kind::Release {
+        for name in scripts(&root::path("worker"))? {
+            let script = files.entry(name).or_default();
+            *script = without_line_comments(&String::from_utf8_lossy(script)).into();
+        }
+    }
     let build = fill(&mut files)?;
     run::step("Packing", &format!("{} files", files.len()));
     let files = pack(files, dir, kind)?;
@@ -87,6 +93,13 @@ fn without_doc_comments(glue: &str) -> String {
         !is_comment
     };
     glue.split_inclusive('\n').filter(is_code).collect()
+}
+
+/// Empties the lines that are only a comment, so that stack traces keep their line numbers. No line
+/// of a string in the script may begin like one.
+fn without_line_comments(script: &str) -> String {
+    let code = |line| if str::trim_start(line).starts_with("// ") { "\n" } else { line };
+    script.split_inclusive('\n').map(code).collect()
 }
 
 /// Adds the files that are not compiled.
@@ -302,6 +315,12 @@ mod tests {
     fn only_doc_comments_are_removed_from_glue() {
         let glue = "a();\n  /**\n   * Text.\n   */\n  b(); /** kept */\n";
         assert_eq!(super::without_doc_comments(glue), "a();\n  b(); /** kept */\n");
+    }
+
+    #[test]
+    fn lines_of_comments_stay_as_empty_lines() {
+        let script = "  // Text.\nb('http://a'); // kept\n";
+        assert_eq!(super::without_line_comments(script), "\nb('http://a'); // kept\n");
     }
 
     #[test]
