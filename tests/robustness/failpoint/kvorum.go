@@ -130,10 +130,14 @@ func pause(_ context.Context, _ *testing.T, cluster *e2e.EtcdProcessCluster) err
 }
 
 func cutOffLeader(ctx context.Context, t *testing.T, cluster *e2e.EtcdProcessCluster) error {
-	if err := cluster.MoveLeader(ctx, t, len(cluster.Procs)-1); err != nil {
-		return fmt.Errorf("the last member does not become the leader: %w", err)
+	// On a busy machine, an election may come between finding the leader and asking it.
+	var err error
+	for range 5 {
+		if err = cluster.MoveLeader(ctx, t, len(cluster.Procs)-1); err == nil {
+			return cutOff(ctx, t, cluster)
+		}
 	}
-	return cutOff(ctx, t, cluster)
+	return fmt.Errorf("the last member does not become the leader: %w", err)
 }
 
 // cutOff partitions the last member from its peers, but not from its clients. In Kvorum the member
