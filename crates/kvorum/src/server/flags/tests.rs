@@ -112,7 +112,8 @@ fn intervals_are_written_as_for_etcd() {
     for (interval, ms) in [("0", 600_000), ("1h1m1.5s", 3_661_500), ("250ms", 250), ("1ms", 100)] {
         assert_eq!(progress(interval), Ok(ms), "{interval}");
     }
-    for invalid in ["", "5", "m", "1.2.3s", "5 s", "1d", "-1s"] {
+    assert_eq!(progress("-1s"), Ok(600_000), "a negative interval means the default");
+    for invalid in ["", "5", "m", "1.2.3s", "5 s", "1d", "--1s"] {
         let text = progress(invalid).expect_err(invalid);
         assert!(text.contains("is not a duration such as 10m"), "{text}");
     }
