@@ -91,7 +91,9 @@ scene('a waiter that goes away leaves no key, and members have a client URL', as
     const request = JSON.stringify({ name: btoa('l'), lease: 2 });
     const { socket } = await call(stage, workerd.port, protocol, '/v3/lock/lock', request, [header]);
     await until(`the key of the waiter with ${header}`, waits);
-    socket.destroy();
+    // While it owes an answer by HTTP, workerd notices only a reset.
+    if (protocol === 'HTTP') socket.resetAndDestroy();
+    else socket.destroy();
     await until(`the end of the waiter with ${header}`, async () => !await waits());
   }
 });
