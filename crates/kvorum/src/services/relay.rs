@@ -1,5 +1,5 @@
 //! The task that owns the [`Relay`], and the HTTP route that accepts WebSockets for it. Each socket
-//! becomes a link (see [`super::link`]). A binding records which cluster owns a cluster name.
+//! becomes a link. A binding records which cluster owns a cluster name.
 //!
 //! ```text
 //!  links ──Frame──► inbox ──► one task: Relay ──► their queues
