@@ -31,7 +31,7 @@ const NOT_OPEN_MS = 20;
 // CloseCode in crates/api/src/frame.rs: after these the same socket would be closed again.
 const CLOSED_FOR_GOOD = new Set([4003, 4004, 4005, 4007]);
 
-/** What the link of an invitation says: where the cluster is, and by what key it is joined. */
+// What the link of an invitation says: where the cluster is, and by what key it is joined.
 export function invited(link) {
   let url;
   try {
@@ -52,7 +52,8 @@ export function invited(link) {
   return { relay: [relay.href], cluster: said.get('cluster') ?? 'default', invitation };
 }
 
-// Time as the platform has it. An option `clock` of the same form stands for another.
+// Time as the platform has it. An option `clock` of the same form stands for another. With a
+// function `soon`, it also runs the host's own events.
 const SYSTEM = {
   now: () => performance.now(),
   setTimeout: (then, ms) => setTimeout(then, ms),
@@ -497,7 +498,8 @@ export class Host {
     if (this.#due[what]) return;
     this.#due[what] = true;
     // Node takes many messages of a port before it looks at its sockets.
-    if (globalThis.setImmediate) setImmediate(() => this.#take(what));
+    const soon = this.#clock.soon ?? globalThis.setImmediate;
+    if (soon) soon(() => this.#take(what));
     else this.#events.port2.postMessage(what);
   }
 

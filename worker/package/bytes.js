@@ -52,3 +52,12 @@ export function endOfPrefix(prefix) {
   // All keys from there on.
   return new Uint8Array(1);
 }
+
+/** The order of keys: below 0 if `a` is first, and 0 if both are equal. */
+export function compare(a, b) {
+  const length = Math.min(a.length, b.length);
+  for (let index = 0; index < length; index += 1) {
+    if (a[index] !== b[index]) return a[index] - b[index];
+  }
+  return a.length - b.length;
+}

@@ -18,6 +18,7 @@ import { checkOptions } from './options.js';
 import { pauses, sleep } from './pauses.js';
 import { campaign, leader, lock, observe } from './recipes.js';
 import { stm } from './stm.js';
+import { REAL_TIME } from './time.js';
 import { typedAnswer, typedWatch } from './values.js';
 import { Watch } from './watch.js';
 
@@ -31,16 +32,20 @@ const onlyReads = (txn) => [...(txn.then ?? []), ...(txn.else ?? [])]
 export class Client {
   #way;
   #server;
+  #time;
+  #ownsTime;
   #closed;
   #over = new AbortController();
   #ended; // aborted when this client is closed, or the one that it was made of
 
   /**
    * `server` is for others, if there is one, and ends with this client. `outer` is aborted when all
-   * clients of this way end.
+   * clients of this way end. `time` runs all timers of this client.
    */
-  constructor(way, server, outer) {
+  constructor(way, server, time = REAL_TIME, outer = undefined) {
     this.#way = way;
+    this.#time = time;
+    this.#ownsTime = !outer;
     this.#server = server;
     this.#ended = outer ? AbortSignal.any([this.#over.signal, outer]) : this.#over.signal;
   }
@@ -72,7 +77,7 @@ export class Client {
   }
 
   watch(key, options = {}) {
-    return typedWatch(new Watch(this.#way, key, options), options.as);
+    return typedWatch(new Watch(this.#way, this.#time, key, options), options.as);
   }
 
   live(key, options = {}) {
@@ -81,17 +86,19 @@ export class Client {
     const range = { prefix, fromKey, rangeEnd, bytes: true };
     return new Live({
       read: (signal) => this.get(key, { ...range, signal }),
-      watch: (revision, signal) => new Watch(this.#way, key, { ...range, revision, signal }, true),
+      watch: (revision, signal) => (
+        new Watch(this.#way, this.#time, key, { ...range, revision, signal }, true)),
       closed: this.#ended,
+      time: this.#time,
     }, options);
   }
 
   stm(work, options = {}) {
-    return stm(this, work, options);
+    return stm(this, work, options, this.#time);
   }
 
   namespace(prefix) {
-    return new Client(new Namespace(this.#way, prefix), undefined, this.#ended);
+    return new Client(new Namespace(this.#way, prefix), undefined, this.#time, this.#ended);
   }
 
   async compact(revision, options = {}) {
@@ -100,7 +107,7 @@ export class Client {
   }
 
   async lease(seconds, options = {}) {
-    return Lease.grant(this, seconds, options);
+    return Lease.grant(this, this.#time, seconds, options);
   }
 
   lock(name, work, options = {}) {
@@ -170,6 +177,7 @@ export class Client {
   async close() {
     this.#over.abort();
     this.#closed ??= Promise.all([this.#server?.close(), this.#way.close()]);
+    if (this.#ownsTime) this.#time.end();
     await this.#closed;
   }
 
@@ -183,8 +191,9 @@ export class Client {
   }
 
   async #ask(path, request, signal, again) {
-    const until = performance.now() + PATIENCE_MS;
-    const pause = pauses();
+    const time = this.#time;
+    const until = time.now() + PATIENCE_MS;
+    const pause = pauses(time);
     for (;;) {
       signal?.throwIfAborted();
       if (this.#closed) throw new EtcdError(Code.Canceled, 'this client is closed');
@@ -192,9 +201,9 @@ export class Client {
         return await this.#way.call(`/v3/${path}`, request, signal);
       } catch (error) {
         const may = error.unsent || (again && error.code === Code.Unavailable);
-        if (!may || performance.now() >= until) throw error;
+        if (!may || time.now() >= until) throw error;
       }
-      await sleep(pause.next());
+      await sleep(pause.next(), time, signal);
     }
   }
 }

@@ -460,9 +460,9 @@ export interface OpenOptions {
   follow?: string | FollowOptions;
   /** In Node: writes all changes to `s3://BUCKET/PREFIX` or to a directory, every few seconds. */
   archive?: string | ArchiveOptions;
-  /** The seed of all random numbers of members, for reproducible tests. */
+  /** The seed of all random numbers of members and client, for reproducible tests. */
   seed?: number;
-  /** The clock of members, for reproducible tests. */
+  /** The clock of members and client, for reproducible tests. */
   clock?: Clock;
   /** The user, if the cluster has or will have users. */
   user?: string;
@@ -530,6 +530,11 @@ export class Clock {
   now(): number;
   /** Advances the time by this many milliseconds, and runs all timers that are due. */
   advance(ms: number): Promise<void>;
+  /**
+   * Advances the time until the promise is settled, and returns its result. Throws if it is still
+   * pending after `ms`; by default a minute.
+   */
+  advanceUntil<T>(promise: PromiseLike<T>, ms?: number): Promise<T>;
 }
 
 /** An error of etcd, with its text. */

@@ -7,9 +7,11 @@ const ATTEMPT_MS = 1000;
 const RETRY_MS = 200;
 // A timer for a longer time would fire at once.
 const TIMER_MAX_MS = 2 ** 31 - 1;
+const TIMED_OUT = 'The operation was aborted due to timeout';
 
 export class Lease {
   #etcd;
+  #time;
   #gone = new AbortController();
   #timer;
 
@@ -18,16 +20,17 @@ export class Lease {
   /** Seconds that it lives without a sign of life. */
   ttl;
 
-  constructor(etcd, { ID, TTL }) {
+  constructor(etcd, time, { ID, TTL }) {
     this.#etcd = etcd;
+    this.#time = time;
     this.id = ID;
     this.ttl = Number(TTL);
   }
 
-  static async grant(etcd, seconds, { keepAlive = true, id, signal } = {}) {
+  static async grant(etcd, time, seconds, { keepAlive = true, id, signal } = {}) {
     const answer = await etcd.call('lease/grant', { TTL: seconds, ID: id }, { signal });
-    const lease = new Lease(etcd, answer);
-    if (keepAlive) lease.#keepAlive(performance.now());
+    const lease = new Lease(etcd, time, answer);
+    if (keepAlive) lease.#keepAlive(time.now());
     return lease;
   }
 
@@ -55,14 +58,18 @@ export class Lease {
   // Three signs of life in the time that one would do for. `heard` is when the last one left that
   // was answered: from then on the lease lives for as long as it lives.
   #keepAlive(heard, delay = 1000 * this.ttl / 3) {
-    const left = () => heard + 1000 * this.ttl - performance.now();
-    this.#timer = setTimeout(async () => {
-      const sent = performance.now();
+    const time = this.#time;
+    const left = () => heard + 1000 * this.ttl - time.now();
+    this.#timer = time.setTimeout(async () => {
+      const sent = time.now();
       // A renewal that hangs is given up before the lease ends. After a pause of this thread it may
       // have ended already, which only the cluster can say.
       const patience = Math.max(ATTEMPT_MS, 1000 * this.ttl / 3);
       const timeout = left() > RETRY_MS / 2 ? Math.min(left(), patience, TIMER_MAX_MS) : ATTEMPT_MS;
-      const signal = AbortSignal.timeout(Math.ceil(timeout));
+      const attempt = new AbortController();
+      const { signal } = attempt;
+      const deadline = time.setTimeout(() => attempt.abort(new Error(TIMED_OUT)), Math.ceil(timeout));
+      deadline.unref?.();
       try {
         const { TTL } = await this.#etcd.call('lease/keepalive', { ID: this.id }, { signal });
         if (!(Number(TTL) > 0)) this.#lost('etcdserver: requested lease not found');
@@ -71,12 +78,13 @@ export class Lease {
         if (left() < 2 * RETRY_MS) this.#lost(error.message);
         else if (!this.signal.aborted) this.#keepAlive(heard, RETRY_MS);
       }
+      time.clearTimeout(deadline);
     }, Math.min(delay, TIMER_MAX_MS));
     this.#timer.unref?.();
   }
 
   #lost(words) {
-    clearTimeout(this.#timer);
+    this.#time.clearTimeout(this.#timer);
     this.#gone.abort(new EtcdError(Code.NotFound, words));
   }
 }

@@ -7,6 +7,7 @@
 // A watch returns all changes of a revision together, so listeners never see a part of a
 // transaction.
 
+import { compare } from './bytes.js';
 import { Code } from './error.js';
 import { pauses, sleep } from './pauses.js';
 import { typed } from './values.js';
@@ -21,6 +22,7 @@ import { typed } from './values.js';
  * @property {(signal: AbortSignal) => Promise<{ revision: number, kvs: Raw[] }>} read
  * @property {(revision: number, signal: AbortSignal) => AsyncIterable<RawEvent[]>} watch
  * @property {AbortSignal} closed is aborted when the client is closed
+ * @property {import('./time.js').Time} time
  */
 
 /**
@@ -132,10 +134,10 @@ export class Live {
 
   /** @param {AbortController} controller */
   async #follow(controller) {
-    const { closed } = this.#source;
+    const { closed, time } = this.#source;
     const { signal: userSignal } = this.#options;
     const signal = AbortSignal.any([controller.signal, closed, ...userSignal ? [userSignal] : []]);
-    const pause = pauses();
+    const pause = pauses(time);
     for (;;) {
       try {
         signal.throwIfAborted();
@@ -150,7 +152,7 @@ export class Live {
           return;
         }
       }
-      await sleep(pause.next());
+      await sleep(pause.next(), time);
     }
   }
 
@@ -252,18 +254,4 @@ function lowerBound(entries, key) {
     else to = middle;
   }
   return from;
-}
-
-/**
- * Compares keys by their bytes, as etcd does.
- *
- * @param {Uint8Array} a
- * @param {Uint8Array} b
- */
-function compare(a, b) {
-  const length = Math.min(a.length, b.length);
-  for (let index = 0; index < length; index += 1) {
-    if (a[index] !== b[index]) return a[index] - b[index];
-  }
-  return a.length - b.length;
 }

@@ -2,6 +2,7 @@
 
 import { checkLogin } from './access.js';
 import { toBase64 } from './bytes.js';
+import { Channel } from './channel.js';
 import { Client } from './client.js';
 import { SteadyClock } from './clock.js';
 import { Cluster } from './cluster.js';
@@ -11,6 +12,7 @@ import { loggedIn } from './login.js';
 import { member } from './member.js';
 import { warnOfOptions } from './options.js';
 import { sleep } from './pauses.js';
+import { REAL_TIME, clientTime } from './time.js';
 
 const MEMBERS_MAX = 9;
 // A cluster that has not begun to serve by then will not. On a busy machine it takes seconds.
@@ -38,7 +40,7 @@ const OPTIONS = [
  *   hold()               keeps the process alive until the function that it returns is called
  */
 export const opener = (platform) => async function open(options = {}) {
-  const { dir, listen, token } = options;
+  const { dir, listen, token, clock, seed } = options;
   check(options);
   if ((options.follow || options.archive) && !platform.openSidecar) {
     throw new TypeError('follow and archive are for Node and Deno, and not for browsers');
@@ -51,7 +53,7 @@ export const opener = (platform) => async function open(options = {}) {
     const way = dir !== undefined && platform.share ? await platform.share(dir, run) : await run();
     // Others say by themselves who they are.
     const server = listen && await platform.listen(way, listen);
-    return new Client(loggedIn(way, login, token), server);
+    return new Client(loggedIn(way, login, token), server, clientTime(clock, seed));
   } finally {
     release();
   }
@@ -60,7 +62,7 @@ export const opener = (platform) => async function open(options = {}) {
 /** Starts these members, and gives the way to them once they serve. */
 async function start(platform, options, names) {
   const { dir, join, seed, clock, quotaBytes, threads, wasm, thread, follow, archive } = options;
-  const ports = wire(names);
+  const ports = wire(names, clock);
   // What one caller alone uses in memory need not wait for a thread.
   const isSmall = names.length === 1 && dir === undefined && !join && !follow && !archive;
   const apart = threads ?? (seed === undefined && !clock && !isSmall);
@@ -68,7 +70,7 @@ async function start(platform, options, names) {
   const module = await platform.module(wasm);
   const members = names.map(() => (apart ? platform.thread(thread) : here(platform)));
   try {
-    await Promise.all(members.map((one, place) => begin(one, {
+    await beginAll(members, clock, (place) => ({
       module,
       options: {
         cluster: NAME,
@@ -83,9 +85,9 @@ async function start(platform, options, names) {
       },
       dir: dir === undefined ? undefined : `${dir}/${names[place]}`,
       ports: ports[place],
-    })));
+    }));
     const cluster = new Cluster(platform, members);
-    await served(cluster, follow);
+    await served(cluster, follow, clock);
     return cluster;
   } catch (error) {
     for (const one of members) one.end();
@@ -112,8 +114,8 @@ function check(options) {
  * Waits for an answer that the whole cluster vouches for: from then on it takes writes. This one is for
  * everybody, also in a cluster that has users.
  */
-async function served(cluster, follow) {
-  const until = performance.now() + START_MS;
+async function served(cluster, follow, clock) {
+  const until = REAL_TIME.now() + START_MS;
   for (;;) {
     try {
       // A replica serves once it has its data, also while the followed cluster is away.
@@ -122,9 +124,9 @@ async function served(cluster, follow) {
       return;
     } catch (error) {
       if (follow && (error.message === NO_USER || error.message.includes('replica differs'))) return;
-      if (error.code !== Code.Unavailable || performance.now() > until) throw error;
+      if (error.code !== Code.Unavailable || REAL_TIME.now() > until) throw error;
     }
-    await sleep(ASK_AGAIN_MS);
+    await (clock ? clock.settled() : sleep(ASK_AGAIN_MS, REAL_TIME));
   }
 }
 
@@ -173,11 +175,11 @@ async function formation(platform, dir, wanted) {
 }
 
 /** For each member the ports to all others. */
-function wire(names) {
+function wire(names, clock) {
   const ports = names.map(() => []);
   for (let one = 0; one < names.length; one += 1) {
     for (let other = one + 1; other < names.length; other += 1) {
-      const { port1, port2 } = new MessageChannel();
+      const { port1, port2 } = clock ? new Channel(clock) : new MessageChannel();
       ports[one].push(port1);
       ports[other].push(port2);
     }
@@ -190,6 +192,18 @@ function here(platform) {
   const one = { onmessage: null, end() {} };
   one.post = member(platform.openFiles, (message) => one.onmessage?.(message), platform.openSidecar);
   return one;
+}
+
+/** With a clock the members start one after the other, so that each run has the same order. */
+async function beginAll(members, clock, messageAt) {
+  if (!clock) {
+    await Promise.all(members.map((one, place) => begin(one, messageAt(place))));
+    return;
+  }
+  for (const [place, one] of members.entries()) {
+    await begin(one, messageAt(place));
+    await clock.settled();
+  }
 }
 
 const begin = (one, message) => new Promise((resolve, reject) => {

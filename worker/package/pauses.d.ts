@@ -1,2 +1,4 @@
-export function pauses(): { next(): number; reset(): void };
-export function sleep(ms: number): Promise<void>;
+import type { Time } from './time.js';
+
+export function pauses(time: Time): { next(): number; reset(): void };
+export function sleep(ms: number, time: Time, signal?: AbortSignal): Promise<void>;

@@ -3,20 +3,29 @@
 const MIN_MS = 20;
 const MAX_MS = 1000;
 
-export function pauses() {
-  let pause = MIN_MS;
+export function pauses(time) {
+  // With a test's clock, the first retry needs no `advance`.
+  const first = time.isManual ? 0 : MIN_MS;
+  let pause = first;
   return {
     next() {
-      const next = pause * (0.5 + Math.random() / 2);
-      pause = Math.min(2 * pause, MAX_MS);
+      const next = pause * (0.5 + time.random() / 2);
+      pause = Math.min(2 * pause, MAX_MS) || MIN_MS;
       return next;
     },
     reset() {
-      pause = MIN_MS;
+      pause = first;
     },
   };
 }
 
-export const sleep = (ms) => new Promise((resume) => {
-  setTimeout(resume, ms);
+/** Resolves after this time, or as soon as the signal is aborted. */
+export const sleep = (ms, time, signal) => new Promise((resume) => {
+  const wake = () => {
+    time.clearTimeout(timer);
+    signal?.removeEventListener('abort', wake);
+    resume();
+  };
+  const timer = time.setTimeout(wake, signal?.aborted ? 0 : ms);
+  signal?.addEventListener('abort', wake);
 });

@@ -104,11 +104,12 @@ class Attempt {
  * @template T
  * @param {Client} etcd
  * @param {(tx: any) => T | Promise<T>} work
- * @param {import('./index.js').CallOptions} [options]
+ * @param {import('./index.js').CallOptions} options
+ * @param {import('./time.js').Time} time
  * @returns {Promise<T>}
  */
-export async function stm(etcd, work, { signal } = {}) {
-  const pause = pauses();
+export async function stm(etcd, work, { signal }, time) {
+  const pause = pauses(time);
   for (;;) {
     const attempt = new Attempt(etcd, signal);
     try {
@@ -117,7 +118,8 @@ export async function stm(etcd, work, { signal } = {}) {
     } catch (error) {
       if (!attempt.isCompacted) throw error;
     }
-    await sleep(pause.next());
+    // A conflict shows that another client has made progress, so no test has to advance its clock.
+    await sleep(time.isManual ? 0 : pause.next(), time);
     signal?.throwIfAborted();
   }
 }

@@ -30,7 +30,8 @@ export class Watch {
   #held = []; // an answer of which more fragments follow
   #readers = []; // who waits for an event
   #end = null; // { error } once it is over
-  #pauses = pauses();
+  #time;
+  #pauses;
   #timer;
   #created = {};
   #abort = () => {
@@ -44,8 +45,10 @@ export class Watch {
   });
 
   /** `whole`: not each event, but lists that have all events of each revision in them. */
-  constructor(way, key, options = {}, whole = false) {
+  constructor(way, time, key, options = {}, whole = false) {
     this.#way = way;
+    this.#time = time;
+    this.#pauses = pauses(time);
     this.#whole = whole;
     this.#bytes = options.bytes;
     this.#next = options.revision ?? 0;
@@ -179,7 +182,7 @@ export class Watch {
       this.#finish(error);
       return;
     }
-    this.#timer = setTimeout(() => {
+    this.#timer = this.#time.setTimeout(() => {
       this.#timer = undefined;
       this.#start();
     }, this.#pauses.next());
@@ -199,7 +202,7 @@ export class Watch {
   #finish(error) {
     if (this.#end) return;
     this.#end = { error };
-    clearTimeout(this.#timer);
+    this.#time.clearTimeout(this.#timer);
     this.#signal?.removeEventListener('abort', this.#abort);
     this.#stop();
     this.#created.reject(error ?? new EtcdError(Code.Canceled, 'the watch is closed'));

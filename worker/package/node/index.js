@@ -8,12 +8,16 @@ import { batched, ports } from '../batch.js';
 import { connect as connectBy } from '../common.js';
 import { NodeFiles } from '../files.mjs';
 import { opener } from '../open.js';
+import { holdProcess, useTimers } from '../time.js';
 import { secured } from './https.js';
 import { threadScript, wasmModule } from './parts.js';
 import { listen } from './server.js';
 import { openSidecar } from './sidecar.js';
+import { NODE_TIMERS } from './timers.js';
 
 export * from '../common.js';
+
+useTimers(NODE_TIMERS);
 
 const platform = {
   module: wasmModule,
@@ -48,10 +52,7 @@ const platform = {
 
   openSidecar,
 
-  hold() {
-    const timer = setInterval(() => {}, 2 ** 30);
-    return () => clearInterval(timer);
-  },
+  hold: holdProcess,
 };
 
 export const open = opener(platform);
