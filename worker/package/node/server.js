@@ -38,19 +38,23 @@ const tooLarge = (bytes, max) => new EtcdError(
   `grpc: received message larger than max (${bytes} vs. ${max})`,
 );
 
-/** Serves a cluster at an address, such as `http://127.0.0.1:2379`; port 0 takes a free one. */
-export async function listen(cluster, address) {
+/**
+ * Serves a cluster at an address, such as `http://127.0.0.1:2379`; port 0 takes a free one. With
+ * `unref`, the server does not keep the process alive.
+ */
+export async function listen(cluster, address, { unref = false } = {}) {
   const { hostname, port, protocol } = new URL(address);
   if (protocol !== 'http:') throw new TypeError(`a server listens at http://…, and not ${protocol}//${hostname}`);
   const isWildcard = WILDCARDS.includes(hostname);
   const url = () => `http://${hostname}:${server.address()?.port}`;
   // The cluster as a client sees it that has asked for this host.
   const seenAt = (host) => ({
+    leaderless: cluster.leaderless,
     stream: (...args) => cluster.stream(...args),
     call(path, ...args) {
       const answered = cluster.call(path, ...args);
       if (!MEMBER_LIST.test(path)) return answered;
-      return answered.then((list) => withClientUrl(list, isWildcard && host ? `http://${host}` : url()));
+      return answered.then((list) => withClientUrl(list, () => (isWildcard && host ? `http://${host}` : url())));
     },
   });
   const http = createHttp(HTTP1, (request, response) => answer(seenAt(request.headers.host), request, response));
@@ -59,13 +63,14 @@ export async function listen(cluster, address) {
     stream.on('error', () => {});
     // A client may have reset the stream already. CONNECT has no path, and HEAD no trailers.
     if (stream.destroyed || stream.closed) return;
-    if (headers[':method'] === 'POST') new Call(seenAt(headers[':authority']), stream, headers[':path'], tokenOf(headers));
+    if (headers[':method'] === 'POST') new Call(seenAt(headers[':authority']), stream, headers);
     else stream.respond({ ':status': 405 }, { endStream: true });
   });
   http2.on('sessionError', () => {});
   const sockets = new Set();
   const server = createServer(TCP, (socket) => {
     sockets.add(socket);
+    if (unref) socket.unref();
     socket.on('close', () => sockets.delete(socket));
     socket.on('error', () => {});
     socket.once('data', (first) => {
@@ -87,11 +92,16 @@ export async function listen(cluster, address) {
   await once(server, 'listening').catch((error) => {
     throw new Error(`port ${port} on ${hostname} cannot be used (${error.code}); choose another`);
   });
+  if (unref) server.unref();
+  const dropConnections = () => {
+    for (const socket of sockets) socket.destroy();
+  };
   return {
     url: url(),
+    dropConnections,
     async close() {
       server.close();
-      for (const socket of sockets) socket.destroy();
+      dropConnections();
     },
   };
 }
@@ -115,11 +125,11 @@ class Call {
   #over = new AbortController();
   #status = { 'grpc-status': 0 };
 
-  constructor(cluster, stream, method, token) {
+  constructor(cluster, stream, asked) {
     this.#cluster = cluster;
     this.#stream = stream;
-    this.#method = method;
-    this.#token = token;
+    this.#method = asked[':path'];
+    this.#token = tokenOf(asked);
     const headers = { ':status': 200, 'content-type': 'application/grpc' };
     stream.respond(headers, { waitForTrailers: true });
     stream.on('wantTrailers', () => stream.closed || stream.sendTrailers(this.#status));
@@ -131,6 +141,11 @@ class Call {
       this.#over.abort();
       this.#watch?.end();
     });
+    // Only the members of a test have an address each, and with it one answer to this demand.
+    if (asked.hasleader === 'true' && cluster.leaderless) {
+      const isStream = this.#gives || this.#method === KEEP_ALIVE;
+      stream.on('close', cluster.leaderless.require(isStream, (error) => this.#fail(error)));
+    }
   }
 
   // Whether it answers for as long as somebody listens.
