@@ -78,6 +78,13 @@ export class Cluster {
     }
   }
 
+  /** Ends all calls and streams, as a broken connection does. The members go on. */
+  disconnect() {
+    for (const [id, { member }] of this.#calls) member.post({ type: 'cancel', session: CALLS, id });
+    for (const [session, { member }] of this.#streams) member.post({ type: 'end', session });
+    for (const member of this.#members) this.#lose(member);
+  }
+
   /** Ends the members. */
   async close() {
     this.#why = 'this client is closed';

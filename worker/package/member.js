@@ -54,21 +54,29 @@ export function member(openFiles, tell, openSidecar) {
       case 'start':
         start(message);
         break;
-      case 'ask':
-        host.ask(message.session, message.id, message.path, message.request, message.token);
-        break;
-      case 'cancel':
-        host.cancel(message.session, message.id);
-        break;
-      case 'hold':
-        host.hold(message.session, message.isHeld);
-        break;
-      case 'end':
-        host.end(message.session);
-        break;
       case 'stop':
         host.finishArchive(() => end({ type: 'stopped' }));
         break;
+      default:
+        passOn(host, message);
     }
   };
+}
+
+/** Gives a host a message about the session of a client. */
+export function passOn(host, message) {
+  switch (message.type) {
+    case 'ask':
+      host.ask(message.session, message.id, message.path, message.request, message.token);
+      break;
+    case 'cancel':
+      host.cancel(message.session, message.id);
+      break;
+    case 'hold':
+      host.hold(message.session, message.isHeld);
+      break;
+    case 'end':
+      host.end(message.session);
+      break;
+  }
 }

@@ -24,8 +24,13 @@ const BUILT_IN: [(&str, &str); 8] = [
 ];
 
 /// The entry points for `require`, each with the name of its type declarations.
-const ENTRIES: [(&str, &str); 4] =
-    [("node/index", "index"), ("react", "react"), ("svelte", "svelte"), ("vue", "vue")];
+const ENTRIES: [(&str, &str); 5] = [
+    ("node/index", "index"),
+    ("node/testing", "testing"),
+    ("react", "react"),
+    ("svelte", "svelte"),
+    ("vue", "vue"),
+];
 
 /// Adds copies of all modules that can be loaded by `require`, with their types.
 pub(super) fn add_package(files: &mut Files) -> Result<()> {

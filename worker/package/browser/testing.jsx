@@ -1,0 +1,3 @@
+// `kvorum/testing` for development servers: index.jsx gives the reason.
+
+export * from './testing.js';

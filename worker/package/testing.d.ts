@@ -1,0 +1,110 @@
+/// <reference lib="esnext.disposable" />
+
+import type { Client, Clock, Data, Lease, OpenOptions } from './index.js';
+
+export { Clock } from './index.js';
+
+/**
+ * A member: `m1`, `m2` and so on, or `leader` for the one that a majority follows, or `follower` for
+ * another one of that majority.
+ */
+export type MemberName = 'leader' | 'follower' | (string & {});
+
+export interface ClusterOptions extends Pick<OpenOptions, 'quotaBytes' | 'wasm'> {
+  /** The number of members, from 1 to 9; by default 3. */
+  members?: number;
+  /** The seed of all random numbers of members and clients. */
+  seed?: number;
+  /** The clock of members and clients. A fault advances it as far as an election needs. */
+  clock?: Clock;
+  /** The state to begin with, as `save` has returned it. It is not changed. */
+  state?: Uint8Array;
+  /** The user of all clients, if the cluster has or will have users. Faults need none. */
+  user?: string;
+  password?: string;
+}
+
+export interface TestMember {
+  readonly name: string;
+  /** In Node: the address for any client of etcd, by gRPC and JSON. It stays the same after a restart. */
+  readonly url?: string;
+  /** A client that asks only this member. */
+  readonly client: Client;
+}
+
+export interface TestClientOptions {
+  /** The name of the only member to ask. By default the client asks the leader, or any other member. */
+  member?: string;
+  /** The user; by default that of the cluster's options. */
+  user?: string;
+  password?: string;
+  /** A token from `auth/authenticate`, instead of a password. */
+  token?: string;
+}
+
+/**
+ * Real members in memory, which fail on command. Faults happen in the order of their calls. Each
+ * resolves when it has taken effect: the members of the majority have a leader and serve, and the
+ * others know that they have none. A fault that picks a member resolves with its name. One that is not
+ * possible, such as the crash of a member that is down, throws an error.
+ */
+export interface TestCluster extends AsyncDisposable {
+  /** A client that asks the leader, or any other member if there is none. */
+  readonly client: Client;
+  readonly members: readonly TestMember[];
+  /** In Node: the addresses of all members. In a browser this is empty. */
+  readonly endpoints: string[];
+  /** Returns another client. Closing it ends its calls and watches, and no member. */
+  connect(options?: TestClientOptions): Client;
+  /** Finds a member: `(await etcd.member('leader')).name`. */
+  member(member: MemberName): Promise<TestMember>;
+
+  /** Ends a member as a power failure does. */
+  crash(member: MemberName): Promise<string>;
+  /** Starts a member with what it had synced. If it runs, it crashes first. */
+  restart(member: MemberName): Promise<string>;
+  /** Stops a member as SIGSTOP does: its connections stay open, and it answers nothing. */
+  freeze(member: MemberName): Promise<string>;
+  /** Lets a frozen member go on. */
+  thaw(member: MemberName): Promise<string>;
+  /** Cuts the links of a member to its peers. Clients still reach it. */
+  isolate(member: MemberName): Promise<string>;
+  /** Cuts the links between these members and the rest. Each `follower` is another one. */
+  split(...members: MemberName[]): Promise<string[]>;
+  /** Delays each frame on all links between members, or on those of one member, in each direction. */
+  slow(ms: number): Promise<undefined>;
+  slow(ms: number, member: MemberName): Promise<string>;
+  /** Ends all cuts and delays of links. */
+  heal(): Promise<void>;
+  /** Crashes members, the leader last, until there is no majority. Resolves with their names. */
+  loseMajority(): Promise<string[]>;
+  /** Starts, thaws and heals all members, disarms NOSPACE and `loseAnswer`, and waits for a leader. */
+  recover(): Promise<void>;
+  /** Ends a lease as if it had not been renewed, and deletes its keys. */
+  expireLease(lease: Lease | string | bigint | number): Promise<void>;
+  /**
+   * Makes two revisions that no watch sees, and compacts them with all history, so that every open
+   * watch at the majority ends as compacted. Resolves with the revision of the compaction.
+   */
+  compact(): Promise<number>;
+  /** Ends the tokens of all users, who have to log in again. */
+  endTokens(): Promise<void>;
+  /** Breaks the connections of the clients of all members, or of one. */
+  dropConnections(): Promise<undefined>;
+  dropConnections(member: MemberName): Promise<string>;
+  /** Raises the alarm NOSPACE: puts and new leases are refused. */
+  noSpace(): Promise<void>;
+  /**
+   * Lets the next put, delete or transaction that writes this key be applied, and fail for its
+   * client with `etcdserver: request timed out`.
+   */
+  loseAnswer(key: Data): Promise<void>;
+
+  /** Returns the data of all members, for the option `state`. The cluster goes on. */
+  save(): Promise<Uint8Array>;
+  /** Ends all members and clients. */
+  close(): Promise<void>;
+}
+
+/** Starts a cluster for a test. Resolves when all members serve. */
+export function cluster(options?: ClusterOptions): Promise<TestCluster>;

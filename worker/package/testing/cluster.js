@@ -1,0 +1,325 @@
+// A cluster that fails on command. testing.d.ts says what each fault does.
+
+import { checkLogin } from '../access.js';
+import { toBytes } from '../bytes.js';
+import { Client } from '../client.js';
+import { Code, EtcdError } from '../error.js';
+import { loggedIn } from '../login.js';
+import { checkOptions } from '../options.js';
+import { clientTime, holdProcess } from '../time.js';
+import { Connection } from './connection.js';
+import { encodeState } from './state.js';
+
+/** @typedef {import('../testing.js').TestCluster} Shown */
+/** @typedef {import('./member.js').Member} Member */
+
+// `compact` writes and deletes this key, so that the watches have missed some history.
+const COMPACT_KEY = '\0kvorum/compact';
+// A longer delay is as good as a cut.
+const DELAY_MAX_MS = 60_000;
+
+export class TestCluster {
+  #members;
+  #options;
+  /** @type {Set<import('../index.js').Client>} */
+  #clients = new Set();
+  #clientCount = 0;
+  /** @type {Promise<unknown>} The fault that was asked for last. */
+  #last = Promise.resolve();
+
+  /**
+   * @param {import('./members.js').Members} members which have started
+   * @param {import('../testing.js').ClusterOptions} options
+   */
+  constructor(members, options) {
+    this.#members = members;
+    this.#options = options;
+    this.client = this.connect();
+    this.members = members.all.map(({ name, url }) => ({ name, url, client: this.connect({ member: name }) }));
+    this.endpoints = members.all.flatMap(({ url }) => url ?? []);
+  }
+
+  /** @type {Shown['connect']} */
+  connect(options = {}) {
+    checkOptions('connect', options, ['member', 'user', 'password', 'token']);
+    const members = this.#members;
+    members.checkOpen();
+    const only = members.all.find(({ name }) => name === options.member);
+    if (options.member !== undefined && !only) {
+      const names = members.all.map(({ name }) => name).join(', ');
+      throw new RangeError(`a client cannot connect to ${JSON.stringify(options.member)}: use one of ${names}`);
+    }
+    const { clock, seed } = this.#options;
+    const login = checkLogin(options) ?? (options.token === undefined ? checkLogin(this.#options) : undefined);
+    const pick = () => only ?? members.byPreference()[0] ?? members.all[0];
+    const connection = new Connection(pick, () => this.#clients.delete(client));
+    this.#clientCount += 1;
+    const time = clientTime(/** @type {any} */ (clock), seed === undefined ? seed : `${seed} ${this.#clientCount}`);
+    const client = new Client(loggedIn(connection, login, options.token), undefined, time);
+    this.#clients.add(client);
+    return client;
+  }
+
+  /** @type {Shown['member']} */
+  member(name) {
+    return this.#inTurn(async () => this.members[this.#members.all.indexOf(await this.#members.pick(name))]);
+  }
+
+  /** @type {Shown['crash']} */
+  crash(name) {
+    return this.#toMember(name, (member) => running(member, 'crash').crash());
+  }
+
+  /** @type {Shown['restart']} */
+  restart(name) {
+    return this.#toMember(name, async (member) => {
+      member.crash();
+      await this.#members.start([member]);
+    });
+  }
+
+  /** @type {Shown['freeze']} */
+  freeze(name) {
+    return this.#toMember(name, (member) => {
+      if (member.isFrozen) throw new Error(`${member.name} is frozen already: thaw it first`);
+      running(member, 'be frozen').freeze();
+    });
+  }
+
+  /** @type {Shown['thaw']} */
+  thaw(name) {
+    return this.#toMember(name, (member) => {
+      if (!member.isFrozen) throw new Error(`${member.name} is not frozen: pass the name that freeze() has returned`);
+      member.thaw();
+    });
+  }
+
+  /** @type {Shown['isolate']} */
+  async isolate(name) {
+    const [isolated] = await this.split(name);
+    return isolated;
+  }
+
+  /** @type {Shown['split']} */
+  split(...names) {
+    return this.#fault(async (members) => {
+      /** @type {Member[]} */
+      const named = [];
+      for (const name of names.filter((one) => one !== 'follower')) named.push(await members.pick(name));
+      /** @type {Member[]} */
+      const side = [];
+      for (const name of names) side.push(await members.pick(name, [...named, ...side]));
+      if (side.length === 0 || new Set(side).size === members.all.length) {
+        throw new RangeError(`a split needs members on both sides, and this one has ${
+          new Set(side).size} of ${members.all.length} on one`);
+      }
+      members.network.split(side);
+      return side.map((member) => member.name);
+    });
+  }
+
+  /**
+   * @param {number} ms
+   * @param {string} [name]
+   */
+  slow(ms, name) {
+    return this.#fault(async (members) => {
+      if (typeof ms !== 'number' || !(ms >= 0 && ms <= DELAY_MAX_MS)) {
+        throw new RangeError(`slow takes a delay of 0 to ${DELAY_MAX_MS} milliseconds first, and not ${JSON.stringify(ms)}`);
+      }
+      if (members.all.length === 1) throw new RangeError('there is no link to slow down: the cluster has one member');
+      const member = name === undefined ? undefined : await members.pick(name);
+      members.network.slow(ms, member);
+      return member?.name;
+    });
+  }
+
+  /** @type {Shown['heal']} */
+  heal() {
+    return this.#fault((members) => members.network.heal());
+  }
+
+  /** @type {Shown['loseMajority']} */
+  loseMajority() {
+    return this.#fault(async (members) => {
+      const leader = await members.needLeader();
+      const crashed = [];
+      for (let majority = members.majority(); majority; majority = members.majority()) {
+        const member = majority.find((one) => one !== leader) ?? leader;
+        member.crash();
+        crashed.push(member.name);
+      }
+      return crashed;
+    });
+  }
+
+  /** @type {Shown['recover']} */
+  recover() {
+    return this.#fault(async (members) => {
+      members.faults.lostKeys = [];
+      members.network.heal();
+      for (const member of members.all) member.thaw();
+      await members.start(members.all.filter(({ boot }) => !boot));
+      await members.settle();
+      await this.#asRoot('NOSPACE to be disarmed', (root) => root.disarmNoSpace());
+    });
+  }
+
+  /** @type {Shown['expireLease']} */
+  expireLease(lease) {
+    return this.#fault(async () => {
+      const id = leaseId(lease);
+      await this.#asRoot('the lease to expire', (root) => root.revokeLease(id)).catch((error) => {
+        if (error.code !== Code.NotFound) throw error;
+        throw new EtcdError(error.code, `lease ${id} cannot expire: it does not exist, or has ended already`);
+      });
+    });
+  }
+
+  /** @type {Shown['compact']} */
+  compact() {
+    return this.#fault(async (members) => {
+      // Watches that were just asked for count as open.
+      await members.settle();
+      // The other members do not learn of the compaction now.
+      const streams = (members.majority() ?? []).flatMap(({ boot }) => boot?.filter.holdWatches() ?? []);
+      /** @type {bigint | undefined} */
+      let revision;
+      try {
+        revision = await this.#asRoot('the compaction', compactAll);
+        return Number(revision);
+      } finally {
+        for (const stream of streams) stream.release(revision);
+      }
+    });
+  }
+
+  /** @type {Shown['endTokens']} */
+  endTokens() {
+    return this.#inTurn(() => this.#members.faults.endTokens());
+  }
+
+  /** @param {string} [name] */
+  dropConnections(name) {
+    return this.#fault(async (members) => {
+      const member = name === undefined ? undefined : await members.pick(name);
+      for (const one of member ? [running(member, 'drop connections')] : members.all) one.dropConnections();
+      return member?.name;
+    });
+  }
+
+  /** @type {Shown['noSpace']} */
+  noSpace() {
+    return this.#fault(() => this.#asRoot('NOSPACE', (root, leader) => root.raiseNoSpace(leader.report?.raft ?? 0n)));
+  }
+
+  /** @type {Shown['loseAnswer']} */
+  loseAnswer(key) {
+    return this.#inTurn(() => {
+      const bytes = toBytes(key).slice();
+      if (bytes.length === 0) throw new RangeError('loseAnswer needs a key, and this one is empty');
+      this.#members.faults.lostKeys.push(bytes);
+    });
+  }
+
+  /** @type {Shown['save']} */
+  save() {
+    return this.#inTurn(() => encodeState(this.#members.all.map((member) => member.save())));
+  }
+
+  async close() {
+    const closing = [...this.#clients].map((client) => client.close());
+    this.#members.close();
+    await Promise.all([...closing, this.#last]);
+  }
+
+  async [Symbol.asyncDispose ?? Symbol.for('Symbol.asyncDispose')]() {
+    await this.close();
+  }
+
+  /**
+   * @param {string} name
+   * @param {(member: Member) => unknown} change
+   */
+  #toMember(name, change) {
+    return this.#fault(async (members) => {
+      const member = await members.pick(name);
+      await change(member);
+      return member.name;
+    });
+  }
+
+  /**
+   * Changes the members, and waits until they have settled.
+   *
+   * @template T
+   * @param {(members: import('./members.js').Members) => T | Promise<T>} change
+   */
+  #fault(change) {
+    return this.#inTurn(async () => {
+      const result = await change(this.#members);
+      await this.#members.settle();
+      return result;
+    });
+  }
+
+  /**
+   * Runs `work` after all that was asked for before, so that `leader` has one meaning during it.
+   *
+   * @template T
+   * @param {() => T | Promise<T>} work
+   * @returns {Promise<T>}
+   */
+  #inTurn(work) {
+    const release = holdProcess();
+    const result = this.#last.then(() => {
+      this.#members.checkOpen();
+      return work();
+    });
+    this.#last = result.then(release, release);
+    // The line above counts as a handler. A failure that nobody awaits must still be reported.
+    return result.then((value) => value);
+  }
+
+  /**
+   * @template T
+   * @param {string} what
+   * @param {(root: import('./root.js').RootSession, leader: Member) => Promise<T>} ask
+   */
+  async #asRoot(what, ask) {
+    const leader = await this.#members.needLeader();
+    if (!leader.boot) throw new Error(`${leader.name} has stopped before ${what}: call recover() first`);
+    return this.#members.wait(what, ask(leader.boot.root, leader));
+  }
+}
+
+/**
+ * @param {Member} member
+ * @param {string} action
+ */
+function running(member, action) {
+  if (member.boot) return member;
+  throw new Error(`${member.name} is down, and cannot ${action}: restart it first`);
+}
+
+/** @param {import('./root.js').RootSession} root */
+async function compactAll(root) {
+  // Under NOSPACE there can be no new revision, and the newest one may be compacted already.
+  await root.touch(COMPACT_KEY).catch(ignoring(Code.ResourceExhausted));
+  const revision = await root.catchUp();
+  await root.compact(revision).catch(ignoring(Code.OutOfRange));
+  return revision;
+}
+
+/** @param {number} code */
+const ignoring = (code) => (/** @type {EtcdError} */ error) => {
+  if (error.code !== code) throw error;
+};
+
+/** @param {unknown} lease */
+function leaseId(lease) {
+  const id = /** @type {{ id?: unknown } | undefined} */ (lease)?.id ?? lease;
+  const isExact = typeof id === 'bigint' || Number.isSafeInteger(id) || typeof id === 'string';
+  if (isExact && /^-?\d+$/.test(`${id}`) && BigInt.asIntN(64, BigInt(`${id}`)) === BigInt(`${id}`)) return BigInt(`${id}`);
+  throw new TypeError(`expireLease takes a lease, or its id as a decimal string or a bigint, and not ${id}`);
+}

@@ -1,0 +1,89 @@
+// The transport (the type `Way`) of one client in a test's process. Closing it leaves the members and
+// all other clients as they are.
+
+import { Code, EtcdError } from '../error.js';
+import { holdProcess } from '../time.js';
+
+/** @typedef {import('../way.js').Way} Way */
+/** @typedef {import('./member.js').Member} Member */
+
+const CLOSED = 'this client is closed';
+
+/** @implements {Way} */
+export class Connection {
+  #pick;
+  #onClose;
+  /** @type {Set<() => void>} For each call and stream, the function that ends it. */
+  #open = new Set();
+  #isClosed = false;
+  #waiting = 0;
+  /** @type {(() => void) | undefined} */
+  #release;
+
+  /**
+   * @param {() => Member} pick chooses the member for a call or a stream
+   * @param {() => void} onClose
+   */
+  constructor(pick, onClose) {
+    this.#pick = pick;
+    this.#onClose = onClose;
+  }
+
+  /** @type {Way['call']} */
+  async call(path, request, signal, token) {
+    signal?.throwIfAborted();
+    if (this.#isClosed) throw new EtcdError(Code.Canceled, CLOSED);
+    const call = new AbortController();
+    const abort = () => call.abort(signal?.aborted ? signal.reason : new EtcdError(Code.Canceled, CLOSED));
+    signal?.addEventListener('abort', abort);
+    this.#open.add(abort);
+    try {
+      return await this.#pick().call(path, request, call.signal, token);
+    } finally {
+      signal?.removeEventListener('abort', abort);
+      this.#open.delete(abort);
+    }
+  }
+
+  /** @type {Way['stream']} */
+  stream(path, request, { hear, lost }, token) {
+    // A watch does not try again after this code.
+    const tellClosed = () => lost(new EtcdError(Code.Aborted, CLOSED));
+    if (this.#isClosed) {
+      tellClosed();
+      return { end() {} };
+    }
+    const end = () => this.#open.delete(close) && stream.end();
+    const close = () => {
+      end();
+      tellClosed();
+    };
+    this.#open.add(close);
+    const stream = this.#pick().stream(path, request, {
+      hear,
+      lost: (error) => {
+        this.#open.delete(close);
+        lost(error);
+      },
+    }, token);
+    return { end };
+  }
+
+  /** @param {number} more */
+  hold(more) {
+    this.#waiting += more;
+    if (this.#waiting > 0 && !this.#isClosed) {
+      this.#release ??= holdProcess();
+    } else {
+      this.#release?.();
+      this.#release = undefined;
+    }
+  }
+
+  async close() {
+    this.#isClosed = true;
+    for (const end of this.#open) end();
+    this.hold(0);
+    this.#onClose();
+  }
+}

@@ -1,0 +1,187 @@
+// The faults that happen between a member and its clients: lost answers, ended tokens, and watches
+// that have fallen behind a compaction. Clients in this process and at the member's address pass
+// through the same filter.
+
+import { Code, EtcdError } from '../error.js';
+import { concat, field, reader } from '../protobuf.js';
+import { hasWritten } from './writes.js';
+
+/** @typedef {import('../cluster.js').Cluster} Cluster */
+/** @typedef {import('../cluster.js').Request} Request */
+
+const AUTHENTICATE = /^\/(etcdserverpb\.Auth\/Authenticate|v3\w*\/auth\/authenticate)$/;
+const GRPC_WATCH = '/etcdserverpb.Watch/Watch';
+const JSON_WATCH = /^\/v3\w*\/watch$/;
+// No member knows this token, so each refuses it with etcd's error.
+const ENDED_TOKEN = 'ended.0';
+// etcd's answer to a write whose fate it does not know.
+const TIMED_OUT = 'etcdserver: request timed out';
+
+/** The faults that apply to the clients of all members. */
+export class ClientFaults {
+  /** @type {Uint8Array[]} The keys whose next write loses its answer. */
+  lostKeys = [];
+  /** @type {Set<string> | undefined} The tokens that were issued since all others were ended. */
+  #tokens;
+
+  endTokens() {
+    this.#tokens = new Set();
+  }
+
+  /**
+   * The token that a member gets instead of a client's.
+   *
+   * @param {string | undefined} token
+   */
+  tokenFor(token) {
+    return token && this.#tokens && !this.#tokens.has(token) ? ENDED_TOKEN : token;
+  }
+
+  /**
+   * Sees the answer to a call, and throws if it is to be lost.
+   *
+   * @param {string} path
+   * @param {Request} request
+   * @param {any} answer
+   */
+  pass(path, request, answer) {
+    if (this.#tokens && AUTHENTICATE.test(path)) {
+      this.#tokens.add(answer instanceof Uint8Array ? reader(answer).text(2) : answer.token);
+    }
+    const index = this.lostKeys.findIndex((key) => hasWritten(key, path, request, answer));
+    if (index < 0) return;
+    this.lostKeys.splice(index, 1);
+    throw new EtcdError(Code.Unavailable, TIMED_OUT);
+  }
+}
+
+/** The calls and streams of one boot of a member. */
+export class Filter {
+  #sessions;
+  #faults;
+  /** @type {Set<WatchStream>} */
+  #watchStreams = new Set();
+
+  /**
+   * @param {Cluster} sessions
+   * @param {ClientFaults} faults
+   */
+  constructor(sessions, faults) {
+    this.#sessions = sessions;
+    this.#faults = faults;
+  }
+
+  /** @type {Cluster['call']} */
+  async call(path, request, signal, token) {
+    const answer = await this.#sessions.call(path, request, signal, token);
+    this.#faults.pass(path, request, answer);
+    return answer;
+  }
+
+  /** @type {Cluster['stream']} */
+  stream(path, request, heard, token) {
+    if (path !== GRPC_WATCH && !JSON_WATCH.test(path)) return this.#sessions.stream(path, request, heard, token);
+    const stream = new WatchStream(this.#sessions, path, heard, token, this.#watchStreams);
+    if (request !== undefined) stream.say(request);
+    return stream;
+  }
+
+  disconnect() {
+    this.#sessions.disconnect();
+  }
+
+  /** Holds back the events of all open watches. Returns their streams, which must be released. */
+  holdWatches() {
+    const streams = [...this.#watchStreams];
+    for (const stream of streams) stream.hold();
+    return streams;
+  }
+}
+
+/** A stream that knows the ids of its watches. */
+class WatchStream {
+  #stream;
+  #open;
+  #isGrpc;
+  #isPaused = false;
+  #isHeld = false;
+  /** @type {Map<bigint, bigint>} For each watch, the revision of the compaction that ends it, or 0. */
+  #watches = new Map();
+
+  /**
+   * @param {Cluster} sessions
+   * @param {string} path
+   * @param {import('../way.js').Heard} heard
+   * @param {string | undefined} token
+   * @param {Set<WatchStream>} open contains this stream until it ends
+   */
+  constructor(sessions, path, { hear, lost }, token, open) {
+    this.#open = open.add(this);
+    this.#isGrpc = path === GRPC_WATCH;
+    this.#stream = sessions.stream(path, undefined, {
+      hear: (response) => hear(this.#note(response)),
+      lost: (error) => {
+        open.delete(this);
+        lost(error);
+      },
+    }, token);
+  }
+
+  /** @param {Request} request */
+  say(request) {
+    // The member would take a request after the end for the beginning of a new session.
+    if (this.#open.has(this)) this.#stream.say(request);
+  }
+
+  /** @param {boolean} isPaused whether the client reads too slowly */
+  pause(isPaused) {
+    this.#isPaused = isPaused;
+    this.#stream.pause(isPaused || this.#isHeld);
+  }
+
+  end() {
+    this.#open.delete(this);
+    this.#stream.end();
+  }
+
+  hold() {
+    this.#isHeld = true;
+    this.#stream.pause(true);
+  }
+
+  /**
+   * Ends the hold. If there was a compaction meanwhile, all watches end as compacted. The member
+   * itself would end only those whose keys have changed.
+   *
+   * @param {bigint | undefined} compactRevision
+   */
+  release(compactRevision) {
+    for (const id of compactRevision ? [...this.#watches.keys()] : []) {
+      this.#watches.set(id, compactRevision ?? 0n);
+      this.say(this.#isGrpc ? field(2, field(1, id)) : { cancel_request: { watch_id: `${id}` } });
+    }
+    this.#isHeld = false;
+    this.#stream.pause(this.#isPaused);
+  }
+
+  /**
+   * Notes the watches that a `WatchResponse` begins or ends, and returns it for the client.
+   *
+   * @param {any} response
+   */
+  #note(response) {
+    const read = this.#isGrpc ? reader(response) : undefined;
+    const id = read ? BigInt.asIntN(64, read.integer(2)) : BigInt(response.watch_id ?? 0);
+    const [isCreated, isCanceled] = read ? [read.integer(3), read.integer(4)] : [response.created, response.canceled];
+    if (!isCanceled) {
+      if (isCreated) this.#watches.set(id, 0n);
+      return response;
+    }
+    const compactRevision = this.#watches.get(id);
+    this.#watches.delete(id);
+    if (!compactRevision) return response;
+    // As in etcd, the header of such a response has no revision.
+    if (read) return concat([field(1, []), field(2, id), field(4, 1), field(5, compactRevision)]);
+    return { ...response, header: { ...response.header, revision: undefined }, compact_revision: `${compactRevision}` };
+  }
+}

@@ -1,0 +1,76 @@
+// Starts the members of a test, and gives their cluster.
+
+import { checkLogin } from '../access.js';
+import { SteadyClock } from '../clock.js';
+import { checkOptions } from '../options.js';
+import { holdProcess } from '../time.js';
+import { TestCluster } from './cluster.js';
+import { Members } from './members.js';
+import { decodeState } from './state.js';
+
+/** @typedef {import('../testing.js').ClusterOptions} ClusterOptions */
+
+/**
+ * @typedef {object} Platform
+ * @property {(wasm: ClusterOptions['wasm']) => Promise<WebAssembly.Module>} module
+ * @property {typeof import('../node/server.js').listen} [listen]
+ * @property {typeof import('../node/members.js').withClientUrl} [withClientUrl]
+ */
+
+const OPTIONS = ['members', 'seed', 'clock', 'state', 'user', 'password', 'quotaBytes', 'wasm'];
+const MEMBERS = 3;
+const MEMBERS_MAX = 9;
+
+/** @param {Platform} platform */
+export function clusterOpener(platform) {
+  return async function cluster(/** @type {ClusterOptions} */ options = {}) {
+    check(options);
+    const { seed, quotaBytes } = options;
+    const saved = savedMembers(options);
+    const clock = /** @type {import('../clock.js').MemberClock} */ (options.clock ?? new SteadyClock());
+    const release = holdProcess();
+    /** @type {Members | undefined} */
+    let members;
+    try {
+      const module = await platform.module(options.wasm);
+      members = new Members({ platform, module, clock, seed, quotaBytes }, saved);
+      await members.start(members.all);
+      await members.settle();
+      return new TestCluster(members, options);
+    } catch (error) {
+      members?.close();
+      throw error;
+    } finally {
+      release();
+    }
+  };
+}
+
+/** @param {ClusterOptions} options */
+function check(options) {
+  checkOptions('cluster', options, OPTIONS);
+  checkLogin(options);
+  const { members = MEMBERS, seed, clock } = options;
+  if (!Number.isInteger(members) || members < 1 || members > MEMBERS_MAX) {
+    throw new RangeError(`a cluster has 1 to ${MEMBERS_MAX} members, and not ${members}`);
+  }
+  if (seed !== undefined && !Number.isFinite(seed)) throw new TypeError(`a seed is a number, and not ${seed}`);
+  if (clock !== undefined && typeof clock?.advanceUntil !== 'function') {
+    throw new TypeError('the option clock takes a Clock of this package: new Clock()');
+  }
+}
+
+/**
+ * @param {ClusterOptions} options
+ * @returns {import('./state.js').SavedMember[]}
+ */
+function savedMembers({ members, state }) {
+  if (state === undefined) {
+    return Array.from({ length: members ?? MEMBERS }, () => ({ boots: 0, directory: new Map() }));
+  }
+  const saved = decodeState(state);
+  if (members !== undefined && members !== saved.length) {
+    throw new RangeError(`this state holds a cluster of ${saved.length}, and not of ${members}: omit the option members`);
+  }
+  return saved;
+}

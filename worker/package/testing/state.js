@@ -1,0 +1,55 @@
+// The saved state of a test cluster: the synced files of its members, as one protobuf message.
+//
+//   State  { 1: FORMAT, 2: { 1: repeated Member } }      one field, so that a cut is noticed
+//   Member { 1: boots, 2: repeated File }
+//   File   { 1: name, 2: size, 3: repeated Page }
+//   Page   { 1: number, 2: bytes }
+
+import { toBytes } from '../bytes.js';
+import { concat, field, reader } from '../protobuf.js';
+import { PAGE_BYTES } from './files.js';
+
+/** @typedef {{ boots: number, directory: import('./files.js').Directory }} SavedMember */
+
+const FORMAT = 'kvorum/testing state 1';
+
+/** @param {SavedMember[]} members */
+export function encodeState(members) {
+  const encoded = members.map(({ boots, directory }) => field(1, [
+    field(1, boots),
+    ...[...directory].map(([name, { size, pages }]) => field(2, [
+      field(1, name),
+      field(2, size),
+      ...[...pages].map(([number, bytes]) => field(3, [field(1, number), field(2, bytes)])),
+    ])),
+  ]));
+  return concat([field(1, FORMAT), field(2, encoded)]);
+}
+
+/**
+ * @param {Uint8Array} state
+ * @returns {SavedMember[]}
+ */
+export function decodeState(state) {
+  try {
+    // Copy it, because the files keep views of these bytes.
+    const outer = reader(new Uint8Array(toBytes(state)));
+    const members = reader(outer.bytes(2)).list(1);
+    if (outer.text(1) !== FORMAT || members.length === 0) throw new Error('it has another format');
+    return members.map(reader).map((member) => (
+      { boots: Number(member.integer(1)), directory: new Map(member.list(2).map(decodeFile)) }));
+  } catch (cause) {
+    throw new TypeError('the option state is not what save() has returned: pass all of its bytes, unchanged', { cause });
+  }
+}
+
+/**
+ * @param {Uint8Array} message
+ * @returns {[string, import('./files.js').Content]}
+ */
+function decodeFile(message) {
+  const file = reader(message);
+  const pages = new Map(file.list(3).map(reader).map((page) => [Number(page.integer(1)), page.bytes(2)]));
+  if ([...pages.values()].some((page) => page.length !== PAGE_BYTES)) throw new Error('a page is cut off');
+  return [file.text(1), { size: Number(file.integer(2)), pages }];
+}
