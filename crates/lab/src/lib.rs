@@ -12,6 +12,8 @@
 //! to that moment, and discards the later actions. Showing an earlier moment needs no replay,
 //! because all states are recorded.
 
+#![cfg(any(target_arch = "wasm32", feature = "testing"))]
+
 mod lab;
 mod page;
 mod recording;

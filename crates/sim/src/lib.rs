@@ -12,6 +12,8 @@
 //! member. Copying a directory creates a second machine that claims to be the same member. A *run*
 //! is one simulation.
 
+#![cfg(feature = "testing")]
+
 pub mod clock;
 pub mod cluster;
 mod direct;

@@ -38,6 +38,9 @@ pub(crate) const CONVERT: Module =
 pub(crate) const SIDECAR: Module =
     Module { package: "kvorum-sidecar-js", name: "kvorum_sidecar", dir: "sidecar/" };
 
+/// The Lab, which has the simulator.
+pub(crate) const LAB: Module = Module { package: "kvorum-lab", name: "kvorum_lab", dir: "lab/" };
+
 /// The modules of a Durable Object: the node, its sidecar, and the relay for pages.
 pub(crate) const OBJECT_MODULES: &[Module] = &[NODE_MODULE, SIDECAR, TABS];
 
@@ -49,7 +52,7 @@ pub(crate) const MODULES: &[Module] = &[
     TABS,
     CONVERT,
     SIDECAR,
-    Module { package: "kvorum-lab", name: "kvorum_lab", dir: "lab/" },
+    LAB,
 ];
 
 /// Compiled modules, each with its file.
@@ -101,7 +104,7 @@ pub(crate) fn modules(modules: &'static [Module], kind: Kind) -> Result<Modules>
 /// features of `node` for the simulator, which the node's own module must not have. So the node,
 /// its sidecar, the relay and the converter (which also needs `node`) form a separate group. The
 /// npm package and Durable Objects reuse that build.
-fn groups(modules: &'static [Module], kind: Kind) -> Vec<Vec<&'static Module>> {
+pub(crate) fn groups(modules: &'static [Module], kind: Kind) -> Vec<Vec<&'static Module>> {
     let is_object = |module: &Module| {
         let mut objects = OBJECT_MODULES.iter().chain([&CONVERT]);
         objects.any(|object| object.package == module.package)

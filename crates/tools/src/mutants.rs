@@ -10,6 +10,7 @@ use std::process::Command;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 
 use crate::copies::{SourceCopy, modified};
+use crate::vopr::SIM;
 use crate::{root, run};
 
 const MUTANTS_FILE: &str = "crates/sim/mutants.txt";
@@ -37,7 +38,7 @@ struct Edit {
 
 /// For `cargo xtask verify`: checks that all mutants apply and compile.
 pub(crate) fn check() -> Result<()> {
-    run::run(copy(&read()?)?.cargo().args(["check", "--quiet", "--package", "sim"]))
+    run::run(copy(&read()?)?.cargo().args(["check", "--quiet"]).args(SIM))
 }
 
 /// Checks that the simulator detects each faulty host and each mutant whose name contains `filter`.
@@ -65,7 +66,7 @@ pub(crate) fn run(filter: &str) -> Result<()> {
 
 /// Adds the arguments that run the simulator with debug assertions, as in tests.
 fn vopr(cargo: &mut Command) -> &mut Command {
-    cargo.args(["run", "--quiet", "--package", "sim", "--bin", "vopr", "--"])
+    cargo.args(["run", "--quiet", "--bin", "vopr"]).args(SIM).arg("--")
 }
 
 fn read() -> Result<Vec<Mutant>> {

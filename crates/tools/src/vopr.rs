@@ -23,6 +23,9 @@ pub(crate) struct Options {
     mutants: Option<String>,
 }
 
+/// The arguments with which cargo builds the simulator outside of tests.
+pub(crate) const SIM: [&str; 4] = ["--package", "sim", "--features", "testing"];
+
 /// The default duration, in minutes.
 const MINUTES: u64 = 1;
 
@@ -49,8 +52,7 @@ pub(crate) fn vopr(options: &Options) -> Result<ExitCode> {
 /// A command that runs the optimised simulator.
 pub(crate) fn command(args: &[String]) -> Command {
     let mut cargo = run::cargo();
-    cargo.args(["run", "--release", "--quiet", "--package", "sim", "--bin", "vopr", "--"]);
-    cargo.args(args);
+    cargo.args(["run", "--release", "--quiet", "--bin", "vopr"]).args(SIM).arg("--").args(args);
     cargo
 }
 

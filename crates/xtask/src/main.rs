@@ -14,9 +14,8 @@ const CHECKS: [&str; 5] = ["diff-etcd", "figures", "fix", "test", "verify"];
 /// The arguments that build the program and the tools.
 const PRODUCT: [&str; 5] = ["build", "--package", "kvorum", "--package", "tools"];
 
-/// The arguments that build everything, including the runner of tests in a browser.
-const WORKSPACE: [&str; 6] =
-    ["build", "--workspace", "--bins", "--tests", "--features", "tools/wasm-tests"];
+/// The arguments that build what `cargo test` builds. Two examples are programs that tests need.
+const WORKSPACE: [&str; 4] = ["build", "--bins", "--tests", "--examples"];
 
 fn main() -> ExitCode {
     let args: Vec<_> = std::env::args_os().skip(1).collect();

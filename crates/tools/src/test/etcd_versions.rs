@@ -29,8 +29,7 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
     for version in VERSIONS {
         let outcome = programs(version).and_then(|env| {
             let mut cargo = run::cargo();
-            cargo.args(["test", "--workspace", "--features", "tools/wasm-tests"]);
-            cargo.args(["--test", "program", "--", "--include-ignored"]).args(MODULES);
+            cargo.args(["test", "--test", "program", "--", "--include-ignored"]).args(MODULES);
             with_env(with_env(&mut cargo, &prepared.env), &env);
             let (new, outcome) =
                 logged(&format!("long-etcd-{version}"), &mut cargo, Counts::of_cargo);

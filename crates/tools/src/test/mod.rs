@@ -153,13 +153,7 @@ fn prepare_one(need: Need, prepared: &mut Prepared) -> Result<()> {
                 ("KVORUM_EDGE", bundle::edge::build(Kind::Release)?),
             ]
         }
-        Need::Bucket => {
-            let build = ["build", "--workspace", "--features", "tools/wasm-tests"];
-            // Name the other targets, too. With the example alone, cargo compiles the libraries
-            // again, because their macros are then built with other settings.
-            run::run(run::cargo().args(build).args(["--bins", "--tests", "--example", "bucket"]))?;
-            vec![("KVORUM_BUCKET", run::workspace_bin("examples/bucket")?)]
-        }
+        Need::Bucket => vec![("KVORUM_BUCKET", run::workspace_bin("examples/bucket")?)],
         Need::Package => vec![("KVORUM_PACKAGE", package::package()?)],
         Need::Site => {
             // The page is built as for a release. The program is a debug build, because a release

@@ -147,10 +147,7 @@ fn check(check: impl FnOnce() -> Result<()>) -> (Counts, Result<()>) {
 
 fn native(prepared: &Prepared) -> (Counts, Result<()>) {
     let mut cargo = run::cargo();
-    // Include the ignored tests: they need etcd, which this step provides. Use the features with
-    // which `cargo xtask` built the workspace, to avoid a rebuild.
-    cargo.args(["test", "--workspace", "--features", "tools/wasm-tests", "--no-fail-fast"]);
-    cargo.args(["--", "--include-ignored"]);
+    cargo.args(["test", "--no-fail-fast", "--", "--include-ignored"]);
     logged_step("native", tools::with_env(&mut cargo, &prepared.env), Counts::of_cargo)
 }
 

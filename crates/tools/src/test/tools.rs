@@ -217,7 +217,7 @@ pub(crate) fn wasm_runner() -> Result<Env> {
     crate::compile::add_wasm_target()?;
     Ok(vec![(
         "CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER",
-        run::workspace_bin("wasm-test-runner")?,
+        run::workspace_bin("examples/wasm-test-runner")?,
     )])
 }
 

@@ -4,6 +4,7 @@
 
 mod docs;
 mod edges;
+mod features;
 mod layers;
 mod licences;
 mod lines;
@@ -26,7 +27,7 @@ const CHECKS: &[Check] = &[
     ("sources", sources::check),
     ("layers", layers::check),
     ("dependencies", || edges::check(&metadata()?)),
-    ("features", features),
+    ("features", features::check),
     ("licences", || licences::check(&metadata()?)),
     ("map", || docs::check(&metadata()?)),
     ("scripts", scripts::check),
@@ -62,8 +63,8 @@ pub(crate) fn verify() -> Result<ExitCode> {
 /// `cargo xtask fix`: formats the code, and applies clippy's suggestions.
 pub(crate) fn fix() -> Result<ExitCode> {
     run::run(run::cargo().args(["fmt", "--all"]))?;
-    let clippy = ["clippy", "--fix", "--allow-dirty", "--allow-staged", "--workspace"];
-    run::run(run::cargo().args(clippy).arg("--all-targets"))?;
+    let clippy = ["clippy", "--fix", "--allow-dirty", "--allow-staged", "--all-targets"];
+    run::run(run::cargo().args(clippy))?;
     run::run(run::cargo().args(["fmt", "--all"]))?;
     Ok(ExitCode::SUCCESS)
 }
@@ -72,19 +73,8 @@ fn format() -> Result<()> {
     run::run(run::cargo().args(["fmt", "--all", "--check"]))
 }
 
-/// Checks that a normal `cargo build` does not include the features for tests.
-fn features() -> Result<()> {
-    let args = ["tree", "--edges", "normal", "--prefix", "none", "--format", "{p} {f}"];
-    let tree = run::output(run::cargo().args(args))?;
-    let for_tests = |line: &&str| line.contains("testing");
-    // `cargo tree` prints a path in parentheses only for the crates of this workspace.
-    let ours = tree.lines().filter(|line| line.contains("(/"));
-    fail_if_any(ours.filter(for_tests).map(str::to_owned).collect())
-}
-
 fn clippy() -> Result<()> {
-    let features = ["--workspace", "--all-targets", "--features", "tools/wasm-tests"];
-    run::run(run::cargo().arg("clippy").args(features).args(["--", "-D", "warnings"]))
+    run::run(run::cargo().args(["clippy", "--all-targets", "--", "-D", "warnings"]))
 }
 
 fn clippy_wasm() -> Result<()> {
@@ -99,9 +89,10 @@ fn clippy_wasm() -> Result<()> {
 
 fn rustdoc() -> Result<()> {
     let mut cargo = run::cargo();
-    cargo.args(["doc", "--workspace", "--no-deps", "--document-private-items"]);
-    // Use the same features as for clippy. Otherwise cargo would check a hundred libraries again.
-    cargo.args(["--features", "tools/wasm-tests"]);
+    cargo.args(["doc", "--no-deps", "--document-private-items"]);
+    // The examples bring the features of the tests, as for clippy. Without them `sim` would be
+    // empty, and cargo would check a hundred libraries again.
+    cargo.args(["--lib", "--examples", "--bin", "tools", "--bin", "vopr", "--bin", "xtask"]);
     // Allow links to private items: they work, because those items are documented too.
     run::run(cargo.env("RUSTDOCFLAGS", "-D warnings -A rustdoc::private-intra-doc-links"))
 }

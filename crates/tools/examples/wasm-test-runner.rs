@@ -1,4 +1,5 @@
-//! wasm-bindgen's test runner, built from this workspace's lock file.
+//! wasm-bindgen's test runner, built from this workspace's lock file. `cargo test --target
+//! wasm32-unknown-unknown` passes each test module to it.
 //!
 //! It starts chromedriver, serves the test module, and prints the results. As a part of the
 //! workspace, it always has the same version of wasm-bindgen as the module, and needs no
