@@ -2,17 +2,25 @@
 
 use std::ops::AddAssign;
 
+use super::quote;
+
 /// Numbers of tests.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Counts {
     pub(crate) passed: u64,
     /// Tests that have failed, and steps that could not run.
     pub(crate) failed: u64,
+    /// Those of the passed tests that needed a second try, each with what ended the first.
+    pub(crate) again: Vec<String>,
 }
 
 impl Counts {
     /// The count for a single successful check that is not a test suite.
-    pub(crate) const ONE: Self = Self { passed: 1, failed: 0 };
+    pub(crate) const ONE: Self = Self::new(1, 0);
+
+    pub(crate) const fn new(passed: u64, failed: u64) -> Self {
+        Self { passed, failed, again: Vec::new() }
+    }
 
     /// Counts the results in lines such as `test result: ok. 3 passed; 0 failed; …` of cargo.
     pub(crate) fn of_cargo(log: &str) -> Self {
@@ -29,8 +37,23 @@ impl Counts {
         let after = |head: &str| -> u64 {
             log.lines().filter_map(|line| line.strip_prefix(head)?.trim().parse::<u64>().ok()).sum()
         };
-        Self { passed: after("# pass "), failed: after("# fail ") + after("# cancelled ") }
+        let failed = after("# fail ") + after("# cancelled ");
+        Self { passed: after("# pass "), failed, again: passed_again(log) }
     }
+}
+
+/// The lines `AGAIN: NAME: REASON`, which a test prints before its second try, of the tests that
+/// then passed.
+fn passed_again(log: &str) -> Vec<String> {
+    let failed = quote::failed(log);
+    let has_failed =
+        |text: &str| failed.iter().any(|test| text.starts_with(&format!("{}: ", test.name)));
+    after_marker(log, "AGAIN: ").filter(|text| !has_failed(text)).map(str::to_owned).collect()
+}
+
+/// The texts after `marker` in the output of tests, such as the reasons for skipped tests.
+pub(super) fn after_marker<'a>(log: &'a str, marker: &str) -> impl Iterator<Item = &'a str> {
+    log.lines().filter_map(move |line| line.split_once(marker)).map(|(_, text)| text)
 }
 
 /// The number of inputs in the fuzzer's line `fuzz NAME: N inputs, …`. Returns 0 for a failed
@@ -50,12 +73,13 @@ impl AddAssign for Counts {
     fn add_assign(&mut self, other: Self) {
         self.passed += other.passed;
         self.failed += other.failed;
+        self.again.extend(other.again);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Counts, fuzzed};
+    use super::{Counts, after_marker, fuzzed};
 
     #[test]
     fn results_of_cargo_are_added_up() {
@@ -63,7 +87,7 @@ mod tests {
             test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured; 0 filtered out\n\
             test result: FAILED. 10 passed; 2 failed; 0 ignored\n\
             a test printed: 5 passed\n";
-        assert_eq!(Counts::of_cargo(log), Counts { passed: 13, failed: 2 });
+        assert_eq!(Counts::of_cargo(log), Counts::new(13, 2));
     }
 
     #[test]
@@ -75,6 +99,22 @@ mod tests {
     #[test]
     fn results_of_node_are_added_up() {
         let log = "ok 1 - a\n# tests 5\n# pass 3\n# fail 1\n# cancelled 1\n# skipped 0\n";
-        assert_eq!(Counts::of_node(log), Counts { passed: 3, failed: 2 });
+        assert_eq!(Counts::of_node(log), Counts::new(3, 2));
+    }
+
+    #[test]
+    fn reasons_for_skipped_tests_are_extracted() {
+        let log = "test a ... SKIPPED: no disk space\nok\n# SKIPPED: no strace\n";
+        assert_eq!(
+            after_marker(log, "SKIPPED: ").collect::<Vec<_>>(),
+            ["no disk space", "no strace"]
+        );
+    }
+
+    #[test]
+    fn a_second_try_counts_if_it_passes() {
+        let log = "# AGAIN: a tab: waited 5 ms\nok 1 - a tab\n\
+            # AGAIN: a: waited 9 ms\nnot ok 2 - a\n  ...\n# pass 1\n# fail 1\n";
+        assert_eq!(Counts::of_node(log).again, ["a tab: waited 5 ms"]);
     }
 }

@@ -44,7 +44,7 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
 /// Counts lines such as `--- PASS: TestList (0.10s)`. Lines of subtests are indented, and ignored.
 fn of_go(log: &str) -> Counts {
     let count = |head| log.lines().filter(|line| line.starts_with(head)).count() as u64;
-    Counts { passed: count("--- PASS: "), failed: count("--- FAIL: ") }
+    Counts::new(count("--- PASS: "), count("--- FAIL: "))
 }
 
 /// Builds the storage tests and the API server.

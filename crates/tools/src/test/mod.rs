@@ -4,7 +4,7 @@
 //! needs      tools and builds, prepared before the first step; errors say how to install them
 //! steps      run one after the other, even if one fails; logs in target/test-logs
 //! failures   printed again at the end
-//! summary    N passed, N failed
+//! summary    the tests that passed only at their second try; N passed, N failed
 //! ```
 
 mod count;
@@ -101,8 +101,15 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
         println!("\nFAILED {failure}");
     }
     println!("\nsteps: {}, in {} s", steps.len(), start.elapsed().as_secs());
-    println!("{} passed, {} failed", total.passed, total.failed);
+    print!("{}", summary(&total));
     Ok(if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// The last lines of a run.
+fn summary(total: &Counts) -> String {
+    let names: String = total.again.iter().map(|test| format!("  {test}\n")).collect();
+    let (again, Counts { passed, failed, .. }) = (total.again.len(), total);
+    format!("passed only at the second try: {again}\n{names}{passed} passed, {failed} failed\n")
 }
 
 fn list() {
@@ -209,15 +216,23 @@ fn reconcile(mut counts: Counts, result: Result<()>) -> (Counts, Result<()>) {
 mod tests {
     use anyhow::anyhow;
 
-    use super::{Counts, reconcile, select_steps};
+    use super::{Counts, reconcile, select_steps, summary};
 
     #[test]
     fn no_output_is_a_failure() {
         assert!(reconcile(Counts::default(), Ok(())).1.is_err());
-        assert!(reconcile(Counts { passed: 3, failed: 1 }, Ok(())).1.is_err());
-        let (counts, result) = reconcile(Counts { passed: 3, failed: 0 }, Err(anyhow!("crash")));
+        assert!(reconcile(Counts::new(3, 1), Ok(())).1.is_err());
+        let (counts, result) = reconcile(Counts::new(3, 0), Err(anyhow!("crash")));
         assert_eq!((counts.failed, result.is_err()), (1, true));
         assert!(reconcile(Counts::ONE, Ok(())).1.is_ok());
+    }
+
+    #[test]
+    fn second_tries_are_named_before_the_last_line() {
+        let mut total = Counts::new(2, 1);
+        total += Counts { again: vec!["a tab: waited 5 ms".into()], ..Counts::ONE };
+        let lines = "passed only at the second try: 1\n  a tab: waited 5 ms\n3 passed, 1 failed\n";
+        assert_eq!(summary(&total), lines);
     }
 
     #[test]

@@ -101,7 +101,7 @@ fn of_histories(log: &str) -> Counts {
         let names = log.lines().filter_map(|line| line.trim_start().strip_prefix(head));
         names.filter(|name| name.matches('/').count() == 3).count() as u64
     };
-    Counts { passed: count("--- PASS: "), failed: count("--- FAIL: ") }
+    Counts::new(count("--- PASS: "), count("--- FAIL: "))
 }
 
 fn clear_dir(dir: &Path) -> Result<()> {
@@ -168,6 +168,6 @@ mod tests {
         let log = "--- FAIL: TestA (9.1s)\n    --- PASS: TestA/Puts/Three (5.5s)\n        \
                    --- PASS: TestA/Puts/Three/KillAll (5.1s)\n    --- FAIL: TestA/Puts/One (3s)\n\
                    \x20       --- FAIL: TestA/Puts/One/Kill (2.9s)\nFAIL\n";
-        assert_eq!(of_histories(log), Counts { passed: 1, failed: 1 });
+        assert_eq!(of_histories(log), Counts::new(1, 1));
     }
 }

@@ -19,7 +19,7 @@ pub(super) fn run(prepared: &Prepared, log: &str, test: &str) -> (Counts, Result
     };
     let count = |log: &str| {
         let lines = |head| log.lines().filter(|line| line.starts_with(head)).count() as u64;
-        Counts { passed: lines("--- PASS: "), failed: lines("--- FAIL: ") }
+        Counts::new(lines("--- PASS: "), lines("--- FAIL: "))
     };
     match command() {
         Ok(mut go) => logged(log, &mut go, count),

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
 
-use super::count::Counts;
+use super::count::{Counts, after_marker};
 use super::quote::{failed, quote};
 use super::{Prepared, etcd_suite, robustness, tools, watchdog};
 use crate::bundle::{imports, site};
@@ -256,11 +256,6 @@ fn logged_within<C>(
     (counts, result)
 }
 
-/// The texts after `marker` in the output of tests, such as the reasons for skipped tests.
-fn after_marker<'a>(log: &'a str, marker: &str) -> impl Iterator<Item = &'a str> {
-    log.lines().filter_map(move |line| line.split_once(marker)).map(|(_, text)| text)
-}
-
 fn run_into(command: &mut Command, log: &Path, max_silence: Duration) -> Result<()> {
     fs::create_dir_all(log.parent().unwrap_or(log))?;
     let file = File::create(log).with_context(|| format!("cannot write {}", log.display()))?;
@@ -269,7 +264,7 @@ fn run_into(command: &mut Command, log: &Path, max_silence: Duration) -> Result<
 
 #[cfg(test)]
 mod tests {
-    use super::{Counts, STEPS, after_marker, logged, test_files};
+    use super::{Counts, STEPS, logged, test_files};
     use crate::run;
 
     #[test]
@@ -285,17 +280,8 @@ mod tests {
         let script = "echo 'test result: FAILED. 2 passed; 1 failed; 0 ignored'; exit 1";
         let mut command = run::command("sh");
         let (counts, result) = logged("self-test", command.args(["-c", script]), Counts::of_cargo);
-        assert_eq!(counts, Counts { passed: 2, failed: 1 });
+        assert_eq!(counts, Counts::new(2, 1));
         assert!(result.unwrap_err().to_string().contains("| test result: FAILED"));
-    }
-
-    #[test]
-    fn reasons_for_skipped_tests_are_extracted() {
-        let log = "test a ... SKIPPED: no disk space\nok\n# SKIPPED: no strace\n";
-        assert_eq!(
-            after_marker(log, "SKIPPED: ").collect::<Vec<_>>(),
-            ["no disk space", "no strace"]
-        );
     }
 
     #[test]
