@@ -51,7 +51,7 @@ enum Command {
     Up(up::Options),
     /// Build, then serve a cluster of Durable Objects until Ctrl-C, as Cloudflare would.
     Edge(edge::Options),
-    /// Run all tests.
+    /// Run the tests that need Go, Node or a browser. `cargo test` runs the others.
     Test(test::Options),
     /// Run whole clusters in the simulator, from a seed: exits with 127 after a crash, 128 if a
     /// cluster did not recover, 129 if an invariant was violated.

@@ -5,6 +5,7 @@
 //! building and running, and the whole workspace with its tests, for checking. This launcher
 //! chooses the set. It has no dependencies, so it compiles fast.
 
+use std::ffi::OsString;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};
 
@@ -17,9 +18,28 @@ const PRODUCT: [&str; 5] = ["build", "--package", "kvorum", "--package", "tools"
 /// The arguments that build what `cargo test` builds. Two examples are programs that tests need.
 const WORKSPACE: [&str; 4] = ["build", "--bins", "--tests", "--examples"];
 
+/// What a run of all steps says first, before it compiles or installs anything.
+const TEST_NOTICE: &str = "\
+`cargo xtask test` runs the tests that need more than Rust. `cargo test` runs all others.
+On two cores it takes an hour or more the first time, and about half an hour after that.
+It installs what is missing of these:
+  with apt-get, if it is root    Chromium and its driver, Firefox, WebKitGTK's driver, Xvfb,
+                                 Node.js, npm, Go (otherwise it says how to install them)
+  with rustup                    the target wasm32-unknown-unknown
+  with npm, in the repository    Playwright, Deno, workerd and other packages for the tests
+  with Go, in target             etcd and its tests (the sources go to Go's module cache)
+`--list` shows the steps; `--only STEP` runs one, and installs only what that needs.
+";
+
+/// With these options, `test` does not run all steps.
+const NOT_ALL_STEPS: [&str; 5] = ["--only", "--long", "--list", "--help", "-h"];
+
 fn main() -> ExitCode {
     let args: Vec<_> = std::env::args_os().skip(1).collect();
     let is_check = args.first().is_some_and(|word| CHECKS.iter().any(|check| word == check));
+    if runs_all_steps(&args) {
+        eprintln!("{TEST_NOTICE}");
+    }
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     // Remove the variables that cargo has set for this program, so that they do not leak into the
     // new build.
@@ -46,4 +66,11 @@ fn main() -> ExitCode {
     };
     eprintln!("error: cannot start the tools: {error}");
     ExitCode::FAILURE
+}
+
+fn runs_all_steps(args: &[OsString]) -> bool {
+    let selects = |arg: &OsString| {
+        NOT_ALL_STEPS.iter().any(|option| arg.to_string_lossy().starts_with(option))
+    };
+    args.first().is_some_and(|word| word == "test") && !args.iter().any(selects)
 }

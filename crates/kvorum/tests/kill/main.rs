@@ -52,11 +52,14 @@ fn main() -> ExitCode {
         let syncs = syncs.parse().expect("a number of syncs");
         return kvorum::run(|path| LossyDirectory::open(path, syncs));
     }
-    // Like the standard test harness, accept name filters and `--list`.
+    // Like the standard test harness, accept name filters, `--list` and `--ignored`.
     let args: Vec<String> = std::env::args().skip(1).collect();
     let (flags, names): (Vec<_>, Vec<_>) = args.into_iter().partition(|w| w.starts_with("--"));
     let chosen = |test: &&Test| names.is_empty() || names.iter().any(|part| test.0.contains(part));
-    let chosen: Vec<&Test> = TESTS.iter().filter(chosen).collect();
+    let mut chosen: Vec<&Test> = TESTS.iter().filter(chosen).collect();
+    if flags.iter().any(|flag| flag == "--ignored") {
+        chosen.clear();
+    }
     if flags.iter().any(|flag| flag == "--list") {
         chosen.iter().for_each(|(name, _)| println!("{name}: test"));
         return ExitCode::SUCCESS;

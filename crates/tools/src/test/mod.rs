@@ -1,4 +1,4 @@
-//! `cargo xtask test`: runs all tests, step by step.
+//! `cargo xtask test`: runs the tests that need more than Rust, step by step.
 //!
 //! ```text
 //! needs      tools and builds, prepared before the first step; errors say how to install them
@@ -22,7 +22,7 @@ pub(crate) mod tools;
 mod watchdog;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Instant;
 
@@ -52,6 +52,12 @@ pub(crate) struct Options {
     /// List the steps and the long tests.
     #[arg(long)]
     list: bool,
+    /// The output of an earlier `cargo test`, whose results are added to the summary.
+    #[arg(long, value_name = "FILE", hide = true, conflicts_with = "long")]
+    cargo_test_log: Option<PathBuf>,
+    /// The exit code of that command. A test program that crashes prints no result.
+    #[arg(long, value_name = "CODE", hide = true, default_value_t = 0)]
+    cargo_test_code: u8,
 }
 
 /// The tools and builds that were prepared for the steps.
@@ -84,25 +90,38 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
         return long::run(name, options.minutes);
     }
     let steps = select_steps(options.only.as_deref())?;
-    let prepared = prepare(steps.iter().flat_map(|step| step.needs));
-    let start = Instant::now();
     let mut total = Counts::default();
     let mut failures = Vec::new();
+    let mut add = |name: &str, (counts, result): (Counts, Result<()>)| {
+        total += counts;
+        failures.extend(result.err().map(|error| format!("{name}: {error:#}")));
+    };
+    if let Some(log) = &options.cargo_test_log {
+        let (counts, result) = cargo_test(log, options.cargo_test_code);
+        println!("{:12} {} passed, {} failed", "cargo test", counts.passed, counts.failed);
+        add("cargo test", (counts, result));
+    }
+    let prepared = prepare(steps.iter().flat_map(|step| step.needs));
+    let start = Instant::now();
     for step in &steps {
-        match run_step(step, &prepared) {
-            Ok(counts) => total += counts,
-            Err((counts, error)) => {
-                total += counts;
-                failures.push(format!("{}: {error:#}", step.name));
-            }
-        }
+        add(step.name, run_step(step, &prepared));
     }
     for failure in &failures {
         println!("\nFAILED {failure}");
     }
     println!("\nsteps: {}, in {} s", steps.len(), start.elapsed().as_secs());
+    if options.cargo_test_log.is_none() {
+        println!("not run: the tests that need only Rust; `cargo test` runs them");
+    }
     print!("{}", summary(&total));
     Ok(if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// The outcome of a `cargo test` that has written this log and ended with this code.
+fn cargo_test(log: &Path, code: u8) -> (Counts, Result<()>) {
+    let result = if code == 0 { Ok(()) } else { Err(anyhow!("it ended with the code {code}")) };
+    let (counts, result) = steps::evaluate(log, result, Counts::of_cargo);
+    reconcile(counts, result)
 }
 
 /// The last lines of a run.
@@ -177,7 +196,7 @@ fn prepare_one(need: Need, prepared: &mut Prepared) -> Result<()> {
 }
 
 /// Runs a step and prints a line about it. A failure counts as at least one failed test.
-fn run_step(step: &Step, prepared: &Prepared) -> Result<Counts, (Counts, anyhow::Error)> {
+fn run_step(step: &Step, prepared: &Prepared) -> (Counts, Result<()>) {
     let start = Instant::now();
     run::step("Testing", &format!("{}: {}", step.name, step.about));
     let missing: Vec<_> =
@@ -195,7 +214,7 @@ fn run_step(step: &Step, prepared: &Prepared) -> Result<Counts, (Counts, anyhow:
         counts.failed,
         start.elapsed().as_secs()
     );
-    result.map(|()| counts).map_err(|error| (counts, error))
+    (counts, result)
 }
 
 /// Makes a step's counts and its result consistent. The step fails if it returned an error, ran no
@@ -216,7 +235,7 @@ fn reconcile(mut counts: Counts, result: Result<()>) -> (Counts, Result<()>) {
 mod tests {
     use anyhow::anyhow;
 
-    use super::{Counts, reconcile, select_steps, summary};
+    use super::{Counts, cargo_test, reconcile, select_steps, summary};
 
     #[test]
     fn no_output_is_a_failure() {
@@ -225,6 +244,17 @@ mod tests {
         let (counts, result) = reconcile(Counts::new(3, 0), Err(anyhow!("crash")));
         assert_eq!((counts.failed, result.is_err()), (1, true));
         assert!(reconcile(Counts::ONE, Ok(())).1.is_ok());
+    }
+
+    #[test]
+    fn a_crash_in_cargo_test_is_a_failure() {
+        let log = std::env::temp_dir().join(format!("cargo-test-{}.log", std::process::id()));
+        std::fs::write(&log, "test result: ok. 3 passed; 0 failed\n").unwrap();
+        let [passed, crashed] = [0, 101].map(|code| cargo_test(&log, code));
+        std::fs::remove_file(&log).unwrap();
+        assert_eq!((passed.0, passed.1.is_ok()), (Counts::new(3, 0), true));
+        assert_eq!((crashed.0, crashed.1.is_ok()), (Counts::new(3, 1), false));
+        assert!(cargo_test(&log, 0).1.is_err(), "without a log, no test ran");
     }
 
     #[test]

@@ -58,7 +58,12 @@ const MAIN_BROWSER_TESTS: &[&str] =
 
 /// All steps, the fastest first.
 pub(crate) const STEPS: &[Step] = &[
-    Step { name: "native", about: "every crate's own tests", needs: &[Need::Etcd], run: native },
+    Step {
+        name: "native",
+        about: "the Rust tests that need the real etcd, which `cargo test` ignores",
+        needs: &[Need::Etcd],
+        run: native,
+    },
     Step {
         name: "etcd-suite",
         about: "some of etcd's own tests, with Kvorum instead of etcd",
@@ -147,7 +152,7 @@ fn check(check: impl FnOnce() -> Result<()>) -> (Counts, Result<()>) {
 
 fn native(prepared: &Prepared) -> (Counts, Result<()>) {
     let mut cargo = run::cargo();
-    cargo.args(["test", "--no-fail-fast", "--", "--include-ignored"]);
+    cargo.args(["test", "--tests", "--no-fail-fast", "--", "--ignored"]);
     logged_step("native", tools::with_env(&mut cargo, &prepared.env), Counts::of_cargo)
 }
 
@@ -239,7 +244,16 @@ fn logged_within<C>(
 ) -> (C, Result<()>) {
     let path = root::target().join("test-logs").join(format!("{name}.log"));
     let result = run_into(command, &path, max_silence);
-    let log = fs::read(&path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+    evaluate(&path, result, count)
+}
+
+/// Like [`logged`], for a command that has already written its log and ended with `result`.
+pub(super) fn evaluate<C>(
+    path: &Path,
+    result: Result<()>,
+    count: impl Fn(&str) -> C,
+) -> (C, Result<()>) {
+    let log = fs::read(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
     let log = log.unwrap_or_default();
     let counts = count(&log);
     for test in failed(&log) {
