@@ -5,6 +5,7 @@ use api::cluster::{Member, MemberListRequest};
 use api::kv::RangeRequest;
 use api::maintenance::*;
 use futures_util::future::join_all;
+use go_duration::format_duration;
 
 use crate::cluster::lines;
 use crate::go;
@@ -166,7 +167,7 @@ async fn check_health<H: Host>(
     let started = client.host.now();
     let read = RangeRequest { key: "health".into(), ..RangeRequest::default() };
     let read = client.call_at::<methods::Range>(&member, read).await;
-    let took = go::format_duration(client.host.now() - started);
+    let took = format_duration(client.host.now() - started);
     let error = match read {
         Err(error) if error.code() != api::Code::PermissionDenied => error_text(&error),
         _ => match client.call_at::<methods::Alarm>(&member, AlarmRequest::default()).await {
@@ -377,7 +378,7 @@ pub(crate) async fn defrag<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
         };
         let started = client.host.now();
         let answer = client.call_at::<methods::Defragment>(&member, DefragmentRequest {}).await;
-        let took = go::format_duration(client.host.now() - started);
+        let took = format_duration(client.host.now() - started);
         match answer {
             Ok(_) => {
                 let outcome = "Finished defragmenting etcd member";

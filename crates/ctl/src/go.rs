@@ -3,6 +3,8 @@
 use std::fmt::Write;
 use std::time::Duration;
 
+use go_duration::{Reason, parse_period};
+
 /// Formats bytes as a quoted string, like Go's `%q`.
 pub(crate) fn quoted(bytes: &[u8]) -> String {
     let mut out = String::from('"');
@@ -140,69 +142,18 @@ fn out_of_range(function: &str, text: &str) -> String {
     format!("strconv.{function}: parsing {}: value out of range", quoted(text.as_bytes()))
 }
 
-/// Units of time, in nanoseconds.
-const UNITS: [(&str, f64); 8] = [
-    ("ns", 1.0),
-    ("us", 1e3),
-    ("µs", 1e3),
-    ("μs", 1e3),
-    ("ms", 1e6),
-    ("s", 1e9),
-    ("m", 60e9),
-    ("h", 3600e9),
-];
-
-/// Parses a duration such as `1h15m`, `2.5s` or `300ms`. A negative one counts as zero.
+/// Parses a duration, with Go's errors. A negative one counts as zero.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let error = |why: &str| format!("time: {why} {}", quoted(text.as_bytes()));
-    let (sign, mut rest) = sign(text);
-    if rest == "0" {
-        return Ok(Duration::ZERO);
-    }
-    if rest.is_empty() {
-        return Err(error("invalid duration"));
-    }
-    let mut nanos = 0.0;
-    while !rest.is_empty() {
-        let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
-        let (number, tail) = rest.split_at(end);
-        let number: f64 = number.parse().map_err(|_| error("invalid duration"))?;
-        let end = tail.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(tail.len());
-        let (unit, tail) = tail.split_at(end);
-        if unit.is_empty() {
-            return Err(error("missing unit in duration"));
-        }
-        let known = UNITS.iter().find(|(name, _)| *name == unit);
-        let unknown = || error(&format!("unknown unit {} in duration", quoted(unit.as_bytes())));
-        nanos += number * known.ok_or_else(unknown)?.1;
-        rest = tail;
-    }
-    Ok(if sign < 0 { Duration::ZERO } else { Duration::from_nanos(nanos as u64) })
-}
-
-/// Formats a duration as Go does: `1.5s`, `2m0.5s`, `4.734255ms`.
-pub(crate) fn format_duration(time: Duration) -> String {
-    let nanos = time.as_nanos();
-    let decimal = |unit: u128, name: &str| {
-        let text = format!("{}.{:09}", nanos / unit, nanos % unit * (1_000_000_000 / unit));
-        format!("{}{name}", text.trim_end_matches('0').trim_end_matches('.'))
-    };
-    match nanos {
-        0 => "0s".into(),
-        1..1_000 => format!("{nanos}ns"),
-        1_000..1_000_000 => decimal(1_000, "µs"),
-        1_000_000..1_000_000_000 => decimal(1_000_000, "ms"),
-        _ => {
-            let (minutes, rest) = (time.as_secs() / 60, time.as_secs() % 60);
-            let text = format!("{rest}.{:09}", time.subsec_nanos());
-            let seconds = text.trim_end_matches('0').trim_end_matches('.');
-            match (minutes / 60, minutes % 60) {
-                (0, 0) => format!("{seconds}s"),
-                (0, minutes) => format!("{minutes}m{seconds}s"),
-                (hours, minutes) => format!("{hours}h{minutes}m{seconds}s"),
+    parse_period(text).map_err(|error| {
+        let why = match error.reason {
+            Reason::Invalid => "invalid duration".into(),
+            Reason::MissingUnit => "missing unit in duration".into(),
+            Reason::UnknownUnit(unit) => {
+                format!("unknown unit {} in duration", quoted(unit.as_bytes()))
             }
-        }
-    }
+        };
+        format!("time: {why} {}", quoted(text.as_bytes()))
+    })
 }
 
 /// Formats a number of bytes: `20 kB`, `2.1 GB`.
@@ -234,10 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_parsed_and_formatted() {
-        for text in ["0s", "5ns", "1.5µs", "4.734255ms", "5s", "1.25s", "2m0s", "1h0m0.5s"] {
-            assert_eq!(format_duration(duration(text).unwrap()), text);
-        }
+    fn invalid_durations_have_the_errors_of_go() {
         assert_eq!(duration("5").unwrap_err(), "time: missing unit in duration \"5\"");
         assert_eq!(duration("5q").unwrap_err(), "time: unknown unit \"q\" in duration \"5q\"");
         assert_eq!(duration("x").unwrap_err(), "time: invalid duration \"x\"");

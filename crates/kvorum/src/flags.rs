@@ -1,7 +1,6 @@
-//! What all command lines share: errors without secrets, and durations.
+//! What all command lines share: errors without secrets.
 
 use std::ffi::OsString;
-use std::time::Duration;
 
 use clap::Parser;
 use clap::error::{ContextKind, ContextValue};
@@ -25,10 +24,4 @@ pub(crate) fn parse<P: Parser>(args: impl Iterator<Item = OsString>) -> P {
         }
         std::process::exit(error.exit_code())
     })
-}
-
-/// Parses a duration of etcd's flags, which may have a sign. A negative one counts as 0.
-pub(crate) fn parse_period(text: &str) -> Result<Duration, String> {
-    let period = sidecar::parse_duration(text.strip_prefix(['+', '-']).unwrap_or(text))?;
-    Ok(if text.starts_with('-') { Duration::ZERO } else { period })
 }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use clap::ValueEnum;
+use go_duration::parse_period;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use tracing::field::{Field, Visit};
@@ -20,8 +21,6 @@ use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter}
 use tracing_subscriber::registry::LookupSpan;
 
 pub(crate) use sidecar::USER_LOG;
-
-use crate::flags::parse_period;
 
 /// The defaults of etcd's `--warning-unary-request-duration` and `--warning-apply-duration`.
 const SLOW_REQUEST: Duration = Duration::from_millis(300);

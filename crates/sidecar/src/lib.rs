@@ -12,7 +12,6 @@
 //! implements `Upstream` and `Storage`.
 
 pub mod archive;
-mod duration;
 pub mod follow;
 mod member;
 mod runtime;
@@ -24,7 +23,6 @@ use api::session::{Call, Request};
 use api::sidecar::{FromSidecar, SessionCall, ToSidecar};
 
 use crate::archive::Archiving;
-pub use crate::duration::parse_duration;
 use crate::follow::Replica;
 use crate::member::Member;
 

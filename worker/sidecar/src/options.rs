@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
+use go_duration::parse_duration;
 use send_wrapper::SendWrapper;
 use sidecar::archive::{self, Archive, Key, RestorePoint, parse_keep, parse_moment};
 use sidecar::follow::{self, Source};
-use sidecar::parse_duration;
 use wasm_bindgen::prelude::*;
 
 use crate::storage::{JsStorage, Storage};
@@ -94,7 +94,7 @@ impl ArchiveOptions {
         let key = self.key().map(|key| Key::new(&key)).transpose();
         let key = key.map_err(|error| invalid("key", error.to_string()))?;
         let interval = parse_duration(self.interval().as_deref().unwrap_or("5s"));
-        let interval = interval.map_err(|error| invalid("interval", error))?;
+        let interval = interval.map_err(|error| invalid("interval", error.to_string()))?;
         let keep = self.keep().as_deref().map(parse_keep).transpose();
         let keep = keep.map_err(|error| invalid("keep", error))?;
         let restore = match self.restore().as_deref() {

@@ -17,8 +17,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use archive::{Key, RestorePoint, Retention};
 use clap::ArgAction;
+use go_duration::parse_duration;
 use sidecar::archive::{Archive, PROBE, Settings, Storage, parse_keep};
-use sidecar::parse_duration;
 use tracing::warn;
 
 use self::bucket::{Bucket, encoded_url};

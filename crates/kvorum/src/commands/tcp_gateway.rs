@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, anyhow, ensure};
 use clap::{Args, Subcommand};
 use futures_util::future::join_all;
-use sidecar::parse_duration;
+use go_duration::parse_duration;
 use tokio::io::copy_bidirectional;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};

@@ -8,6 +8,7 @@
 //! ```
 
 use std::collections::VecDeque;
+use std::fmt::Display;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
@@ -16,11 +17,11 @@ use api::kv::CompactionRequest;
 use api::report::{MemberReport, Role};
 use api::session::Request;
 use clap::ValueEnum;
+use go_duration::parse_period;
 use tokio::sync::watch::Receiver;
 use tokio::time::{Instant, sleep};
 
 use crate::calls::task::{CallOptions, TaskHandle};
-use crate::flags::parse_period;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 /// How often the revision is sampled in a period, or in an hour if that is shorter.
@@ -47,18 +48,18 @@ pub(crate) enum Retention {
 impl Retention {
     /// Reads etcd's flags; `None` if all history is kept.
     pub(crate) fn new(mode: Mode, text: &str) -> Result<Option<Self>> {
-        let flag_error = |why: String| anyhow!("--auto-compaction-retention: {why}");
+        let flag_error = |why: &dyn Display| anyhow!("--auto-compaction-retention: {why}");
         let number: Option<i64> = if text.is_empty() { Some(0) } else { text.parse().ok() };
         Ok(match (mode, number) {
             (_, Some(0)) => None,
             (_, Some(number)) if number < 0 => {
-                return Err(flag_error(format!("{text} is negative")));
+                return Err(flag_error(&format!("{text} is negative")));
             }
             (Mode::Revision, Some(number)) => Some(Self::Revisions(number)),
             (Mode::Periodic, Some(hours)) => {
                 Some(Self::Period(HOUR * u32::try_from(hours).unwrap_or(u32::MAX)))
             }
-            (_, None) => match (mode, parse_period(text).map_err(flag_error)?) {
+            (_, None) => match (mode, parse_period(text).map_err(|why| flag_error(&why))?) {
                 (_, Duration::ZERO) => None,
                 (Mode::Periodic, period) => Some(Self::Period(period)),
                 (Mode::Revision, period) => {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use api::cluster::Invitation;
 use clap::{ArgAction, ValueEnum};
+use go_duration::parse_period;
 use node::{
     DEFAULT_TOKEN, DirectoryOwner, Logins, MembershipConfig, SignedTokens, StorageLimits, Timing,
     Urls,
@@ -24,7 +25,6 @@ use super::old_format::PeerUrls;
 use super::requests::RequestArgs;
 use super::security::TlsArgs;
 use crate::archive::ArchiveArgs;
-use crate::flags::parse_period;
 use crate::log::LogArgs;
 use crate::services::site::Site;
 use crate::transport::settings::TransportArgs;

@@ -3,9 +3,9 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use archive::{RestorePoint, Retention};
+use go_duration::parse_duration;
 
 use super::objects::Archive;
-use crate::duration::parse_duration;
 use crate::runtime::now_ms;
 
 /// The end of the year 9999, after which a time cannot be formatted.
