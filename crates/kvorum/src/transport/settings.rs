@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use clap::{Args, Command, FromArgMatches as _};
 use go_duration::parse_period;
 use hyper_util::rt::TokioTimer;
 use hyper_util::server::conn::auto::Builder;
@@ -33,7 +34,7 @@ const PING_INTERVAL_MIN: Duration = Duration::from_secs(1);
 const TCP_KEEPALIVE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(15));
 
 /// The flags for the connections of clients.
-#[derive(Clone, Copy, Debug, clap::Args)]
+#[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct TransportArgs {
     /// Calls that one connection may make at once
     #[arg(long, value_name = "CALLS", default_value_t = STREAMS_MAX)]
@@ -57,12 +58,10 @@ pub(crate) enum Transport {
 }
 
 impl Default for TransportArgs {
+    /// The defaults of the flags.
     fn default() -> Self {
-        Self {
-            max_concurrent_streams: STREAMS_MAX,
-            grpc_keepalive_interval: Duration::from_secs(2 * 60 * 60),
-            grpc_keepalive_timeout: Duration::from_secs(20),
-        }
+        let flags = Self::augment_args(Command::new("").no_binary_name(true));
+        Self::from_arg_matches(&flags.get_matches_from([""; 0])).expect("each flag has a default")
     }
 }
 
