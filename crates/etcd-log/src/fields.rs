@@ -1,6 +1,7 @@
 //! A schemaless protobuf decoder, for the records and envelopes around etcd's requests.
 
 use api::Bytes;
+use prost::encoding::decode_varint;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Value {
@@ -14,17 +15,17 @@ pub(crate) struct Fields(Vec<(u64, Value)>);
 impl Fields {
     /// Decodes a message; `None` if the bytes are invalid.
     pub(crate) fn read(message: &Bytes) -> Option<Self> {
-        let (mut fields, mut offset) = (Vec::new(), 0);
-        while offset < message.len() {
-            let key = varint(message, &mut offset)?;
+        let (mut fields, mut rest) = (Vec::new(), message.clone());
+        while !rest.is_empty() {
+            let key = decode_varint(&mut rest).ok()?;
             let value = match key & 7 {
-                0 => Value::Number(varint(message, &mut offset)?),
-                1 => Value::Bytes(bytes(message, &mut offset, 8)?),
+                0 => Value::Number(decode_varint(&mut rest).ok()?),
+                1 => Value::Bytes(take(&mut rest, 8)?),
                 2 => {
-                    let len = varint(message, &mut offset)?;
-                    Value::Bytes(bytes(message, &mut offset, usize::try_from(len).ok()?)?)
+                    let len = usize::try_from(decode_varint(&mut rest).ok()?).ok()?;
+                    Value::Bytes(take(&mut rest, len)?)
                 }
-                5 => Value::Bytes(bytes(message, &mut offset, 4)?),
+                5 => Value::Bytes(take(&mut rest, 4)?),
                 _ => return None,
             };
             fields.push((key >> 3, value));
@@ -59,9 +60,9 @@ impl Fields {
             match value {
                 Value::Number(number) => numbers.push(*number),
                 Value::Bytes(packed) => {
-                    let mut offset = 0;
-                    while offset < packed.len() {
-                        numbers.push(varint(packed, &mut offset)?);
+                    let mut rest = &packed[..];
+                    while !rest.is_empty() {
+                        numbers.push(decode_varint(&mut rest).ok()?);
                     }
                 }
             }
@@ -74,22 +75,6 @@ impl Fields {
     }
 }
 
-fn varint(message: &[u8], offset: &mut usize) -> Option<u64> {
-    let mut number = 0;
-    for shift in (0..64).step_by(7) {
-        let byte = *message.get(*offset)?;
-        *offset += 1;
-        number |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Some(number);
-        }
-    }
-    None
-}
-
-fn bytes(message: &Bytes, offset: &mut usize, len: usize) -> Option<Bytes> {
-    let end = offset.checked_add(len).filter(|end| *end <= message.len())?;
-    let value = message.slice(*offset..end);
-    *offset = end;
-    Some(value)
+fn take(rest: &mut Bytes, len: usize) -> Option<Bytes> {
+    (len <= rest.len()).then(|| rest.split_to(len))
 }

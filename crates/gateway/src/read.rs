@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use base64::Engine;
 use base64::alphabet::{STANDARD, URL_SAFE};
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use prost::encoding::encode_varint;
 
 use crate::table::{Field, Kind, Message};
 
@@ -87,11 +88,11 @@ impl<'a> Reader<'a> {
 
     fn value(&mut self, field: &Field, out: &mut Vec<u8>) -> Result<()> {
         if let Kind::Message(message) = field.kind {
-            varint(u64::from(field.number << 3 | 2), out);
+            encode_varint(u64::from(field.number << 3 | 2), out);
             let start = out.len();
             self.message(message, out)?;
             let mut length = Vec::new();
-            varint((out.len() - start) as u64, &mut length);
+            encode_varint((out.len() - start) as u64, &mut length);
             out.splice(start..start, length);
             return Ok(());
         }
@@ -109,8 +110,8 @@ impl<'a> Reader<'a> {
                 Kind::Bytes => Cow::Owned(decode_base64(text).ok_or_else(|| invalid_value(self))?),
                 _ => Cow::Borrowed(text.as_bytes()),
             };
-            varint(u64::from(field.number << 3 | 2), out);
-            varint(bytes.len() as u64, out);
+            encode_varint(u64::from(field.number << 3 | 2), out);
+            encode_varint(bytes.len() as u64, out);
             out.extend_from_slice(&bytes);
             return Ok(());
         }
@@ -137,8 +138,8 @@ impl<'a> Reader<'a> {
             _ => None,
         };
         let number = number.ok_or_else(|| invalid_value(self))?;
-        varint(u64::from(field.number << 3), out);
-        varint(number, out);
+        encode_varint(u64::from(field.number << 3), out);
+        encode_varint(number, out);
         Ok(())
     }
 
@@ -340,14 +341,6 @@ fn decode_base64(text: &str) -> Option<Vec<u8>> {
     let is_url_safe = text.bytes().any(|b| matches!(b, b'-' | b'_'));
     let engine = if is_url_safe { BASE64_URL } else { BASE64 };
     engine.decode(text).ok()
-}
-
-fn varint(mut value: u64, out: &mut Vec<u8>) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
 }
 
 #[cfg(test)]

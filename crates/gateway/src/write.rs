@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use prost::encoding::decode_varint;
 
 use crate::table::{Field, Kind, Message};
 
@@ -23,7 +24,7 @@ impl Message {
         out.push('{');
         let mut last = None::<&Field>;
         while !bytes.is_empty() {
-            let key = varint(&mut bytes)?;
+            let key = decode_varint(&mut bytes).ok()?;
             let value = Value::decode(key & 7, &mut bytes)?;
             let Some(field) = self.fields.iter().find(|field| u64::from(field.number) == key >> 3)
             else {
@@ -63,9 +64,9 @@ enum Value<'a> {
 impl<'a> Value<'a> {
     fn decode(wire_type: u64, bytes: &mut &'a [u8]) -> Option<Self> {
         Some(match wire_type {
-            0 => Self::Number(varint(bytes)?),
+            0 => Self::Number(decode_varint(bytes).ok()?),
             2 => {
-                let length = usize::try_from(varint(bytes)?).ok()?;
+                let length = usize::try_from(decode_varint(bytes).ok()?).ok()?;
                 Self::Bytes(bytes.split_off(..length)?)
             }
             1 => bytes.split_off(..8).map(|_| Self::Fixed)?,
@@ -85,10 +86,10 @@ impl<'a> Value<'a> {
             }
             // A packed repeated field: the bytes are a sequence of varints.
             (_, Self::Bytes(mut bytes)) if field.is_list => {
-                Self::Number(varint(&mut bytes)?).write(field, out)?;
+                Self::Number(decode_varint(&mut bytes).ok()?).write(field, out)?;
                 while !bytes.is_empty() {
                     out.push(',');
-                    Self::Number(varint(&mut bytes)?).write(field, out)?;
+                    Self::Number(decode_varint(&mut bytes).ok()?).write(field, out)?;
                 }
             }
             (kind, Self::Number(number)) => {
@@ -131,16 +132,4 @@ pub fn write_string(value: &str, out: &mut String) {
         }
     }
     out.push('"');
-}
-
-fn varint(bytes: &mut &[u8]) -> Option<u64> {
-    let mut value = 0;
-    for shift in (0..64).step_by(7) {
-        let byte = *bytes.split_off_first()?;
-        value |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Some(value);
-        }
-    }
-    None
 }

@@ -32,6 +32,7 @@ use mvcc::base::{Purge, Summary};
 use mvcc::piece::read_piece;
 use mvcc::{LeaseList, Revision, Store};
 use node::testing;
+use prost::encoding::decode_varint;
 use storage::{Done, Job, MemDirectory, Progress, StoreWorker, StoreWorkerOptions};
 
 /// The name of a sample, and its encoding.
@@ -294,17 +295,17 @@ fn check<N: Display>(name: &str, samples: impl IntoIterator<Item = (N, Vec<u8>)>
 fn fields(mut bytes: &[u8]) -> Option<String> {
     let mut shown = Vec::new();
     while !bytes.is_empty() {
-        let key = varint(&mut bytes)?;
+        let key = decode_varint(&mut bytes).ok()?;
         let number = key >> 3;
         let value = match key & 7 {
-            0 => varint(&mut bytes)?.to_string(),
+            0 => decode_varint(&mut bytes).ok()?.to_string(),
             1 => {
                 let (value, rest) = bytes.split_first_chunk()?;
                 bytes = rest;
                 format!("{:#x}", u64::from_le_bytes(*value))
             }
             2 => {
-                let length = usize::try_from(varint(&mut bytes)?).ok()?;
+                let length = usize::try_from(decode_varint(&mut bytes).ok()?).ok()?;
                 let (value, rest) = bytes.split_at_checked(length)?;
                 bytes = rest;
                 show(value)
@@ -330,17 +331,4 @@ fn show(value: &[u8]) -> String {
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold("#".into(), |text, byte| text + &format!("{byte:02x}"))
-}
-
-fn varint(bytes: &mut &[u8]) -> Option<u64> {
-    let mut value = 0;
-    for shift in (0..64).step_by(7) {
-        let (byte, rest) = bytes.split_first()?;
-        *bytes = rest;
-        value |= u64::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Some(value);
-        }
-    }
-    None
 }

@@ -2,6 +2,8 @@
 //! `k8s`. The page has no schemas, so it names only the fields that objects have in common, and
 //! shows the others by their numbers.
 
+use prost::encoding::decode_varint;
+
 /// The prefix of each value.
 const MAGIC: &[u8] = b"k8s\0";
 
@@ -57,12 +59,12 @@ pub fn readable(value: &[u8]) -> Option<String> {
 fn decode_message(mut bytes: &[u8]) -> Option<Vec<(u64, Field<'_>)>> {
     let mut fields = Vec::new();
     while !bytes.is_empty() {
-        let tag = read_varint(&mut bytes)?;
+        let tag = decode_varint(&mut bytes).ok()?;
         let field = match tag & 7 {
-            0 => Field::Number(read_varint(&mut bytes)?),
+            0 => Field::Number(decode_varint(&mut bytes).ok()?),
             1 => Field::Number(u64::from_le_bytes(take(&mut bytes, 8)?.try_into().ok()?)),
             2 => {
-                let length = usize::try_from(read_varint(&mut bytes)?).ok()?;
+                let length = usize::try_from(decode_varint(&mut bytes).ok()?).ok()?;
                 Field::Bytes(take(&mut bytes, length)?)
             }
             5 => Field::Number(u32::from_le_bytes(take(&mut bytes, 4)?.try_into().ok()?).into()),
@@ -77,18 +79,6 @@ fn take<'a>(bytes: &mut &'a [u8], length: usize) -> Option<&'a [u8]> {
     let (taken, rest) = bytes.split_at_checked(length)?;
     *bytes = rest;
     Some(taken)
-}
-
-fn read_varint(bytes: &mut &[u8]) -> Option<u64> {
-    let mut number = 0;
-    for shift in (0..64).step_by(7) {
-        let byte = take(bytes, 1)?[0];
-        number |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Some(number);
-        }
-    }
-    None
 }
 
 fn as_text(bytes: &[u8]) -> Option<&str> {

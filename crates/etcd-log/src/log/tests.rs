@@ -3,6 +3,7 @@ mod members;
 use api::Message;
 use api::kv::PutRequest;
 use api::session::Request;
+use prost::encoding::encode_varint;
 
 use super::*;
 use crate::Command;
@@ -58,25 +59,17 @@ trait Field {
 
 impl Field for u64 {
     fn write(&self, number: u64, message: &mut Vec<u8>) {
-        varint(number << 3, message);
-        varint(*self, message);
+        encode_varint(number << 3, message);
+        encode_varint(*self, message);
     }
 }
 
 impl Field for &[u8] {
     fn write(&self, number: u64, message: &mut Vec<u8>) {
-        varint(number << 3 | 2, message);
-        varint(self.len() as u64, message);
+        encode_varint(number << 3 | 2, message);
+        encode_varint(self.len() as u64, message);
         message.extend(*self);
     }
-}
-
-fn varint(mut number: u64, message: &mut Vec<u8>) {
-    while number >= 0x80 {
-        message.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    message.push(number as u8);
 }
 
 fn message(fields: &[(u64, &dyn Field)]) -> Vec<u8> {

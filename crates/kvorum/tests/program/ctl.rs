@@ -330,10 +330,9 @@ fn await_next_second() {
 /// Masks a lease's id and its remaining TTL.
 fn without_lease(printed: CommandOutput, id: &str) -> CommandOutput {
     let number = i64::from_str_radix(id, 16).expect("a hexadecimal number");
-    // The id as a protobuf varint: seven bits per byte, plus a continuation bit.
-    let varint_byte =
-        |index: u32| (number >> (7 * index)) as u8 & 0x7f | if index < 8 { 0x80 } else { 0 };
-    let bytes: String = (0..9).map(|index| char::from(varint_byte(index))).collect();
+    let mut varint = Vec::new();
+    prost::encoding::encode_varint(number.cast_unsigned(), &mut varint);
+    let bytes: String = varint.into_iter().map(char::from).collect();
     let number = number.to_string();
     let text = |text: String| {
         let mut text = text.replace(id, "LEASE").replace(&number, "LEASE").replace(&bytes, "LEASE");

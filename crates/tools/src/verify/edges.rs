@@ -107,10 +107,10 @@ const CORE: &[(&str, &[&str])] = &[
     // As in `node`, the caller provides the cipher's nonces.
     ("archive", &["chacha20poly1305", "crc32c", "prost", "sha2", "thiserror"]),
     ("migrate", &["postcard", "serde", "thiserror"]),
-    ("etcd-log", &["crc32c", "serde", "serde_json", "thiserror"]),
+    ("etcd-log", &["crc32c", "prost", "serde", "serde_json", "thiserror"]),
     ("client", &["bytes", "goldenscript", "litemap", "serde", "thiserror"]),
     ("relay", &["bytes", "goldenscript", "serde", "thiserror"]),
-    ("gateway", &["base64"]),
+    ("gateway", &["base64", "prost"]),
 ];
 
 /// External crates, each with the only crates that may use it.
@@ -119,7 +119,21 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     ("raft-proto", &["node"]),
     ("redb", &["storage"]),
     ("fs4", &["storage"]),
-    ("prost", &["api", "archive", "etcdpb", "mvcc", "node", "protobuf", "raft-proto"]),
+    (
+        "prost",
+        &[
+            "api",
+            "archive",
+            "etcd-log",
+            "etcdpb",
+            "gateway",
+            "mvcc",
+            "node",
+            "protobuf",
+            "raft-proto",
+            "web",
+        ],
+    ),
     ("tonic", &["etcdpb", "kvorum"]),
     ("tonic-prost", &["etcdpb", "kvorum"]),
     ("leptos", &["lab", "web"]),
